@@ -79,6 +79,12 @@ def read_attribute(headers: dict[str, str], name: str) -> Any:
         return default
 
 
+def write_attributes(values: dict[str, Any]) -> dict[str, str]:
+    """Return a client's changes to a user task as texts. What is None stays as it is."""
+    given = {name: value for name, value in values.items() if value is not None}
+    return {name: it if isinstance(it, str) else msgspec.json.encode(it).decode() for name, it in given.items()}
+
+
 def find_problem(headers: dict[str, str]) -> str:
     """Return what is wrong with the attributes among these headers, as in "priority must be …", or ""."""
     for name, (read, _) in _ATTRIBUTES.items():

@@ -22,8 +22,8 @@ from enum import Enum, StrEnum
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.bpmn.job_kinds import ListenerEvent
+    from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.feel import Expression
 
 

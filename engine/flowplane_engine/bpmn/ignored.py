@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.elements import ACTIVITIES, BEHAVIORS
-from flowplane_engine.bpmn.events import THROWING, event_kind
+from flowplane_engine.bpmn.events import COMPENSATION, THROWING, event_kind
 from flowplane_engine.bpmn.problems import name_kind, shorten
 from flowplane_engine.bpmn.warnings import WarningCode
 
@@ -51,6 +51,8 @@ _EXTENSIONS: Final[dict[str, tuple[str, Collection[str]]]] = {
     "subscription": ("correlationKey", {"message"}),
     "taskDefinition": ("type retries", {"userTask", *_JOBS}),
     "taskHeaders": ("", {"userTask", "executionListener", *_JOBS}),
+    "taskDefinition": ("type retries", _JOBS),
+    "taskHeaders": ("", {"userTask", "executionListener", "taskListener", *_JOBS}),
     "taskListener": ("eventType type retries", {"taskListeners"}),
     "taskListeners": ("", {"userTask"}),
     "taskSchedule": ("dueDate followUpDate", {"userTask"}),
@@ -119,6 +121,10 @@ def _read_property(owner: XmlElement, name: str) -> str:
     return next((document.attribute(it, "value") for it in properties if document.attribute(it, "name") == name), "")
 
 
+def _has_listeners(owner: XmlElement) -> bool:
+    return document.extension(owner, "executionListeners", "executionListener") is not None
+
+
 def _list_overruled(owner: XmlElement) -> Iterator[str]:
     """Describe settings that are in their right place, but have no effect on such an element."""
     kind, form = document.kind(owner), document.extension(owner, "formDefinition")
@@ -130,6 +136,8 @@ def _list_overruled(owner: XmlElement) -> Iterator[str]:
         has_reference = form is not None and document.attribute(form, "externalReference")
         if has_reference or document.extension(owner, "priorityDefinition") is not None:
             yield "has a priority or an external form, which is ignored without zeebe:userTask"
+    if (kind, event_kind(owner)) == ("boundaryEvent", COMPENSATION) and _has_listeners(owner):
+        yield "has listeners, which are ignored: put them on the compensation handler"
     if kind not in ACTIVITIES and document.child(owner, "multiInstanceLoopCharacteristics") is not None:
         yield "is marked as multi-instance, which is ignored: only activities repeat"
     if any(document.attribute(it, "type") for it in document.extensions(owner, "taskDefinition")):

@@ -358,6 +358,13 @@ class ListenersAdvanced(Event, tag=56):
     corrections: dict[str, str] = {}
 
 
+class JobDenied(Event, tag=58):
+    """The job of a task listener has completed with a denial."""
+
+    key: int
+    reason: str
+
+
 class JobCancelled(Event, tag=57):
     """A job is over without a result, while its owner is still active."""
 

@@ -45,7 +45,7 @@ def take_step(tokens: Tokens, instance: ElementInstance, step: Step) -> bool:
     if listening.done < len(listeners):
         _create_listener_job(tokens, instance, listening, listeners[listening.done])
     elif instance.is_cancelled:
-        task_listeners.write_attributes(tokens, instance, listening)
+        task_listeners.apply_attributes(tokens, instance, listening)
         end_cancelled(tokens, instance)
     elif listening.event.is_of_task:
         task_listeners.apply_change(tokens, instance, listening)

@@ -11,7 +11,14 @@ from flowplane_engine.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.bpmn.problems import shorten
 from flowplane_engine.core.cancelling import find_task
 from flowplane_engine.core.documents import NO_VARIABLES, split
-from flowplane_engine.core.events import JobHeadersChanged, ListenersAdvanced, ListeningChanged, Step, WaitEnded
+from flowplane_engine.core.events import (
+    JobDenied,
+    JobHeadersChanged,
+    ListenersAdvanced,
+    ListeningChanged,
+    Step,
+    WaitEnded,
+)
 from flowplane_engine.core.job_results import PendingChange
 from flowplane_engine.core.limits import require_room
 from flowplane_engine.core.listening import Listening
@@ -106,16 +113,17 @@ def complete_task_listener(tokens: Tokens, job: Job, variables: bytes, result: J
     if split(variables):
         raise _invalid("A task listener cannot set variables. Complete its job without any.")
     _check_result(listening, result)
-    tokens.emit(WaitEnded(job.key))
     if not result.is_denied:
+        tokens.emit(WaitEnded(job.key))
         tokens.emit(ListenersAdvanced(instance.key, listening.done + 1, dict(result.corrections)))
         tokens.steps.append((instance, Step.CONTINUE))
         return
+    reason = shorten(result.denied_reason, _MAX_REASON_LENGTH)
+    tokens.emit(JobDenied(job.key, reason))
     tokens.emit(ListeningChanged(instance.key, None))
     if change := tokens.pending_changes.pop(instance.key, None):
         denial = f"The {_DENIABLE[listening.event]} of the user task {_task_of(instance).key} was denied by a listener"
-        reason = f": {shorten(result.denied_reason, _MAX_REASON_LENGTH)}" if result.denied_reason else "."
-        change.end(CommandRejected(RejectionCode.INVALID_STATE, denial + reason))
+        change.end(CommandRejected(RejectionCode.INVALID_STATE, f"{denial}: {reason}" if reason else f"{denial}."))
 
 
 def _check_result(listening: Listening, result: JobResult) -> None:
@@ -128,7 +136,7 @@ def _check_result(listening: Listening, result: JobResult) -> None:
     check_attributes(result.corrections)
 
 
-def write_attributes(tokens: Tokens, instance: ElementInstance, listening: Listening) -> None:
+def apply_attributes(tokens: Tokens, instance: ElementInstance, listening: Listening) -> None:
     """Give a user task the attributes that its listeners have agreed on."""
     if listening.changes:
         task = _task_of(instance)
@@ -142,7 +150,7 @@ def write_attributes(tokens: Tokens, instance: ElementInstance, listening: Liste
 def apply_change(tokens: Tokens, instance: ElementInstance, listening: Listening) -> None:
     """Do what all listeners have agreed to. Raises as steps do."""
     require_room(tokens, instance, listening.variables)
-    write_attributes(tokens, instance, listening)
+    apply_attributes(tokens, instance, listening)
     if listening.assignee:
         assigning = Listening(ListenerEvent.ASSIGNING, changes={"assignee": listening.assignee})
         tokens.listen(instance, assigning, Step.CONTINUE)

@@ -72,6 +72,7 @@ class WaitTables:
             e.IncidentRaised: self._raise_incident,
             e.StepPostponed: self._postpone_step,
             e.WaitEnded: self._end_wait,
+            e.JobDenied: self._end_wait,
             e.JobCancelled: self._end_wait,
         }
 
@@ -86,7 +87,7 @@ class WaitTables:
             self.stopped.add(wait.wait_key)
             self._update_holds(wait.owner.walk())
 
-    def _end_wait(self, event: e.WaitEnded | e.JobCancelled) -> None:
+    def _end_wait(self, event: e.WaitEnded | e.JobCancelled | e.JobDenied) -> None:
         wait = self.waits.pop(event.key)
         waits = wait.owner.waits
         wait.owner.waits = () if len(waits) == 1 else tuple(other for other in waits if other is not wait)

@@ -11,6 +11,7 @@ from flowplane_engine.gateway.arguments import (
     refuse_later_field,
 )
 from flowplane_engine.gateway.own_protocol import AdHocActivation, Done, InstanceModification
+from flowplane_engine.gateway.pending_changes import submit_change
 from flowplane_engine.gateway.protocol import gateway
 
 if TYPE_CHECKING:
@@ -86,7 +87,8 @@ class InstanceCalls:
 
     async def set_variables(self, request: gateway.SetVariablesRequest) -> gateway.SetVariablesResponse:
         """Write variables of a scope."""
-        await self._partition.submit(
+        await submit_change(
+            self._partition,
             self._partition.engine.set_variables,
             request.elementInstanceKey,
             read_variables(request.variables),

@@ -15,7 +15,9 @@ from flowplane_engine.gateway.arguments import (
     read_variables,
     refuse_later_field,
 )
+from flowplane_engine.gateway.job_fields import NO_EVENT, encode_kind, read_result
 from flowplane_engine.gateway.labels import label_job
+from flowplane_engine.gateway.pending_changes import wait_for_listeners
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import CommandFailed, Unavailable
 from flowplane_engine.node.waiters import JobRequest
@@ -65,9 +67,10 @@ class JobCalls:
 
     async def complete(self, request: gateway.CompleteJobRequest) -> gateway.CompleteJobResponse:
         """Complete a job with the worker's result."""
-        variables = read_variables(request.variables)
+        variables, result, engine = read_variables(request.variables), read_result(request), self._partition.engine
         try:
-            await self._partition.submit(self._partition.engine.complete_job, request.jobKey, variables)
+            if change := await self._partition.submit(engine.complete_job, request.jobKey, variables, result):
+                await wait_for_listeners(self._partition, engine, change)
         except CommandRejected as rejection:
             raise _name_command("COMPLETE", rejection) from None
         return gateway.CompleteJobResponse()
@@ -151,6 +154,7 @@ def read_request(
             variables=engine.job_variables(job, names).decode(),
             tenantId=DEFAULT_TENANT,
         )
+        activated.MergeFromString(encode_kind(job) if job.kind else NO_EVENT)
         if instance.rare_fields or instance.top:
             label_job(activated, instance)
         return activated

@@ -2,15 +2,14 @@
 
 from __future__ import annotations
 
-from functools import cache
 from typing import TYPE_CHECKING, Final, TypeVar
 
 from google.protobuf.empty_pb2 import Empty
 from google.protobuf.message import DecodeError
 from google.protobuf.unknown_fields import UnknownFieldSet
-from google.protobuf.wrappers_pb2 import BytesValue, UInt32Value
 
 from flowplane_engine.gateway.arguments import invalid_argument
+from flowplane_engine.gateway.later_fields import encode_field, read_field
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -29,7 +28,6 @@ _NUMBERS: Final = {
 }
 _ROOT_KEY: Final = 1001
 _RUNTIME_INSTRUCTIONS: Final = 8
-_LENGTH_DELIMITED: Final = 2
 
 
 def read_labels(message: Message) -> tuple[tuple[str, ...], str]:
@@ -37,7 +35,7 @@ def read_labels(message: Message) -> tuple[tuple[str, ...], str]:
     if not UnknownFieldSet(message):
         return (), ""
     try:
-        tags, ids = ([it.decode() for it in _read(message, number)] for number in _NUMBERS[type(message).__name__])
+        tags, ids = ([it.decode() for it in read_field(message, number)] for number in _NUMBERS[type(message).__name__])
     except UnicodeError:
         raise invalid_argument("A tag or the businessId is not valid UTF-8.") from None
     return tuple(dict.fromkeys(tags)), ids[-1] if ids else ""
@@ -47,9 +45,9 @@ def add_labels(message: _Message, tags: Iterable[str], business_id: str) -> _Mes
     """Return the message with these tags and this business id."""
     tags_number, id_number = _NUMBERS[type(message).__name__]
     for tag in tags:
-        message.MergeFromString(_encode(tags_number, tag.encode()))
+        message.MergeFromString(encode_field(tags_number, tag.encode()))
     if business_id:
-        message.MergeFromString(_encode(id_number, business_id.encode()))
+        message.MergeFromString(encode_field(id_number, business_id.encode()))
     return message
 
 
@@ -57,21 +55,21 @@ def label_job(job: Message, instance: ElementInstance) -> None:
     """Add what a job gets from its process instance. A called one inherits the business id, but no tags."""
     add_labels(job, instance.tags, instance.root.business_id)
     if instance.top is not None:
-        job.MergeFromString(_encode(_ROOT_KEY, b"%d" % instance.top.key))
+        job.MergeFromString(encode_field(_ROOT_KEY, b"%d" % instance.top.key))
 
 
 def read_root_key(job: Message) -> int:
     """Return the top-level instance of a job in a called process, or 0."""
-    return max(map(int, _read(job, _ROOT_KEY)), default=0)
+    return max(map(int, read_field(job, _ROOT_KEY)), default=0)
 
 
 def read_ends(creation: Message) -> tuple[str, ...]:
     """Return the ids of the elements after which a new instance is to be terminated. Raises `RpcError`."""
     ends = []
-    for instruction in _read(creation, _RUNTIME_INSTRUCTIONS):
+    for instruction in read_field(creation, _RUNTIME_INSTRUCTIONS):
         try:
-            (termination,) = _read(Empty.FromString(instruction), 1)
-            (element_id,) = _read(Empty.FromString(termination), 1)
+            (termination,) = read_field(Empty.FromString(instruction), 1)
+            (element_id,) = read_field(Empty.FromString(termination), 1)
             ends.append(element_id.decode())
         except (DecodeError, ValueError):
             raise invalid_argument("Each of the runtimeInstructions must terminate, with an afterElementId.") from None
@@ -81,19 +79,6 @@ def read_ends(creation: Message) -> tuple[str, ...]:
 def add_ends(creation: Message, element_ids: Iterable[str]) -> None:
     """Add what `read_ends` returns."""
     for element_id in element_ids:
-        creation.MergeFromString(_encode(_RUNTIME_INSTRUCTIONS, _encode(1, _encode(1, element_id.encode()))))
-
-
-def _read(message: Message, number: int) -> list[bytes]:
-    fields = UnknownFieldSet(message)
-    found = (fields[index] for index in range(len(fields)))
-    return [it.data for it in found if (it.field_number, it.wire_type) == (number, _LENGTH_DELIMITED)]
-
-
-def _encode(number: int, content: bytes) -> bytes:
-    return _encode_head(number) + (BytesValue(value=content).SerializeToString()[1:] or b"\0")
-
-
-@cache
-def _encode_head(number: int) -> bytes:
-    return UInt32Value(value=number << 3 | _LENGTH_DELIMITED).SerializeToString()[1:]
+        creation.MergeFromString(
+            encode_field(_RUNTIME_INSTRUCTIONS, encode_field(1, encode_field(1, element_id.encode())))
+        )

@@ -70,13 +70,15 @@ class UserTaskChange(OwnMessage):
     key: int
     changes: dict[str, str]
     only_if_unassigned: bool = False
+    action: str = ""
 
 
 class VariablesFor(OwnMessage):
-    """Variables for a user task or a message subscription, which they complete."""
+    """Variables for a user task or a message subscription, which they complete. `action` is for task listeners."""
 
     key: int
     variables: bytes
+    action: str = ""
 
 
 class InstanceModification(OwnMessage):

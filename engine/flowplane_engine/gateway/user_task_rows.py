@@ -103,7 +103,7 @@ def _as_texts(document: bytes) -> dict[str, str]:
 _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "userTaskKey": lambda row: str(row.job.key),
     "name": lambda row: (definition.name or None) if (definition := row.job.owner.element.job) else None,
-    "state": lambda _: "CREATED",
+    "state": lambda row: listening.event.name if (listening := row.job.owner.listening) else "CREATED",
     **{name: _attribute(name) for name in ("assignee", "candidateGroups", "candidateUsers", "priority")},
     **{name: _attribute(name) for name in ("creationDate", "dueDate", "followUpDate")},
     "completionDate": lambda _: None,

@@ -14,6 +14,7 @@ from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.gateway.definitions import describe_form
 from flowplane_engine.gateway.filters import compile_filter
 from flowplane_engine.gateway.own_protocol import Done, Found, Matches
+from flowplane_engine.gateway.pending_changes import submit_change
 from flowplane_engine.gateway.search import Candidates
 from flowplane_engine.gateway.user_task_rows import TASK_FILTERS, VARIABLE_FILTERS, UserTaskRow, list_variables
 from flowplane_engine.node.waiters import MAX_RESPONSE_BYTES
@@ -71,18 +72,21 @@ class UserTaskCalls:
     async def change(self, request: UserTaskChange) -> Done:
         """Assign a task, or change its other attributes."""
         partition = self._partition
-        await partition.submit(
+        await submit_change(
+            partition,
             partition.engine.change_user_task,
             request.key,
             request.changes,
             partition.room.find_common_format(),
             only_if_unassigned=request.only_if_unassigned,
+            action=request.action,
         )
         return Done()
 
     async def complete(self, request: VariablesFor) -> Done:
         """Complete a task with its result."""
-        await self._partition.submit(self._partition.engine.complete_user_task, request.key, request.variables)
+        command = self._partition.engine.complete_user_task
+        await submit_change(self._partition, command, request.key, request.variables, request.action)
         return Done()
 
 

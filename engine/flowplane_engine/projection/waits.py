@@ -58,6 +58,8 @@ class Waits:
             e.ConditionSubscribed: lambda event: self._subscribe("condition", event, ""),
             e.IncidentRaised: self._raise_incident,
             e.WaitEnded: self._end_wait,
+            e.JobCancelled: self._end_wait,
+            e.JobDenied: self._end_wait,
             e.RemoteSubscribed: lambda event: self._add_topic(
                 event.subscription.name, event.subscription.correlation_key
             ),

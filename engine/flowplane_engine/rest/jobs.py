@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.gateway.job_fields import describe_kind, encode_subprocess_result, encode_task_result
 from flowplane_engine.gateway.labels import read_labels, read_root_key
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
@@ -19,10 +20,8 @@ if TYPE_CHECKING:
 _CONSTANT_MEMBERS: Final = {
     "tenantId": DEFAULT_TENANT,
     "physicalTenantId": "default",
-    "kind": "BPMN_ELEMENT",
-    "listenerEventType": "UNSPECIFIED",
     "priority": 0,
-    **dict.fromkeys(("userTask", "jobLeaseToken")),
+    "jobLeaseToken": None,
 }
 
 
@@ -37,9 +36,40 @@ class _PollBody(Body):
     tenant_filter: str = ""
 
 
+# Unknown members of a result are ignored, as they always were.
+class _Corrections(Part, forbid_unknown_fields=False):
+    assignee: str | None = None
+    due_date: str | None = None
+    follow_up_date: str | None = None
+    candidate_users: list[str] | None = None
+    candidate_groups: list[str] | None = None
+    priority: Int32 | None = None
+
+
+class _ChosenElement(Part, forbid_unknown_fields=False):
+    element_id: str = ""
+    variables: msgspec.Raw = EMPTY
+
+
+class _Result(Part, forbid_unknown_fields=False):
+    denied: bool | None = None
+    denied_reason: str | None = None
+    corrections: _Corrections | None = None
+    activate_elements: list[_ChosenElement] | None = None
+    is_completion_condition_fulfilled: bool | None = None
+    is_cancel_remaining_instances: bool | None = None
+
+    def encode(self) -> bytes:
+        corrections = msgspec.to_builtins(self.corrections) or {}
+        return encode_task_result(corrections, self.denied_reason, is_denied=self.denied) + encode_subprocess_result(
+            [(it.element_id, bytes(it.variables)) for it in self.activate_elements or ()],
+            is_fulfilled=self.is_completion_condition_fulfilled,
+            cancels_remaining=self.is_cancel_remaining_instances,
+        )
+
+
 class _JobResultBody(BodyWithVariables):
-    # Only the jobs of listeners and ad hoc subprocesses would use it.
-    result: msgspec.Raw = EMPTY
+    result: _Result | None = None
 
 
 class _FailureBody(BodyWithVariables):
@@ -97,13 +127,17 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
         "retries": job.retries,
         "deadline": job.deadline,
         "variables": msgspec.Raw(job.variables),
+        **describe_kind(job),
         **_CONSTANT_MEMBERS,
     }
 
 
 async def _complete(request: RestRequest) -> None:
     body = request.read(_JobResultBody)
-    await request.call("CompleteJob", gateway.CompleteJobRequest(jobKey=request.key, variables=body.text))
+    completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text)
+    if body.result is not None:
+        completion.MergeFromString(body.result.encode())
+    await request.call("CompleteJob", completion)
 
 
 async def _fail(request: RestRequest) -> None:

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.bpmn.assignments import write_attributes
 from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.gateway.own_protocol import PartitionSearch, UserTaskChange, VariableSearch, VariablesFor
 from flowplane_engine.gateway.user_task_rows import TASK_COLUMNS, TASK_FILTERS, VARIABLE_COLUMNS, VARIABLE_FILTERS
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from flowplane_engine.rest.request import RestRequest, RestRoutes
 
 
-# An `action` is a word for task listeners, which this engine does not have.
+# An `action` is a word for task listeners.
 class _AssignmentBody(Body):
     assignee: str
     allow_override: bool = True
@@ -60,7 +61,7 @@ async def _assign(request: RestRequest) -> None:
     body = request.read(_AssignmentBody)
     if not body.assignee.strip():
         raise invalid_argument("The assignee is empty. To unassign a task, delete its assignee.")
-    change = UserTaskChange(request.key, {"assignee": body.assignee}, only_if_unassigned=not body.allow_override)
+    change = UserTaskChange(request.key, {"assignee": body.assignee}, not body.allow_override, body.action)
     await request.call("ChangeUserTask", change)
 
 
@@ -69,17 +70,14 @@ async def _unassign(request: RestRequest) -> None:
 
 
 async def _change(request: RestRequest) -> None:
-    values = msgspec.to_builtins(request.read(_TaskChangeBody).changeset)
-    changes = {
-        name: value if isinstance(value, str) else msgspec.json.encode(value).decode()
-        for name, value in values.items()
-        if value is not None
-    }
-    await request.call("ChangeUserTask", UserTaskChange(request.key, changes))
+    body = request.read(_TaskChangeBody)
+    changes = write_attributes(msgspec.to_builtins(body.changeset))
+    await request.call("ChangeUserTask", UserTaskChange(request.key, changes, action=body.action))
 
 
 async def _complete(request: RestRequest) -> None:
-    await request.call("CompleteUserTask", VariablesFor(request.key, request.read(_TaskResultBody).document))
+    body = request.read(_TaskResultBody)
+    await request.call("CompleteUserTask", VariablesFor(request.key, body.document, body.action))
 
 
 ROUTES: Final[RestRoutes] = {

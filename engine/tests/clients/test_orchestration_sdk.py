@@ -26,6 +26,7 @@ from tests.bpmn.build import (
     signal,
     start,
     tag,
+    throw,
     user_task,
 )
 from tests.dmn.build import DISCOUNT
@@ -129,6 +130,27 @@ def test_a_start_form_is_bound_and_resources_are_deleted(client, tmp_path):
         assert client.delete_resource(it, data=models.DeleteResourceRequest()).resource_key == it
         with pytest.raises(errors.NotFoundError):
             client.delete_resource(it, data=None)
+
+
+def test_an_agent_chooses_a_task_whose_listener_corrects_it(client, deploy):
+    ask = user_task("ask", native=True, inputs={"text": "=fromAi(question)"}, listeners={"creating": "sdk-creating"})
+    deploy("sdk-agent", ad_hoc("tools", ask, [throw("skip")], worker="sdk-agent", listeners={"end": "sdk-end"}))
+    client.create_process_instance(data=creation("sdk-agent"))
+
+    def complete(job_type, **result):
+        job = take_job(client, job_type)
+        client.complete_job(job.job_key, data=models.JobCompletionRequest.from_dict({"result": result or None}))
+        return job
+
+    chosen = [{"elementId": "ask", "variables": {"question": "Why?"}}, {"elementId": "skip", "variables": None}]
+    assert complete("sdk-agent", type="adHocSubProcess", activateElements=chosen).kind == "AD_HOC_SUB_PROCESS"
+    corrections = {"assignee": "zoe", "candidateGroups": ["hr"], "dueDate": "2031-01-01T00:00:00Z"}
+    job = complete("sdk-creating", type="userTask", corrections=corrections)
+    assert (job.kind, job.listener_event_type, job.variables["text"]) == ("TASK_LISTENER", "CREATING", "Why?")
+    found = client.get_user_task(job.user_task.user_task_key)
+    assert (found.assignee, found.candidate_groups, found.due_date.year) == ("zoe", ["hr"], 2031)
+    complete("sdk-agent", type="adHocSubProcess", isCompletionConditionFulfilled=True, isCancelRemainingInstances=True)
+    assert complete("sdk-end").kind == "EXECUTION_LISTENER"
 
 
 def test_a_job_fails_is_changed_and_throws_an_error(client, deploy):

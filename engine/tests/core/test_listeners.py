@@ -124,7 +124,7 @@ def test_a_start_event_maps_after_the_listeners_and_before_event_subprocesses_wa
     scenario.publish("go") if event else scenario.start()
     scenario.complete("before", {"given": "7"})
     scenario.publish("m", "7")
-    assert scenario.jobs() == ["handle", "work"]
+    assert scenario.jobs() == ["handle"]
 
 
 def test_cancel_listeners_run_from_the_inside_out_and_a_repeated_request_skips_none():
