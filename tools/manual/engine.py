@@ -7,6 +7,7 @@ from itertools import groupby
 
 from flowplane_engine.bpmn import elements, events
 from flowplane_engine.bpmn.warnings import MAX_WARNINGS, WarningCode
+from flowplane_engine.bpmn import elements, events, listeners
 from flowplane_engine.node import settings
 from flowplane_engine.rest.service import ROUTES
 
@@ -38,6 +39,20 @@ _WARNINGS = {
     WarningCode.NOT_EXECUTABLE: "a process that is left out",
     WarningCode.INVALID_FORM: "a form that an earlier release took, although it is not JSON",
     WarningCode.MORE_WARNINGS: "the end of a list that is incomplete",
+_LISTENERS = {
+    "beforeAll": ("multi-instance activities", "before the collection is read", "set local variables"),
+    "start": (
+        "all but start and boundary events",
+        "after input mappings, before expressions and subscriptions; not for a scope that a modification enters",
+        "set local variables",
+    ),
+    "end": ("all but gateways and error end events", "after output mappings", "set variables like an output mapping"),
+    "cancel": ("processes", "after all elements have been terminated", "set variables"),
+    "creating": ("user tasks", "before the task is open", "correct, except the model's assignee"),
+    "assigning": ("user tasks", "for each change of the assignee, and for the model's", "correct or deny"),
+    "updating": ("user tasks", "for other attributes, and variables set on the element", "correct or deny"),
+    "completing": ("user tasks", "before the result is written", "correct or deny"),
+    "canceling": ("user tasks", "when the task is terminated", "correct"),
 }
 
 
@@ -58,6 +73,10 @@ def describe_elements() -> Iterator[str]:
         ),
     )
     yield "Errors and escalations start only event subprocesses. A thrown message is a job for a worker."
+    yield "## Listeners"
+    event_types = (name for types in listeners.EVENT_TYPES.values() for name in types)
+    yield table(("`eventType`", "on", "runs", "can"), ((code(name), *_LISTENERS[name]) for name in event_types))
+    yield "Task listeners need `zeebe:userTask`. They can correct the assignee, candidates, dates and priority."
     yield "## Rejected at deployment"
     rejected = [
         "any other activity or gateway, and standard loops",

@@ -187,6 +187,8 @@ def _check_extension(warnings: Warnings, owner: XmlElement, xml: XmlElement, par
         _report_unknown(warnings, owner, name)
         return False
     attributes, parents = _EXTENSIONS[name]
+    if name == "taskHeaders" and _has_listeners(owner):
+        parents = ()
     if (parents and parent not in parents) or document.kind(xml.getparent()) not in ("", "extensionElements"):
         if not _is_empty(xml):
             warnings.add(owner, WarningCode.IGNORED_SETTING, f"has zeebe:{name}, which is ignored in this place")

@@ -13,7 +13,7 @@ from flowplane_engine.contract.protocol import Command, Response
 from flowplane_engine.erasure import removal
 from flowplane_engine.erasure.search import Search, list_tree
 from flowplane_engine.projection.database import transaction
-from flowplane_engine.repairs.actions import Cancel
+from flowplane_engine.repairs.actions import Cancel, skip_listeners
 
 if TYPE_CHECKING:
     import sqlite3
@@ -63,6 +63,8 @@ class Eraser:
             is_done = False
             if send is not None:
                 await send(*Cancel().plan(database, root))
+                # An erasure cannot depend on the workers of listeners.
+                await send(skip_listeners(root))
         self._mark_attachments(self._search.list_attachments(database, ended))
         for first in range(0, len(ended), _AT_ONCE):
             removal.remove_instances(database, self._events, ended[first : first + _AT_ONCE])

@@ -101,6 +101,12 @@ class Cancel(Action, tag="cancel", kw_only=True):
         return "The instance is running." if is_active.fetchone() else ""
 
 
+def skip_listeners(instance: int) -> Command:
+    """Return the command that ends a cancelled instance at once, if it still waits for listeners."""
+    path = f"process-instances/{instance}/modification"
+    return _command("POST", path, terminateInstructions=[{"elementInstanceKey": instance}])
+
+
 class SetVariables(Action, tag="set_variables", kw_only=True):
     """Sets variables of the instance, or of one of its open elements."""
 
