@@ -32,6 +32,8 @@ def read_ad_hoc(source: Source, xml: XmlElement) -> AdHoc:
     condition = document.child(xml, "completionCondition")
     text = "" if condition is None else document.text(condition)
     worker = None if document.extension(xml, "taskDefinition") is None else read_task_definition(source, xml)
+    if worker is not None:
+        source.recent_feature = "Ad hoc subprocesses with a job worker"
     if worker is not None and (element_ids or text):
         source.problems.add(xml, "has a job worker, so it cannot have active elements or a completion condition")
     return AdHoc(

@@ -51,6 +51,7 @@ def read_listeners(source: Source, xml: XmlElement, element: Element) -> None:
             elif (event, job_type) in seen and not event.is_of_task:
                 source.problems.add(xml, f"has two listeners for {name!r} with the job type {shorten(job_type)!r}")
             else:
+                source.recent_feature = "Listeners"
                 seen.add((event, job_type))
                 owner = loop if loop is not None and event is ListenerEvent.BEFORE_ALL else element
                 if not owner.listeners:

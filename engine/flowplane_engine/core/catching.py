@@ -6,8 +6,8 @@ from math import inf
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior, EventType
-from flowplane_engine.bpmn.times import next_due
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.bpmn.times import next_due
 from flowplane_engine.core.cancelling import cancel_jobs, hold_boundary_event, hold_event_subprocess
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (

@@ -25,7 +25,6 @@ from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.dmn.model import DecisionFile
 from flowplane_engine.feel import Context, EvaluationError
-from flowplane_engine.feel.ai_parameters import find_ai_calls
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -83,10 +82,6 @@ class Deployments:
         for _, model in changed:
             if not isinstance(model, Form) and model.recent_feature:
                 require_format(self._tokens, CONTROLS_FORMAT, max_format, model.recent_feature)
-        if any(isinstance(it, Process) and _has_further_jobs(it) for _, it in changed):
-            require_format(
-                self._tokens, CONTROLS_FORMAT, max_format, "Listeners, fromAi and subprocesses with a worker"
-            )
         require_format(self._tokens, max((_format_of(model) for _, model in changed), default=1), max_format)
         for name, model in changed:
             if isinstance(model, Process):
@@ -277,13 +272,6 @@ def _format_of(model: Model) -> int:
     if not isinstance(model, Process):
         return DECISIONS_FORMAT
     return max(map(_format_of_element, filter(None, model.elements)))
-
-
-def _has_further_jobs(process: Process) -> bool:
-    return any(
-        it.listeners or (it.ad_hoc and it.ad_hoc.worker) or any(find_ai_calls(m.source) for m in it.inputs + it.outputs)
-        for it in filter(None, process.elements)
-    )
 
 
 def _format_of_element(element: Element) -> int:

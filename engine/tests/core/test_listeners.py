@@ -197,7 +197,7 @@ def test_a_deployment_names_what_cannot_run(part, problem):
 )
 def test_these_models_need_format_5(part):
     engine, files = Scenario().engine, [("model.bpmn", b.process(b.start(), part))]
-    with pytest.raises(CommandRejected, match=r"(Listeners|job worker|fromAi).* need release 1\.7\.0"):
+    with pytest.raises(CommandRejected, match=r"(Listeners|job worker|newer functions).* need release 1\.7\.0"):
         engine.deploy(files, 4)
     engine.deploy(files)
     assert engine.state.format == 5

@@ -45,7 +45,7 @@ def is_same(context: Context, first: Any = None, second: Any = None) -> bool:
     return is_equal and (not isinstance(first, Temporal) or first.zone == second.zone)
 
 
-@builtin("fromAi(value: any, description?: any, type?: any, schema?: any, options?: any)")
+@builtin("fromAi(value: any, description?: any, type?: any, schema?: any, options?: any)", is_recent=True)
 def from_ai(value: Any, *_: Any) -> Any:
     """Return the value. The call declares a parameter of an element in an ad hoc subprocess."""
     return value
