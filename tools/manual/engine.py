@@ -5,9 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from itertools import groupby
 
-from flowplane_engine.bpmn import elements, events
-from flowplane_engine.bpmn.warnings import MAX_WARNINGS, WarningCode
 from flowplane_engine.bpmn import elements, events, listeners
+from flowplane_engine.bpmn.warnings import MAX_WARNINGS, WarningCode
 from flowplane_engine.node import settings
 from flowplane_engine.rest.service import ROUTES
 
@@ -39,6 +38,7 @@ _WARNINGS = {
     WarningCode.NOT_EXECUTABLE: "a process that is left out",
     WarningCode.INVALID_FORM: "a form that an earlier release took, although it is not JSON",
     WarningCode.MORE_WARNINGS: "the end of a list that is incomplete",
+}
 _LISTENERS = {
     "beforeAll": ("multi-instance activities", "before the collection is read", "set local variables"),
     "start": (

@@ -50,8 +50,6 @@ _EXTENSIONS: Final[dict[str, tuple[str, Collection[str]]]] = {
     "script": ("expression resultVariable", {"scriptTask"}),
     "subscription": ("correlationKey", {"message"}),
     "taskDefinition": ("type retries", {"userTask", *_JOBS}),
-    "taskHeaders": ("", {"userTask", "executionListener", *_JOBS}),
-    "taskDefinition": ("type retries", _JOBS),
     "taskHeaders": ("", {"userTask", "executionListener", "taskListener", *_JOBS}),
     "taskListener": ("eventType type retries", {"taskListeners"}),
     "taskListeners": ("", {"userTask"}),
