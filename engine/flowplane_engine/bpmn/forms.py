@@ -22,3 +22,9 @@ def find_embedded_start_form(process: XmlElement) -> tuple[str, str] | None:
         if _PREFIX + (form_id := document.attribute(form, "id")) in keys:
             return form_id, document.text(form)
     return None
+
+
+def read_start_form(xml: bytes, process_id: str) -> tuple[str, str] | None:
+    """Like `find_embedded_start_form`, for a file that is deployed."""
+    processes = document.descendants(document.parse_xml(xml), "process")
+    return find_embedded_start_form(next(it for it in processes if document.attribute(it, "id") == process_id))

@@ -349,9 +349,9 @@ class Engine(EngineBase):
         self._execution.run()
         return correlation
 
-    def deliver_message(self, subscription_key: int, variables: bytes) -> list[int]:
+    def deliver_message(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
         """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
-        instance_keys = self._messages.deliver(subscription_key, variables)
+        instance_keys = self._messages.deliver(subscription_key, variables, message_key)
         self._execution.run()
         return instance_keys
 

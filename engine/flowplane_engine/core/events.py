@@ -14,6 +14,7 @@ from enum import IntEnum
 
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.attachment_events import *  # noqa: F403
+from flowplane_engine.core.causes import MessageReceipt, ThrownError
 from flowplane_engine.core.event_base import Event as Event
 from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.partition_events import *  # noqa: F403 - all events are imported from here
@@ -92,6 +93,7 @@ class ElementEntered(Event, tag=3):
     parent_key: int
     element: int
     position: int
+    cause: MessageReceipt | None = None
 
 
 class TokenArrived(Event, tag=4):
@@ -171,6 +173,7 @@ class JobFailed(Event, tag=13):
     retries: int
     retry_at: int
     message: str
+    cause: ThrownError | None = None
 
 
 class JobRetriesUpdated(Event, tag=14):
@@ -257,6 +260,7 @@ class WaitEnded(Event, tag=22):
     """A job, timer, subscription, incident or postponed step is over while its owner is still active."""
 
     key: int
+    cause: MessageReceipt | ThrownError | None = None
 
 
 class MessagePublished(Event, tag=23):

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import EventType
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.core.causes import MAX_CAUSE_LENGTH, ThrownError
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     IncidentReason,
@@ -92,12 +93,17 @@ class Jobs:
             reason = f"Job {key} belongs to a listener, which cannot throw an error. Fail the job instead."
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         check_room(self._tokens, job.owner, variables)
-        if self._catcher.propagate(job.owner, EventType.ERROR, code, variables):
+        cause = ThrownError(code[:MAX_CAUSE_LENGTH], message[:MAX_CAUSE_LENGTH])
+        if catcher := self._catcher.find_catcher(job.owner, EventType.ERROR, code):
+            # A user task is cancelled along with its element.
+            if key not in self._state.user_tasks:
+                self._tokens.emit(WaitEnded(key, cause))
+            self._catcher.trigger(*catcher, variables)
             return
         reason = f"Nothing catches the error {code!r}" + (f": {message}" if message else ".")
         if variables != NO_VARIABLES:
             self._tokens.write(job.owner.key, variables)
-        self._tokens.emit(JobFailed(key, 0, 0, reason))
+        self._tokens.emit(JobFailed(key, 0, 0, reason, cause))
         self._tokens.raise_incident(job.owner, IncidentReason.UNCAUGHT_ERROR, reason, Step.BEGIN, key)
 
     def release(self, key: int) -> None:

@@ -9,13 +9,16 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
+from flowplane_engine.core.causes import MAX_CAUSE_LENGTH, MessageReceipt
 from flowplane_engine.core.events import (
+    ElementEntered,
     MessageCorrelated,
     MessageExpired,
     MessagePublished,
     MessageReturned,
     RemoteSubscribed,
     RemoteUnsubscribed,
+    WaitEnded,
 )
 from flowplane_engine.core.instances import MessageSubscription
 from flowplane_engine.core.limits import find_excess
@@ -114,14 +117,25 @@ class MessageBroker:
         self._tokens.emit(MessageExpired(message.key))
         return Correlation(message.key, instance_keys, list(remote.values()))
 
-    def deliver(self, subscription_key: int, variables: bytes) -> list[int]:
+    def deliver(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
         """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
         subscription = self._state.find_wait(subscription_key)
         if not isinstance(subscription, MessageSubscription) or not self._catcher.check_room(subscription, variables):
             return []
-        instance_key = subscription.owner.process_instance.key
+        return self._receive(subscription, variables, message_key)
+
+    def _receive(self, subscription: MessageSubscription, variables: bytes, message_key: int) -> list[int]:
+        instance_key, before = subscription.owner.process_instance.key, len(self._tokens.events)
         self._catcher.receive(subscription, variables)
+        self._note_receipt(MessageReceipt(message_key, subscription.key), before)
         return [instance_key]
+
+    def _note_receipt(self, receipt: MessageReceipt, before: int) -> None:
+        """Add it to the last event of its effect. An event of its own would keep release 1.6.0 from reading the log."""
+        for event in reversed(self._tokens.events[before:]):
+            if type(event) is ElementEntered or (type(event) is WaitEnded and event.key == receipt.subscription_key):
+                event.cause = receipt
+                return
 
     def _add(
         self,
@@ -174,9 +188,7 @@ class MessageBroker:
         if process_id in message.received_by or not self._catcher.check_room(subscription, message.variables):
             return []
         self._mark_received(message, process_id)
-        instance_key = subscription.owner.process_instance.key
-        self._catcher.receive(subscription, message.variables)
-        return [instance_key]
+        return self._receive(subscription, message.variables, message.key)
 
     def _start_instance(self, message: Message, start: Element) -> list[int]:
         """Start an instance, unless one started by the same correlation key is still running."""
@@ -185,9 +197,10 @@ class MessageBroker:
         if process.id in message.received_by or is_locked:
             return []
         self._mark_received(message, process.id)
-        return [
-            self._catcher.start_instance(start, message.variables, message.correlation_key, message.traceparent).key
-        ]
+        before = len(self._tokens.events)
+        started = self._catcher.start_instance(start, message.variables, message.correlation_key, message.traceparent)
+        self._note_receipt(MessageReceipt(message.key, 0, message.correlation_key[:MAX_CAUSE_LENGTH]), before)
+        return [started.key]
 
     # Buffered messages ------------------------------------------------------------------------------------------------
 
@@ -239,7 +252,7 @@ class MessageBroker:
 
     def take_delivery(self, delivery: DeliverMessage) -> None:
         """Give a message from another partition to its subscription, or return it."""
-        if not self.deliver(delivery.subscription_key, delivery.variables):
+        if not self.deliver(delivery.subscription_key, delivery.variables, delivery.message_key):
             self._tokens.send(partition_of_key(delivery.message_key), ReturnMessage(delivery))
 
     # On the partition of the message ----------------------------------------------------------------------------------

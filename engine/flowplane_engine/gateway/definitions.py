@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
 import json
 from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.bpmn.forms import read_start_form
 from flowplane_engine.core.bindings import choose_form
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.requests import AddForm
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.own_protocol import Found
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Process
-    from flowplane_engine.core.requests import AddForm
     from flowplane_engine.core.state import State
     from flowplane_engine.gateway.own_protocol import Lookup
     from flowplane_engine.node.partition import Partition
@@ -32,10 +34,14 @@ class DefinitionCalls:
             return Found(_find_process(state, request.key).xml)
 
     async def get_start_form(self, request: Lookup) -> Found:
-        """Return the form that a process's start event links."""
+        """Return the form that a process's start event links or embeds."""
         async with self._partition.reading() as state:
             process = _find_process(state, request.key)
-            return describe_form(choose_form(state, process, process.start_form_id, process.start_form_binding))
+            form, xml = choose_form(state, process, process.start_form_id, process.start_form_binding), process.xml
+        if not process.start_form_id and (embedded := await asyncio.to_thread(read_start_form, xml, process.id)):
+            # It has no key or version of its own.
+            form = AddForm(process.key, process.version, embedded[1].encode(), embedded[0])
+        return describe_form(form)
 
     async def get_form(self, request: Lookup) -> Found:
         """Return a version of a form."""

@@ -16,9 +16,9 @@ from flowplane_engine.gateway.arguments import (
 from flowplane_engine.gateway.own_protocol import (
     ConditionEvaluation,
     MessageCorrelation,
+    MessageDelivery,
     Receivers,
     StartedInstances,
-    VariablesFor,
 )
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rpc import RpcStatus
@@ -65,10 +65,12 @@ class EventCalls:
         )
         return Receivers(correlation.instance_keys, correlation.message_key, correlation.remote_subscriptions)
 
-    async def deliver_message(self, request: VariablesFor) -> Receivers:
+    async def deliver_message(self, request: MessageDelivery) -> Receivers:
         """Give a message to a subscription, if that still waits."""
         engine = self._partition.engine
-        return Receivers(await self._partition.submit(engine.deliver_message, request.key, request.variables))
+        return Receivers(
+            await self._partition.submit(engine.deliver_message, request.key, request.variables, request.message_key)
+        )
 
     async def broadcast_signal(self, request: gateway.BroadcastSignalRequest) -> gateway.BroadcastSignalResponse:
         """Broadcast a signal."""

@@ -70,6 +70,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ApplyModification": instances.apply,
         "CorrelateMessage": events.correlate_message,
         "DeliverMessage": events.deliver_message,
+        "GetVariable": instances.get_variable,
         "EvaluateConditions": events.evaluate_conditions,
         "ActivateAdHocElements": instances.activate_ad_hoc_elements,
         "PauseProcess": controls.pause_process,

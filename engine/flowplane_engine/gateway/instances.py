@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.documents import split
 from flowplane_engine.core.modification import Activation, Modification
 from flowplane_engine.gateway.arguments import (
     invalid_argument,
     read_variables,
     refuse_later_field,
 )
-from flowplane_engine.gateway.own_protocol import AdHocActivation, Done, InstanceModification
+from flowplane_engine.gateway.own_protocol import AdHocActivation, Done, Found, InstanceModification, VariableLookup
 from flowplane_engine.gateway.pending_changes import submit_change
 from flowplane_engine.gateway.protocol import gateway
 
@@ -96,6 +97,12 @@ class InstanceCalls:
         )
         # The protocol has a key for each such change. This engine keeps none: the scope's is the nearest to it.
         return gateway.SetVariablesResponse(key=request.elementInstanceKey)
+
+    async def get_variable(self, request: VariableLookup) -> Found:
+        """Return a variable's JSON, or nothing if its scope has ended."""
+        async with self._partition.reading() as state:
+            scope = state.find_instance(request.key)
+            return Found(b"" if scope is None else bytes(split(scope.variables).get(request.name, b"")))
 
     async def resolve_incident(self, request: gateway.ResolveIncidentRequest) -> gateway.ResolveIncidentResponse:
         """Resolve an incident and retry the failed step."""

@@ -74,11 +74,26 @@ class UserTaskChange(OwnMessage):
 
 
 class VariablesFor(OwnMessage):
-    """Variables for a user task or a message subscription, which they complete. `action` is for task listeners."""
+    """Variables for a user task, which they complete. `action` is for task listeners."""
 
     key: int
     variables: bytes
     action: str = ""
+
+
+class MessageDelivery(OwnMessage):
+    """A message for the subscription with this key."""
+
+    key: int
+    variables: bytes
+    message_key: int = 0
+
+
+class VariableLookup(OwnMessage):
+    """Asks for a variable of the scope with this key."""
+
+    key: int
+    name: str
 
 
 class InstanceModification(OwnMessage):
@@ -228,7 +243,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "CompleteUserTask": (VariablesFor, Done),
     "ApplyModification": (InstanceModification, Done),
     "CorrelateMessage": (MessageCorrelation, Receivers),
-    "DeliverMessage": (VariablesFor, Receivers),
+    "DeliverMessage": (MessageDelivery, Receivers),
+    "GetVariable": (VariableLookup, Found),
     "EvaluateConditions": (ConditionEvaluation, StartedInstances),
     "ActivateAdHocElements": (AdHocActivation, Done),
     "PauseProcess": (ProcessPause, Done),

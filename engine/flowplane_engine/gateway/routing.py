@@ -26,6 +26,7 @@ _KEY_FIELDS: Final = {
     "ModifyProcessInstance": "processInstanceKey",
     "MigrateProcessInstance": "processInstanceKey",
     "SetVariables": "elementInstanceKey",
+    "GetVariable": "key",
     "ResolveIncident": "incidentKey",
     "CompleteJob": "jobKey",
     "FailJob": "jobKey",

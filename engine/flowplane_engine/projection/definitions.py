@@ -55,6 +55,8 @@ class StoredStep(NamedTuple):
     process_id: str
     role: str
     has_incoming_flows: bool
+    job_type: str | None
+    retries: int | None
 
 
 class Definitions:
@@ -122,7 +124,8 @@ class Definitions:
         return int(first_step)
 
     def _read_step(self, step: int) -> StoredStep:
-        query = "SELECT definition, process_id, role, incoming_flows != '[]' FROM steps WHERE id = ?"
+        query = """SELECT definition, process_id, role, incoming_flows != '[]', job_type, retries
+            FROM steps LEFT JOIN step_details USING (id) WHERE id = ?"""
         definition, *rest = self._database.execute(query, (step,)).fetchone()
         return StoredStep(self.find_first_step(definition), *rest)
 

@@ -34,7 +34,7 @@ def store_details(
     """Write the tables `definition_details` and `step_details`. `by_id` has the elements of the process's file."""
     own = by_id[process.id]
     has_form = bool(process.start_form_id or find_embedded_start_form(own))
-    row = process.key, process.name or None, process.resource_name, document.read_version_tag(own) or None, has_form
+    row = process.key, process.name or None, process.resource_name, process.version_tag or None, has_form
     database.execute("INSERT INTO definition_details VALUES (?, ?, ?, ?, ?, NULL)", row)
     gateways = {document.attribute(it, "id") for it in document.descendants(own, "eventBasedGateway")}
     flows = {
@@ -54,6 +54,7 @@ def store_details(
             flows.get(element.id),
             messages.get(element.index),
             *_read_properties(xml),
+            first_step + (element.start or element).index,
         )
         database.execute(f"REPLACE INTO step_details VALUES ({', '.join('?' * len(step))})", step)
 
@@ -68,7 +69,8 @@ def _find_type(element: Element, xml: XmlElement) -> str:
 def _describe_job(element: Element) -> tuple[str | None, int | None, str]:
     if (job := element.job) is None:
         return None, None, "{}"
-    if job.type.is_constant and re.fullmatch("=?[0-9]{1,9}", job.retries.text):
+    is_only_job = element.behavior is Behavior.JOB and not element.listeners
+    if is_only_job and job.type.is_constant and re.fullmatch("=?[0-9]{1,9}", job.retries.text):
         return job.type.text, int(job.retries.text.lstrip("=")), job.headers.decode()
     return None, None, job.headers.decode()
 

@@ -11,8 +11,10 @@ from flowplane_engine.projection.attachments import ADD_REFERENCES, ENCODED_MARK
 from flowplane_engine.projection.definitions import Definitions, Role
 from flowplane_engine.projection.end_order import EndOrder
 from flowplane_engine.projection.gaps import list_gaps, overlaps
+from flowplane_engine.projection.jobs import JobHistory
 from flowplane_engine.projection.large_trees import ROW_BYTES, TreeSampler
 from flowplane_engine.projection.row_buffer import ElementRow, InstanceRow, RowBuffer
+from flowplane_engine.projection.subscriptions import SubscriptionHistory
 from flowplane_engine.projection.traces import Traces
 from flowplane_engine.projection.values import MAX_VALUE_BYTES, store_value
 
@@ -56,6 +58,8 @@ class Elements:
         self.traces = Traces(database)
         self.order = EndOrder(database, partition)
         self.buffer = RowBuffer(database)
+        self.jobs = JobHistory(database, self.buffer, self.order.last_key)
+        self.subscriptions = SubscriptionHistory(database)
         self._sampler = TreeSampler(self.buffer.defer)
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
@@ -88,6 +92,7 @@ class Elements:
 
     def end_batch(self) -> None:
         """Count the waits that an event has interrupted. They are part of an element's usual past."""
+        self.jobs.last_key_before = self.order.last_key
         for step, since in self._interrupted:
             self._add_wait(step, since)
         self._interrupted.clear()
@@ -123,6 +128,8 @@ class Elements:
             self._execute(query, (event.key, root))
         elif business_id := event.business_id.strip()[:MAX_BUSINESS_ID_LENGTH]:
             self._execute("REPLACE INTO business_ids VALUES (?, ?)", (event.key, business_id))
+        for tag in event.tags:
+            self._execute("INSERT OR IGNORE INTO tags VALUES (?, ?)", (event.key, tag))
         self.add_correlation_key(event.key, event.correlation_key)
         self._add(event.key, event.key, None, step, 0)
         self._remember(event.key, event.key, step)
@@ -141,6 +148,8 @@ class Elements:
         # In a loop the position is the item.
         is_flow = 0 <= event.position <= _MAX_FLOW_BIT and self.definitions.find_step(step).has_incoming_flows
         self._add(event.key, instance, event.parent_key, step, 1 << event.position if is_flow else 0)
+        if event.cause is not None:
+            self.subscriptions.receive_at(event.cause, event.key, instance, step, self.now)
 
     def _add(self, key: int, instance: int, parent: int | None, step: int, flows: int) -> None:
         self.buffer.elements[key] = ElementRow(key, instance, parent, step, self.now, self.now, flows)
@@ -228,6 +237,7 @@ class Elements:
         instance, _ = self.locate(event.key)
         assert instance is not None
         step = self.definitions.find_first_step(event.process_key) + event.element
+        self.jobs.separate(event.key, self.now)
         self._execute("UPDATE elements SET step = ?1 WHERE key = ?2 AND step != ?1", (step, event.key))
         self._execute("UPDATE waits SET step = ? WHERE owner = ? AND kind = 'job'", (step, event.key))
         self._execute("UPDATE incidents SET step = ? WHERE owner = ? AND ended_at IS NULL", (step, event.key))

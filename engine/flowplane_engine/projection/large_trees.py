@@ -153,6 +153,9 @@ class LargeTrees:
                 execute("UPDATE instances SET is_partial = ? WHERE key = ?", (SHORTENED, instance))
                 for table, column in (
                     ("variables", "scope"),
+                    ("jobs", "owner"),
+                    ("subscriptions", "owner"),
+                    ("correlations", "element"),
                     ("unsent_spans", "element"),
                     ("failed_attempts", "element"),
                 ):

@@ -13,6 +13,8 @@ from flowplane_engine.projection.aggregates import Aggregates
 from flowplane_engine.projection.database import key_range, transaction
 from flowplane_engine.projection.elements import Elements
 from flowplane_engine.projection.gaps import add_gap, list_gaps
+from flowplane_engine.projection.jobs import ADD_MISSING_JOBS
+from flowplane_engine.projection.subscriptions import ADD_MISSING_SUBSCRIPTIONS
 from flowplane_engine.projection.waits import Waits
 
 if TYPE_CHECKING:
@@ -35,6 +37,9 @@ _END_MISSING: Final = (
     """UPDATE elements SET waiting_since = :now WHERE ended_at IS NULL AND waiting_since IS NULL
         AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = elements.key AND ended_at IS NULL)""",
 )
+# Only the first partition gives keys to definitions. Another one's log may have brought later ones already.
+_DELETE_MISSING: Final = """
+UPDATE definition_details SET deleted_at = ? WHERE key BETWEEN ? AND ? AND deleted_at IS NULL AND key NOT IN restored"""
 # Their appliers know the buffer, or need none of its rows. Before any other event, the buffer is stored.
 _BUFFERED_EVENTS: Final = frozenset(
     {
@@ -67,6 +72,8 @@ class Projection:
         self._partition = partition
         self._elements = Elements(database, partition)
         self._elements.definitions.add_missing_details()
+        for statement in (ADD_MISSING_JOBS, ADD_MISSING_SUBSCRIPTIONS):
+            database.execute(statement, key_range(partition))
         self._appliers = self._elements.appliers | Waits(database, self._elements, partition).appliers
         self._appliers |= attachments.find_appliers(database)
         self._unbuffered = self._appliers.keys() - _BUFFERED_EVENTS
@@ -87,6 +94,7 @@ class Projection:
                     if is_buffered:
                         elements.buffer.read_ending(_list_ends(some, elements.order.last_key))
                     self._store(some, None)
+            elements.jobs.store()
             elements.aggregates.store(self._database)
             self._store_position(position, checksum)
 
@@ -115,7 +123,7 @@ class Projection:
             with transaction(database):
                 # The tables may have these rows already, so the next event must change the stored one.
                 self._apply(some, self._elements.buffer.store)
-                keys = {(event.key,) for event in some if not isinstance(event, e.ProcessDeployed)}  # type: ignore[attr-defined] # all have one
+                keys = {(event.key,) for event in some}  # type: ignore[attr-defined] # all have one
                 database.executemany("INSERT OR IGNORE INTO restored VALUES (?)", keys)
             yield
         if database.execute(
@@ -126,7 +134,9 @@ class Projection:
         with transaction(database):
             for statement in _END_MISSING:
                 database.execute(statement.format(missing=missing), {"now": tables.now, "low": low, "high": high})
+            database.execute(_DELETE_MISSING, (tables.now, low, tables.last_key))
             database.execute("DROP TABLE restored")
+            self._elements.end_batch()
             self._store_position(position, 0)
 
     def _is_buffered(self, batch: StoredBatch) -> bool:

@@ -57,6 +57,12 @@ def delete_old(
         database.execute("DELETE FROM workers WHERE seen_at < ?", (now - COMPLETED_MS,))
 
 
+def delete_large_values(database: sqlite3.Connection, max_bytes: int) -> Iterator[None]:
+    """Keep only the start of the oldest large values, until the file is this small. Yields between transactions."""
+    while measure_bytes(database)[0] > max_bytes and database.execute(_DELETE_LARGE_VALUES).rowcount:
+        yield
+
+
 def make_room(
     database: sqlite3.Connection, max_bytes: int, now: int, measure_exempt: Callable[[], int] = int
 ) -> Iterator[None]:
@@ -64,9 +70,6 @@ def make_room(
 
     `measure_exempt` returns the bytes that do not count. They may grow meanwhile.
     """
-    # No instance is deleted for the sake of another one's large values.
-    while measure_bytes(database)[0] > max_bytes and database.execute(_DELETE_LARGE_VALUES).rowcount:
-        yield
     for outcome, _ in _OUTCOMES:
         while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_instances(
             database, outcome, now + 1

@@ -52,6 +52,7 @@ class ElementRow(msgspec.Struct, gc=False):
     is_final: int | None = None
     worker: str | None = None
     attempts: int = 0
+    job: int = 0
 
 
 class WaitRow(msgspec.Struct, gc=False):

@@ -16,7 +16,7 @@ PLACE: Final = "s.process_id, d.name AS process_name, d.version, s.element_id, s
 JOIN_PLACE: Final = "CROSS JOIN steps s ON s.id = {step} CROSS JOIN definitions d ON d.key = s.definition"
 
 
-def read_rows(database: sqlite3.Connection, query: str, values: Sequence[Any] = ()) -> list[Any]:
+def read_rows(database: sqlite3.Connection, query: str, values: Sequence[Any] | dict[str, Any] = ()) -> list[Any]:
     """Return a query's rows. A column's name tells its type: `*_at` is a time, `*key` a text, `is_*` true or false."""
     cursor = database.execute(query, values)
     names = [column[0] for column in cursor.description]

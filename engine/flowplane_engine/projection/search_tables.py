@@ -10,9 +10,11 @@ TABLES: Final = {
     "definition_details": """(key INTEGER PRIMARY KEY, name TEXT, resource_name TEXT, version_tag TEXT,
         has_start_form INT, deleted_at INT)""",
     # `job_type` and `retries` are those of the step's plain jobs (`projection.jobs`). `gateway_flow` leads here from an
-    # event-based gateway, and `start_message` starts the process here.
+    # event-based gateway, and `start_message` starts the process here. `event_step` is the step itself, or the
+    # start event of an event subprocess.
     "step_details": """(id INTEGER PRIMARY KEY, element_id TEXT, name TEXT, type TEXT, job_type TEXT, retries INT,
-        headers TEXT, gateway_flow TEXT, start_message TEXT, tool_properties TEXT, inbound_type TEXT)""",
+        headers TEXT, gateway_flow TEXT, start_message TEXT, tool_properties TEXT, inbound_type TEXT,
+        event_step INT)""",
     "tags": "(instance INT, tag TEXT, PRIMARY KEY (instance, tag)) WITHOUT ROWID",
     "large_values": "(scope INT, name TEXT, value TEXT, PRIMARY KEY (scope, name))",
     # A job that has neither a wait nor `ended_at` has ended with its element.
@@ -20,7 +22,7 @@ TABLES: Final = {
         kind TEXT DEFAULT 'BPMN_ELEMENT', listener_event TEXT DEFAULT 'UNSPECIFIED', headers TEXT,
         state TEXT DEFAULT 'CREATED', changed_at INT, ended_at INT, worker TEXT, message TEXT, error_code TEXT,
         denied_reason TEXT)""",
-    "incident_details": "(instance INT, key INT, type TEXT, job INT, PRIMARY KEY (instance, key)) WITHOUT ROWID",
+    "incident_jobs": "(instance INT, key INTEGER PRIMARY KEY, job INT)",
     # Those for messages, also after their end.
     "subscriptions": """(key INTEGER PRIMARY KEY, owner INT, instance INT, step INT, name TEXT, correlation_key TEXT,
         since INT)""",
@@ -28,13 +30,17 @@ TABLES: Final = {
     "correlations": """(element INTEGER PRIMARY KEY, subscription INT, message INT, owner INT, instance INT, step INT,
         name TEXT, correlation_key TEXT, correlated_at INT)""",
 }
-_OF_INSTANCES: Final = ("tags", "jobs", "incident_details", "subscriptions", "correlations")
+_OF_INSTANCES: Final = ("tags", "jobs", "incident_jobs", "subscriptions", "correlations")
 # The triggers are stored, so that they also work after a rollback.
 STATEMENTS: Final = (
     "CREATE INDEX instances_by_tag ON tags (tag)",
     "CREATE INDEX message_starts ON step_details (start_message) WHERE start_message IS NOT NULL",
     "CREATE INDEX jobs_by_owner ON jobs (owner)",
     "CREATE INDEX jobs_by_instance ON jobs (instance)",
+    "CREATE INDEX incident_jobs_by_instance ON incident_jobs (instance)",
+    """INSERT OR IGNORE INTO incident_jobs SELECT n.instance, n.key, w.key FROM incidents n CROSS JOIN waits w
+        ON w.owner = n.owner WHERE ended_at IS NULL AND state = 'blocked' AND reason IN ('no_retries', 'uncaught_error')
+    """,
     "CREATE INDEX subscriptions_by_instance ON subscriptions (instance)",
     "CREATE INDEX subscriptions_by_key ON subscriptions (correlation_key)",
     "CREATE INDEX correlations_by_instance ON correlations (instance, subscription)",

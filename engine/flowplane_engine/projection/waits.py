@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core import events as e
+from flowplane_engine.core.causes import MessageReceipt
 from flowplane_engine.projection.aggregates import Change
 from flowplane_engine.projection.database import key_range
 from flowplane_engine.projection.gaps import list_gaps
@@ -19,6 +20,7 @@ if TYPE_CHECKING:
 # Of names, correlation keys and messages, which clients choose.
 _MAX_NAME_LENGTH: Final = 1000
 _MAX_MESSAGE_LENGTH: Final = 4000
+_NOTE_JOB: Final = "INSERT OR IGNORE INTO incident_jobs SELECT instance, ?, key FROM jobs WHERE key = ?"
 _FORGET_FUTURE: Final = (
     "UPDATE elements SET waiting_since = ?1 WHERE ended_at IS NULL AND waiting_since > ?1",
     "UPDATE waits SET since = ?1 WHERE since > ?1",
@@ -39,6 +41,7 @@ class Waits:
         self._execute = database.execute
         self._elements = elements
         self._buffer = elements.buffer
+        self._jobs = elements.jobs
         self._keys = key_range(partition)
 
     @property
@@ -58,8 +61,8 @@ class Waits:
             e.ConditionSubscribed: lambda event: self._subscribe("condition", event, ""),
             e.IncidentRaised: self._raise_incident,
             e.WaitEnded: self._end_wait,
-            e.JobCancelled: self._end_wait,
-            e.JobDenied: self._end_wait,
+            e.JobCancelled: lambda event: self._end_job(event.key, state="CANCELED"),
+            e.JobDenied: lambda event: self._end_job(event.key, state="COMPLETED", denied_reason=_cut(event.reason)),
             e.RemoteSubscribed: lambda event: self._add_topic(
                 event.subscription.name, event.subscription.correlation_key
             ),
@@ -78,11 +81,14 @@ class Waits:
         self._buffer.add_wait(
             WaitRow(event.key, "job", event.owner_key, instance, step, name, now, "ready", event.retries)
         )
+        model = None if self._elements.is_restoring else self._elements.definitions.find_step(step)
+        self._jobs.add(event, instance, model, now)
 
     def _activate_job(self, event: e.JobActivated) -> None:
         self._set_job_state(event.key, "activated", event.deadline)
         if self._elements.is_restoring:
             return
+        self._jobs.workers[event.key] = event.worker
         if (job := self._buffer.waits.get(event.key)) is not None:
             owner, job_type = job.owner, job.name
         elif event.key in self._buffer.ending_waits:
@@ -105,9 +111,16 @@ class Waits:
         self._update_retries(event)
         if not self._elements.is_restoring:
             self._elements.traces.add_failure(event, self._elements.now)
+            self._jobs.fail(event, event.message[:_MAX_MESSAGE_LENGTH], self._elements.now)
+        else:
+            self._jobs.change(event.key, self._elements.now, state="FAILED")
         if event.message:
             query = "UPDATE elements SET failure = ? WHERE key = (SELECT owner FROM waits WHERE key = ?)"
             self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
+
+    def _end_job(self, key: int, **columns: str) -> None:
+        self._jobs.change(key, self._elements.now, ended_at=self._elements.now, **columns)
+        self._execute("DELETE FROM waits WHERE key = ?", (key,))
 
     def _set_job_state(self, key: int, state: str, due: int) -> None:
         if key in self._buffer.ending_waits:
@@ -122,6 +135,9 @@ class Waits:
 
     def _update_retries(self, event: e.JobRetriesUpdated | e.JobFailed) -> None:
         self._execute("UPDATE waits SET retries = ? WHERE key = ?", (event.retries, event.key))
+        now, is_update = self._elements.now, type(event) is e.JobRetriesUpdated and not self._elements.is_restoring
+        changes = {"state": "RETRIES_UPDATED", "changed_at": now} if is_update else {}
+        self._jobs.change(event.key, now, retries=event.retries, **changes)
 
     # Timers and subscriptions -----------------------------------------------------------------------------------------
 
@@ -142,6 +158,7 @@ class Waits:
 
     def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
         self._subscribe("message", event, event.name, correlation_key=_cut(event.correlation_key))
+        self._elements.subscriptions.add(self._buffer.waits[event.key])
         self._add_topic(event.name, event.correlation_key)
         self._elements.add_correlation_key(self._elements.locate(event.owner_key)[0], event.correlation_key)
 
@@ -168,11 +185,20 @@ class Waits:
             "INSERT OR IGNORE INTO incidents VALUES (?, ?, ?, ?, ?, ?, NULL, ?)",
             (event.key, event.owner_key, instance, step, reason, elements.now, event.message[:_MAX_MESSAGE_LENGTH]),
         )
+        # An incident in the output mappings outlasts the job.
+        self._jobs.separate(event.owner_key, elements.now)
+        self._execute(_NOTE_JOB, (event.key, event.wait_key))
         elements.order.note_start(event.key)
         self._execute("UPDATE elements SET waiting_since = NULL WHERE key = ?", (event.owner_key,))
         elements.aggregates.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
 
     def _end_wait(self, event: e.WaitEnded) -> None:
+        if (cause := event.cause) is None:
+            self._jobs.ends[event.key] = self._elements.now
+        elif isinstance(cause, MessageReceipt):
+            self._elements.subscriptions.receive(cause, self._elements.now)
+        else:
+            self._jobs.end_by_error(event.key, cause, self._elements.now)
         if self._buffer.waits.pop(event.key, None) is not None or event.key in self._buffer.ending_waits:
             return
         if self._execute("DELETE FROM waits WHERE key = ?", (event.key,)).rowcount:

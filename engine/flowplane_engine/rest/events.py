@@ -8,9 +8,9 @@ from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.own_protocol import (
     ConditionEvaluation,
     MessageCorrelation,
+    MessageDelivery,
     Receivers,
     StartedInstances,
-    VariablesFor,
 )
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rest.bodies import NO_KEY, BodyWithVariables, Int64
@@ -61,7 +61,9 @@ async def _correlate(request: RestRequest) -> dict[str, Any]:
     receivers: Receivers = await request.call("CorrelateMessage", message)
     for subscriptions in receivers.remote_subscriptions:
         for key in subscriptions:
-            remote: Receivers = await request.call("DeliverMessage", VariablesFor(key, message.variables))
+            remote: Receivers = await request.call(
+                "DeliverMessage", MessageDelivery(key, message.variables, receivers.message_key)
+            )
             if remote.instance_keys:
                 receivers.instance_keys += remote.instance_keys
                 break

@@ -36,7 +36,10 @@ def keep_within_disk(view: View) -> Iterator[None]:
     if progress.has_peer_with_room:
         # Lists, copies and backups would lack what this view deletes. If its disk fills up, it gets a copy later.
         room = max_bytes
-    if room < 0 or before + view.events.used_bytes > max_bytes:
+    # No instance or event is deleted for the sake of these.
+    yield from retention.delete_large_values(database, min(max_bytes - view.events.used_bytes, before + room))
+    used = measure_bytes(database)[0]
+    if used > before + room or used + view.events.used_bytes > max_bytes:
         yield from large.shorten()
     used = measure_bytes(database)[0]
     counted = max(used - large.measure(), 0)

@@ -30,3 +30,17 @@ def access(tmp_path_factory):
             "REQUESTS_CA_BUNDLE": str(certificate),
             "SSL_CERT_FILE": str(certificate),
         }
+
+
+@pytest.fixture(scope="package")
+def configuration(access, tmp_path_factory):
+    """The same for the official Python client."""
+    return {
+        "CAMUNDA_REST_ADDRESS": f"https://{access['ZEEBE_ADDRESS']}",
+        "CAMUNDA_CLIENT_ID": access["ZEEBE_CLIENT_ID"],
+        "CAMUNDA_CLIENT_SECRET": access["ZEEBE_CLIENT_SECRET"],
+        "CAMUNDA_OAUTH_URL": access["ZEEBE_AUTHORIZATION_SERVER_URL"],
+        "CAMUNDA_TOKEN_AUDIENCE": access["ZEEBE_TOKEN_AUDIENCE"],
+        "CAMUNDA_MTLS_CA_PATH": access["SSL_CERT_FILE"],
+        "CAMUNDA_TOKEN_CACHE_DIR": str(tmp_path_factory.mktemp("tokens")),
+    }

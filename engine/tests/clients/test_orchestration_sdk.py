@@ -34,19 +34,6 @@ from tests.rest.client import SCAN
 
 
 @pytest.fixture
-def configuration(access, tmp_path):
-    return {
-        "CAMUNDA_REST_ADDRESS": f"https://{access['ZEEBE_ADDRESS']}",
-        "CAMUNDA_CLIENT_ID": access["ZEEBE_CLIENT_ID"],
-        "CAMUNDA_CLIENT_SECRET": access["ZEEBE_CLIENT_SECRET"],
-        "CAMUNDA_OAUTH_URL": access["ZEEBE_AUTHORIZATION_SERVER_URL"],
-        "CAMUNDA_TOKEN_AUDIENCE": access["ZEEBE_TOKEN_AUDIENCE"],
-        "CAMUNDA_MTLS_CA_PATH": access["SSL_CERT_FILE"],
-        "CAMUNDA_TOKEN_CACHE_DIR": str(tmp_path),
-    }
-
-
-@pytest.fixture
 def client(configuration):
     with sdk.CamundaClient(configuration=configuration) as client:
         yield client

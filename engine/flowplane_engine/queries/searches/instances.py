@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final
 
 from flowplane_engine.projection.details import ELEMENT_TYPES
-from flowplane_engine.queries.searches.operators import KEY, NUMBER, TIME, choose, compare, refuse, whether
+from flowplane_engine.queries.searches.operators import KEY, NUMBER, TIME, compare, refuse, whether
 from flowplane_engine.queries.searches.places import (
     business_id_of,
     in_instance,
@@ -15,7 +14,7 @@ from flowplane_engine.queries.searches.places import (
     of_step,
     tags_of,
 )
-from flowplane_engine.queries.searches.resource import Searchable, choice, column, flag, lookup
+from flowplane_engine.queries.searches.resource import Searchable, choice, column, flag, lookup, word
 from flowplane_engine.queries.searches.variables import by_variables
 
 # An incident also marks the call activities and instances above it. A filter goes up from all open incidents, and a
@@ -32,13 +31,12 @@ WITH_CALLED: Final = """(WITH RECURSIVE down (key) AS (
 _IS_ANY_BLOCKED: Final = f"EXISTS (SELECT 1 FROM incidents WHERE +ended_at IS NULL AND instance IN {WITH_CALLED})"
 _IS_CALL_BLOCKED: Final = _IS_ANY_BLOCKED.format("SELECT key FROM instances WHERE caller = e.key")
 _OPEN_INCIDENTS: Final = "(SELECT key, owner FROM incidents WHERE ended_at IS NULL) n"
-# An activity that is compensated has completed before.
+# An activity that is compensated has completed before. The test of the parent selects the index of open elements.
 ELEMENT_STATES: Final = {
-    "ACTIVE": "e.ended_at IS NULL AND e.state = 'active'",
+    "ACTIVE": "e.ended_at IS NULL AND e.state = 'active' AND likelihood(e.parent > 0, 0.001)",
     "COMPLETED": "e.state IN ('completed', 'compensating') OR e.completed_at NOT NULL",
     "TERMINATED": "e.state = 'terminated' AND e.completed_at IS NULL",
 }
-_TYPES: Final = {it: f"+e.step IN (SELECT id FROM step_details WHERE type = '{it}')" for it in ELEMENT_TYPES}
 
 ELEMENTS: Final = Searchable(
     "element instance",
@@ -48,7 +46,7 @@ ELEMENTS: Final = Searchable(
         "elementInstanceKey": column("e.key", KEY),
         **in_model("e.step"),
         "elementName": of_step("coalesce(sd.name, sd.element_id)", "e.step"),
-        "type": replace(of_step("sd.type", "e.step"), filter=choose(_TYPES)),
+        "type": word(of_step("sd.type", "e.step").sql, ELEMENT_TYPES),
         "state": choice(ELEMENT_STATES),
         "startDate": column("e.started_at", TIME, is_required=True),
         "endDate": column("coalesce(e.completed_at, e.ended_at)", TIME),

@@ -44,6 +44,16 @@ def in_instance(instance: str) -> dict[str, ResultMember]:
     }
 
 
+def in_element(element: str, instance: str) -> ResultMember:
+    """Return the key of an element instance, for a table that only has an index by process instance."""
+
+    def equals(keys: list[int], values: Bindings) -> str:
+        listed = values.add_all(keys)
+        return f"{instance} IN (SELECT instance FROM elements WHERE key IN {listed}) AND {element} IN {listed}"
+
+    return column(element, KEY, equals=equals)
+
+
 def business_id_of(instance: str) -> ResultMember:
     """Return an instance's business id."""
     return lookup("b.id", TEXT, "business_ids b", "b.instance", instance)

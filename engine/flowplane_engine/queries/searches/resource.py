@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.contract.requests import Refused
-from flowplane_engine.queries.searches.operators import TEXT, all_of, any_of, choose, compare, whether
+from flowplane_engine.queries.searches.operators import TEXT, all_of, any_of, choose, choose_words, compare, whether
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
@@ -52,8 +52,15 @@ def lookup(sql: str, kind: ValueKind, tables: str, inner: str, outer: str, *, sh
 
 def choice(cases: Mapping[str, str]) -> ResultMember:
     """Return an enumeration. The conditions exclude each other, and that of a value which never occurs is ""."""
-    branches = " ".join(f"WHEN {sql} THEN '{word}'" for word, sql in cases.items() if sql)
+    branches = " ".join(f"WHEN {sql} THEN '{name}'" for name, sql in cases.items() if sql)
     return ResultMember(f"CASE {branches} END", str, choose(cases))
+
+
+def word(sql: str, words: Sequence[str]) -> ResultMember:
+    """Return an enumeration that is an expression."""
+    return ResultMember(
+        sql, str, lambda condition, values: f"{sql} IN {values.add_all(choose_words(condition, words))}"
+    )
 
 
 def flag(sql: str, indexed: str = "") -> ResultMember:

@@ -14,7 +14,7 @@ from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.projection.database import INDEXED_VALUE
 from flowplane_engine.projection.values import MAX_VALUE_BYTES, compact_json
 from flowplane_engine.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare, read_tests
-from flowplane_engine.queries.searches.places import in_instance
+from flowplane_engine.queries.searches.places import in_element, in_instance
 from flowplane_engine.queries.searches.resource import ResultMember, Searchable, column, flag
 
 if TYPE_CHECKING:
@@ -51,11 +51,6 @@ _WITH_KEYS: Final = f"""v.rowid IN (WITH RECURSIVE wanted (scope, place) AS (
 
 def _has_key(keys: list[int], values: Bindings) -> str:
     return _WITH_KEYS.format(values.add(str(keys)))
-
-
-def _has_scope(keys: list[int], values: Bindings) -> str:
-    scopes = values.add_all(keys)
-    return f"v.instance IN (SELECT instance FROM elements WHERE key IN {scopes}) AND v.scope IN {scopes}"
 
 
 def _read_json(value: Any) -> str:
@@ -116,7 +111,7 @@ VARIABLES: Final = Searchable(
         "name": column("v.name", share=0.1),
         "value": _WHOLE,
         "isTruncated": replace(flag(_IS_CUT), filter=_IS_PREVIEW.filter),
-        "scopeKey": column("v.scope", KEY, equals=_has_scope),
+        "scopeKey": in_element("v.scope", "v.instance"),
         **in_instance("v.instance"),
     },
 )
