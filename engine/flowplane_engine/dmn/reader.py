@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
 
 MAX_DECISIONS: Final = 500
-# The node serves nothing while it checks a new file, and these limits keep that to about a second.
+# The node serves nothing while it checks a new file, and these limits keep that to a second or two.
 MAX_CELLS: Final = 40_000
 # Cells with a single number, text or range of numbers count for neither of these two.
 MAX_COMPUTED_CELLS: Final = 10_000
