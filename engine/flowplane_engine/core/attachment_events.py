@@ -25,6 +25,10 @@ class AttachmentContinued(Event, tag=71):
 
 
 class AttachmentDeleted(Event, tag=72):
-    """It was deleted, has expired, or was never completed."""
+    """It was deleted, has expired, or was never completed.
+
+    The page file overwrites what it deletes, which takes time. So `kept_pieces` stay for further such events.
+    """
 
     key: int
+    kept_pieces: int = 0

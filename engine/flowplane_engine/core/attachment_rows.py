@@ -18,6 +18,7 @@ class Attachment(msgspec.Struct, array_like=True, frozen=True, gc=False):
     """All but the content. The keys of its pieces follow its own.
 
     Attributes:
+        id: empty while the pieces of a deleted one are being removed.
         link_secret: signs its links, which therefore end with it.
         properties: the client's own, as JSON.
         expires_at: 0 for never. It is a date, so it stays when the clock moves backwards.
@@ -52,6 +53,8 @@ class Attachment(msgspec.Struct, array_like=True, frozen=True, gc=False):
     @property
     def due(self) -> int:
         """When the engine deletes it, or 0."""
+        if not self.id:
+            return 1
         return self.created_at + UPLOAD_MS if self.missing_pieces else self.expires_at
 
     @property

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Protocol
 from msgspec.structs import replace
 
 from flowplane_engine.core import events as e
-from flowplane_engine.core.attachment_rows import Attachment, AttachmentPiece
+from flowplane_engine.core.attachment_rows import PIECE_BYTES, Attachment, AttachmentPiece
 from flowplane_engine.core.page_rows import START, Kind, Page, common_digest
 
 if TYPE_CHECKING:
@@ -86,10 +86,10 @@ class AttachmentTable:
         self.needs_paging = True
 
     def page_out(self) -> None:
-        """Keep only the descriptions of unfinished uploads in memory. No command may be running."""
+        """Keep only the descriptions of unfinished uploads and deletions in memory. No command may be running."""
         for key in list(self.pieces):
             self._pages.put(Page(key, Kind.PIECES, 0, pieces=[self.pieces.pop(key)]))
-        for key in [it.key for it in self.rows.values() if not it.missing_pieces]:
+        for key in [it.key for it in self.rows.values() if it.id and not it.missing_pieces]:
             self._pages.put(Page(key, Kind.ATTACHMENTS, 0, attachments=[self.rows.pop(key)]))
         self.needs_paging, self._first_on_disk = False, None
 
@@ -106,6 +106,8 @@ class AttachmentTable:
         if (row := self.rows.pop(event.key, None)) is None:
             self._pages.drop(page := self._pages.read(event.key))
             (row,), self._first_on_disk = page.attachments, None
-        for key in range(row.key + 1, row.next_piece_key):
+        for key in range(row.key + 1 + event.kept_pieces, row.next_piece_key):
             if self.pieces.pop(key, None) is None:
                 self._pages.drop(Page(key, Kind.PIECES, 0))
+        if event.kept_pieces:
+            self.rows[row.key] = Attachment("", event.kept_pieces * PIECE_BYTES, "", b"", "", "", key=row.key)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.attachments import delete_some
+from flowplane_engine.core.attachments import delete_due
 from flowplane_engine.core.events import (
     ConditionScheduled,
     IncidentReason,
@@ -75,8 +75,7 @@ class DueItems:
             if not may_go_on() or (item := state.due.take(state.now, loads_timers=has_room)) is None:
                 break
             self._run(*item)
-        while (expiry := state.attachments.find_due()) and expiry[0] <= state.now and may_go_on():
-            delete_some(self._tokens, [expiry[1]])
+        delete_due(self._tokens)
         while state.signals:
             self._run(0, _SIGNAL_KEY)
             # Small ones must not pile up behind a large one, which gets one portion at a time.

@@ -25,7 +25,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
     yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):
         yield from _list_instance_events(instance, tables.now)
-    yield from map(e.AttachmentBegun, rows.unpack(tables.attachments, rows.ATTACHMENTS))
+    yield from (e.AttachmentBegun(it) for it in rows.unpack(tables.attachments, rows.ATTACHMENTS) if it.id)
     for wait in rows.unpack(tables.waits, rows.WAITS):
         yield from _list_wait_events(wait)
     for m in rows.unpack(tables.messages, rows.MESSAGES):

@@ -94,7 +94,9 @@ class AttachmentCalls:
 
     def _get(self, key: int) -> Attachment | None:
         with self._peeking() as state:
-            return state.attachments.get(key)
+            found = state.attachments.get(key)
+        # A deleted one has no secret any more, so anybody could sign for it.
+        return found if found and found.id else None
 
     @contextmanager
     def _peeking(self) -> Iterator[State]:

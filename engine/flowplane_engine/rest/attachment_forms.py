@@ -7,6 +7,7 @@ import re
 from datetime import datetime
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Annotated, Final, NamedTuple, TypeAlias
+from urllib.parse import unquote
 
 import msgspec
 
@@ -86,11 +87,17 @@ def _read_file(part: MultipartSegment, content: memoryview, text: bytes) -> Uplo
     if (part.header("Content-Transfer-Encoding") or "binary").lower() not in ("binary", "8bit", "7bit"):
         raise invalid_argument("Send the file as it is, without a Content-Transfer-Encoding.")
     metadata = read_body(b"" if text == b"null" else text, AttachmentMetadata)
-    metadata.file_name = metadata.file_name or part.filename or ""
+    metadata.file_name = metadata.file_name or _read_name(part)
     metadata.content_type = metadata.content_type or part.header("Content-Type") or ANY_TYPE
     if max(len(metadata.file_name), len(metadata.content_type)) > _MAX_NAME_LENGTH:
         raise invalid_argument(f"A document's file name and content type may have {_MAX_NAME_LENGTH} characters each.")
     return UploadedFile(content, metadata, _read_expiry(metadata.expires_at.strip()))
+
+
+def _read_name(part: MultipartSegment) -> str:
+    """Java and .NET send the exact name as a second parameter, which the parser skips."""
+    exact = re.search(r"""; ?filename\*="?utf-8''([^";]+)""", part.header("Content-Disposition") or "", re.IGNORECASE)
+    return unquote(exact[1]) if exact else part.filename or ""
 
 
 def _read_expiry(text: str) -> int:

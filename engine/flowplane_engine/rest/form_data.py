@@ -20,18 +20,28 @@ def read_parts(content_type: str, content: bytes, how_to_send: str) -> list[tupl
     media_type, options = parse_options_header(content_type)  # type: ignore[no-untyped-call]
     if media_type != "multipart/form-data" or not (boundary := options.get("boundary")):
         raise invalid_argument(how_to_send)
-    segments: list[MultipartSegment] = []
     try:
-        with PushMultipartParser(boundary, max_header_size=_MAX_HEADER_BYTES, max_segment_count=_MAX_PARTS) as parser:
-            for start in range(0, len(content), _PORTION_BYTES):
-                items = parser.parse(content[start : start + _PORTION_BYTES])
-                segments += (it for it in items if isinstance(it, MultipartSegment))
+        segments = _read_segments(boundary, content, "utf-8")
     except MultipartError as error:
         raise invalid_argument(
             f"The body is not valid multipart/form-data of up to {_MAX_PARTS} parts: {error}"
         ) from None
     parts, end = [], 0
     for segment in segments:
-        start = content.index(_HEADERS_END, content.index(b"--" + parser.boundary, end)) + len(_HEADERS_END)
+        start = content.index(_HEADERS_END, content.index(f"--{boundary}".encode(), end)) + len(_HEADERS_END)
         parts.append((segment, memoryview(content)[start : (end := start + segment.size)]))
     return parts
+
+
+def _read_segments(boundary: str, content: bytes, charset: str) -> list[MultipartSegment]:
+    portions = (content[start : start + _PORTION_BYTES] for start in range(0, len(content), _PORTION_BYTES))
+    try:
+        with PushMultipartParser(
+            boundary.encode(), max_header_size=_MAX_HEADER_BYTES, max_segment_count=_MAX_PARTS, header_charset=charset
+        ) as parser:
+            return [it for portion in portions for it in parser.parse(portion) if isinstance(it, MultipartSegment)]
+    except MultipartError as error:
+        if not isinstance(error.__context__, UnicodeDecodeError):
+            raise
+    # The Java client writes file names in this.
+    return _read_segments(boundary, content, "latin-1")

@@ -47,7 +47,12 @@ def test_they_leave_memory_at_once_and_are_read_deleted_and_expired_on_disk(tmp_
         assert (table.size, table.pieces, engine.next_due()) == (size, {}, NOON + 1000)
         scenario.wait(1)
         assert (table.find("soon"), engine.next_due()) == (None, NOON + 2000)
-        assert scenario.do(engine.delete_attachments, ["kept", "late", "soon", unfinished.key]) == 3
+        # The engine finishes what an interrupted call leaves.
+        names = "kept", "late", "soon", unfinished.key
+        assert [scenario.do(engine.delete_attachments, [it]) for it in names] == [1, 1, 0, 1]
+        assert (table.find("kept"), engine.state.pages.count("pieces")) == (None, {(): 2})
+        engine = scenario.engine = Engine(load_state(scenario.engine.snapshot(), stores.prepare))
+        scenario.wait(0)
         assert (engine.state.pages.totals.counts, engine.next_due()) == ({}, None)
         scenario.check()
 

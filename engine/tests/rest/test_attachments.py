@@ -27,6 +27,15 @@ def test_metadata_comes_in_a_header_a_list_or_a_part_for_each_file(rest, parts):
     assert (expected.items() <= created["metadata"].items(), rest.download(created)) == (True, b"1")
 
 
+@pytest.mark.parametrize("name", [b'"\xc3\xa4"', b'"\xe4"', b'"?"; filename*="UTF-8\'\'%C3%A4"'])
+def test_a_file_name_is_read_as_each_client_encodes_it(rest, name):
+    body = b"\r\n\r\n--b\r\nContent-Disposition: form-data; name=file; filename=%s\r\n\r\n\r\n\r\nx--b\r\n--b--" % name
+    stored = result_of(
+        rest.http.post("documents", content=body, headers={"content-type": "multipart/form-data; boundary=b"})
+    )
+    assert (stored["metadata"]["fileName"], rest.download(stored)) == ("ä", b"\r\n\r\nx--b")
+
+
 def test_bad_uploads_are_explained_and_store_nothing(rest, harness):
     for metadata, text in {
         "{": "not valid JSON",
