@@ -46,7 +46,12 @@ STATES = {
         "behind": ("waits", "Behind"),
         "failing": ("stops", "Failing"),
     },
-    "repair": {"running": ("moves", "In progress"), "done": ("done", "Done"), "stopped": ("", "Stopped")},
+    "repair": {
+        "running": ("moves", "In progress"),
+        "suspended": ("waits", "Suspended"),
+        "done": ("done", "Done"),
+        "stopped": ("", "Stopped"),
+    },
     "outcome": {
         "failed": ("stops", "Failed"),
         "skipped": ("", "Skipped"),
@@ -60,6 +65,9 @@ REPAIR_TITLES = {
     "set_variables": "Change of variables",
     "move": "Move",
     "migrate": "Migration",
+    "modify": "Modification",
+    "delete": "Deletion",
+    "delete_evaluation": "Decision deletion",
 }
 _OPERATORS = {
     "=": "is",

@@ -100,7 +100,7 @@ def connect_parts(
     writer = BackupWriter(node, versions, settings, view_data, erasures)
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
-    rest = RestService(handlers, node, authorize, view.request if settings.has_view else None)
+    rest = RestService(handlers, node, authorize, view.request if settings.has_view else None, is_test=settings.is_test)
     http = ViewRoutes(
         view,
         ControlRoutes(node, resources, handlers),

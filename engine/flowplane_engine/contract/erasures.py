@@ -27,6 +27,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         has_key_conflict: restored data had one of those keys for what may be another instance. This cluster's later
             backups have that instance too.
         event_keys, variable_keys: where monitors found business keys. The latter are a process id and a path.
+        is_deletion: its `roots` are single instances and evaluations that clients have deleted (`erasure.deletions`).
         erased_at, clean_at: when the active view and the logs no longer had the data, by the machine's clock, or 0.
     """
 
@@ -44,6 +45,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     counts: dict[str, int] = {}
     erased_at: int = 0
     clean_at: int = 0
+    is_deletion: bool = False
 
 
 def make_digest(secret: bytes, value: str | int | list[str]) -> str:

@@ -87,7 +87,7 @@ class Deployments:
             if isinstance(model, Process):
                 self._install(name, model, waits[model.id])
             else:
-                self._install_resource(model)
+                self._install_resource(name, model)
         return [self._describe(name, model) for name, model in read]
 
     def _describe(self, name: str, model: Model) -> Deployed:
@@ -146,7 +146,7 @@ class Deployments:
                 return False
         return _content_of(latest) == _content_of(model)
 
-    def _install_resource(self, model: DecisionFile | Form) -> None:
+    def _install_resource(self, name: str, model: DecisionFile | Form) -> None:
         next_version, key = self._state.catalogue.next_version, self._state.next_key()
         resource: AddResource
         if isinstance(model, Form):
@@ -157,7 +157,7 @@ class Deployments:
                 for index, decision in enumerate(model.decisions)
             }
             version = next_version(ResourceKind.DMN_FILE, model.id)
-            resource = AddDecisions(key + len(decisions), version, model.xml, decisions)
+            resource = AddDecisions(key + len(decisions), version, model.xml, decisions, name)
         self.add_resource(resource)
         self._tokens.send(ALL_OTHERS, resource)
 

@@ -19,6 +19,7 @@ from flowplane_engine.core.deployments import Deployed
 from flowplane_engine.core.documents import NO_VARIABLES, join, merge
 from flowplane_engine.core.due_items import DueItemFailed
 from flowplane_engine.core.engine_base import EngineBase, ReceiptFailed
+from flowplane_engine.core.evaluations import record_evaluation
 from flowplane_engine.core.events import (
     MessageExpired,
     SealChanged,
@@ -97,10 +98,13 @@ class Engine(EngineBase):
         """Pad the log or, without padding, have every replica take a snapshot."""
         purge_log(self._tokens, padding, max_format)
 
-    def evaluate_decision(self, decision_id: str, decision_key: int, variables: bytes) -> tuple[Decision, Evaluation]:
-        """Evaluate a decision by its key, or else its latest version. This changes nothing."""
+    def evaluate_decision(
+        self, decision_id: str, decision_key: int, variables: bytes
+    ) -> tuple[Decision, Evaluation, int]:
+        """Evaluate a decision by its key, or else its latest version. The last result is the evaluation's key."""
         decision = self._deployments.find_decision(decision_id, decision_key)
-        return decision, evaluate(decision, Context(decode_json(variables), self.state.now))
+        evaluation = evaluate(decision, Context(decode_json(variables), self.state.now))
+        return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 
     # Process instances ----------------------------------------------------------------------------------------------
 

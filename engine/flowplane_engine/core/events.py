@@ -15,6 +15,7 @@ from enum import IntEnum
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.attachment_events import *  # noqa: F403
 from flowplane_engine.core.causes import MessageReceipt, ThrownError
+from flowplane_engine.core.decision_records import EvaluationRecord
 from flowplane_engine.core.event_base import Event as Event
 from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.partition_events import *  # noqa: F403 - all events are imported from here
@@ -307,10 +308,14 @@ class LoopEnded(Event, tag=27):
 
 
 class SignalBroadcast(Event, tag=28):
-    """A client has sent a signal, and got this key for it."""
+    """A client has sent a signal, and got this key for it. Or else the key is that of a decision's `evaluation`.
+
+    Earlier releases only take the key from this event, whereas a tag of its own would keep them from reading the log.
+    """
 
     key: int
     name: str
+    evaluation: EvaluationRecord | None = None
 
 
 class ClockSetBack(Event, tag=29):

@@ -14,6 +14,7 @@ from flowplane_engine.core import variables as documents
 from flowplane_engine.core.bindings import choose_decision, choose_form, choose_process
 from flowplane_engine.core.budgets import StepHeld
 from flowplane_engine.core.documents import NO_VARIABLES, merge
+from flowplane_engine.core.evaluations import record_evaluation
 from flowplane_engine.core.events import (
     CompensationStarted,
     IncidentReason,
@@ -242,10 +243,16 @@ class Execution:
             raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
         evaluation = evaluate(decision, context)
         if evaluation.failure:
+            record_evaluation(self._tokens, instance.key, decision, evaluation)
             raise CannotContinue(IncidentReason.EVALUATION, evaluation.failure)
         result = encode_json({call.result_name: evaluation.result})
         require_room(self._tokens, instance, result)
-        return lambda: self._tokens.complete(instance, result)
+
+        def complete() -> None:
+            record_evaluation(self._tokens, instance.key, decision, evaluation)
+            self._tokens.complete(instance, result)
+
+        return complete
 
     def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
         start, first = element.start, instance.first_child

@@ -77,6 +77,7 @@ class AddDecisions(_Request, tag=7):
     version: int
     content: bytes
     decisions: dict[str, tuple[int, int]]
+    resource_name: str = ""
 
 
 class AddForm(_Request, tag=8):

@@ -55,6 +55,10 @@ class Eraser:
     async def erase_instances(self, send: Send | None) -> bool:
         """Delete the trees that have ended, cancel the others with `send`, and return whether none is left."""
         database, ended, is_done = self._database, list[int](), True
+        for keys in self._search.find_deleted(database):
+            if keys:
+                removal.remove_deleted(database, self._events, keys)
+            await asyncio.sleep(0)
         for root in await _collect(self._search.find_roots(database)):
             tree = list_tree(database, root)
             if not any(is_running for _, is_running in tree):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import secrets
 import time
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final
@@ -11,11 +12,13 @@ from typing import TYPE_CHECKING, Final
 from msgspec.structs import replace
 
 from flowplane_engine.contract.changes import make_etag
-from flowplane_engine.contract.erasures import EVENT_LOG, Erasure, Purge
+from flowplane_engine.contract.erasures import EVENT_LOG, Erasure, Purge, make_digest
 from flowplane_engine.contract.protocol import Section
+from flowplane_engine.erasure.deletions import DeletionCollector, has_room, make_id
 from flowplane_engine.erasure.eraser import Eraser, Send, send_purge
-from flowplane_engine.erasure.removal import rewrite_file
-from flowplane_engine.erasure.search import Search
+from flowplane_engine.erasure.removal import remove_deleted, rewrite_file
+from flowplane_engine.erasure.schemas import ErasedCounts
+from flowplane_engine.erasure.search import Search, find_deletable, name_deletion
 from flowplane_engine.projection.database import count_rebuilds
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.clock import read_wall_ms
@@ -81,6 +84,7 @@ class Erasures:
         self._has_news = asyncio.Event()
         self._erased_mark, self._checked_event = "", 0
         self._rests_until = 0.0
+        self._collector = DeletionCollector(database)
         self._has_erased = asyncio.Event()
         self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
         self.reload()
@@ -94,6 +98,28 @@ class Erasures:
         """Store an erasure, and begin with it. Raises `OSError`."""
         self.entries.put(erasure)
         self._has_news.set()
+
+    def draft(self, now: int, own_sources: tuple[str, ...]) -> Erasure:
+        """Return an erasure that names nothing yet."""
+        secret = next((it.secret for it in self.entries.values()), secrets.token_bytes(32))
+        return Erasure(id=make_id(), created_at=now, secret=secret, key_sources=own_sources)
+
+    def delete(self, keys: list[int], own_sources: tuple[str, ...]) -> bool:
+        """Delete ended instances and evaluations, unless too many deletions are unfinished. Raises `OSError`."""
+        if not has_room(self.entries, len(keys)):
+            return False
+        if not (starts := find_deletable(self._database, keys)):
+            return True
+        erasure = self.draft(max(self._follower.as_of, *starts.values()), own_sources)
+        counts = dict.fromkeys(ErasedCounts.__annotations__, 0) | {"instance_count": len(starts)}
+        roots = {make_digest(erasure.secret, name_deletion(key)): start for key, start in starts.items()}
+        self._collector.add(self.entries, replace(erasure, roots=roots, counts=counts, is_deletion=True))
+        self._has_news.set()
+        # If the removal fails, the next pass must not wait.
+        open_id, self._collector.open_id = self._collector.open_id, ""
+        remove_deleted(self._database, self._events.database if self._events.exists else None, list(starts))
+        self._collector.open_id = open_id
+        return True
 
     def list_rewritten(self) -> tuple[str, ...]:
         """Return the ids of the unfinished erasures of which this view's files have no byte."""
@@ -124,6 +150,7 @@ class Erasures:
 
     async def wait_until_erased(self) -> None:
         """Return when the engine has also given up the running instances and messages that `prepare` has left."""
+        self._collector.open_id = ""
         erasures = [*self.entries.values(), *self._restored.entries]
         if erasures and not self._is_applied(self._make_mark(erasures)):
             await self._has_erased.wait()
@@ -138,6 +165,8 @@ class Erasures:
     async def apply(self) -> None:
         """Take the next step in this view's files."""
         self._reopen()
+        with suppress(OSError):
+            self._collector.close_if_due(self.entries)
         if not (erasures := self._list_due()) or not self._follower.is_complete:
             return
         mark, last_event = self._make_mark(erasures), self._events.last_number
@@ -177,7 +206,8 @@ class Erasures:
 
     def _list_due(self) -> list[Erasure]:
         """A standby follows the active view, because after a takeover it needs the rows to send the commands."""
-        return [it for it in self.entries.values() if it.erased_at or self.is_active]
+        closed = (it for it in self.entries.values() if it.id != self._collector.open_id)
+        return [it for it in closed if it.erased_at or self.is_active]
 
     def _make_mark(self, erasures: list[Erasure]) -> str:
         """Return a text that changes whenever the tables may have got something to erase."""

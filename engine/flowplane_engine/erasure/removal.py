@@ -45,6 +45,12 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
     delete_instances(database, list(zip(keys)))
 
 
+def remove_deleted(database: sqlite3.Connection, events: sqlite3.Connection | None, keys: list[int]) -> None:
+    """Delete ended instances and evaluations of decisions. No key is that of both."""
+    database.execute(f"DELETE FROM decision_instances WHERE evaluation {_LISTED}", (json.dumps(keys),))
+    remove_instances(database, events, keys)
+
+
 def _quotes_incident(stall: dict[str, Any], process_id: str, element_id: str, message: str) -> bool:
     place = stall.get("reason"), stall.get("process_id"), stall.get("element_id")
     return place == (Reason.INCIDENT, process_id, element_id) and message in str(stall["explanation"])

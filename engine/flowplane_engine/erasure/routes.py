@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import secrets
 from http import HTTPStatus
 from itertools import chain, islice
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
@@ -19,6 +18,8 @@ from flowplane_engine.erasure import schemas
 from flowplane_engine.erasure.search import Search, find_start, list_attachment_ids, list_tree
 from flowplane_engine.projection.database import key_range
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
+from flowplane_engine.queries.searches.instances import INSTANCES
+from flowplane_engine.queries.searches.pages import get
 from flowplane_engine.settings.retention import Periods, Retention
 from flowplane_engine.stalls.stall import count_of
 from flowplane_engine.support.clock import read_wall_ms
@@ -120,10 +121,10 @@ def _draft(
     # Nobody could narrow this search down, so it has no time limit.
     for file in filter(None, (database, events)):
         file.set_progress_handler(None, 0)
-    secret = next((it.secret for it in view.erasures.entries.values()), secrets.token_bytes(32))
     roots, monitors = {_find_root(request, key) for key in instances}, view.monitors.definitions.values()
     own = view.settings.own_sources
-    erasure = Erasure(id=f"er_{secrets.token_hex(8)}", created_at=request.now, secret=secret, key_sources=own)
+    erasure = view.erasures.draft(request.now, own)
+    secret = erasure.secret
     if business_key:
         erasure = replace(
             erasure,
@@ -170,7 +171,7 @@ def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure)
         return f"This would erase {count_of(count, 'instance')}, more than the confirmed {body.max_instances:,}."
     if running and not body.cancel_running:
         return f"This would erase {count_of(running, 'running instance')}. Wait, or confirm with cancel_running."
-    kept = [*request.view.erasures.entries.values(), erasure]
+    kept = [*(it for it in request.view.erasures.entries.values() if not it.is_deletion), erasure]
     if len(kept) > MAX_ERASURES or sum(len(it.roots) + len(it.attachments) for it in kept) > _MAX_ROOTS:
         return (
             f"A cluster keeps at most {MAX_ERASURES:,} erasures with {_MAX_ROOTS:,} top-level instances and documents. "
@@ -225,3 +226,30 @@ def delete_erasure(request: _Request) -> None:
         raise Refused("This erasure has not finished. Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("erasures"):
         request.view.erasures.entries.delete(erasure.id)
+
+
+def _delete_instance(request: _Request) -> None:
+    if get(INSTANCES, request)["state"] == "ACTIVE":
+        detail = f"The process instance {request.key} is active. Cancel it before you delete it."
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+    _delete(request)
+
+
+def _delete_evaluation(request: _Request) -> None:
+    query = "SELECT 1 FROM decision_instances WHERE evaluation = ? LIMIT 1"
+    if not request.database.execute(query, (int(request.name),)).fetchone():
+        raise not_found(f"No evaluation of a decision has the key {request.name}, or its history is no longer kept.")
+    _delete(request)
+
+
+def _delete(request: _Request) -> None:
+    with writing("deletion"):
+        if not request.view.erasures.delete([request.key], request.view.settings.own_sources):
+            detail = "Too many deletions wait for the logs to be cleaned. If this lasts, read the reports of erasures."
+            raise Refused(f"{detail} Nothing was changed.", HTTPStatus.SERVICE_UNAVAILABLE, "RESOURCE_EXHAUSTED")
+
+
+REST_ROUTES: Final = {
+    "POST /process-instances/{key}/deletion": _delete_instance,
+    "POST /decision-instances/{key}/deletion": _delete_evaluation,
+}

@@ -23,6 +23,11 @@ _EVENTS_AT_ONCE: Final = 50
 # An instance from a snapshot has the snapshot's time instead of its start.
 _START: Final = "coalesce((SELECT started_at FROM instances WHERE key = {} AND NOT is_partial), 0)"
 _ATTACHED: Final = select_ids("SELECT value FROM json_each(?1)")
+# What a client can delete: its key, and the query for its start. A restore may make an instance run again.
+_DELETABLE: Final = {
+    "key": "CASE WHEN is_partial THEN 0 ELSE started_at END FROM instances WHERE state != 'active'",
+    "evaluation": "evaluated_at FROM decision_instances WHERE number = 1",
+}
 
 
 class Search:
@@ -41,7 +46,8 @@ class Search:
         self._secrets = {it.secret for it in erasures}
         self._until = max(it.created_at for it in erasures)
         self._has_keys = any(it.business_key for it in erasures)
-        self._has_roots = any(it.roots for it in erasures)
+        self._has_roots = any(it.roots for it in erasures if not it.is_deletion)
+        self._has_deletions = any(it.is_deletion for it in erasures)
         self._event_keys = {path for it in erasures for path in it.event_keys}
         self._variable_keys = {place for it in erasures for place in it.variable_keys}
         self._by_digest: dict[str, list[Erasure]] = {}
@@ -90,6 +96,12 @@ class Search:
                 ON (instance, scope, name) = (key, key, ?) WHERE process_id = ? AND {self._may_match("value")}"""
             for rows in _scan(database, "key", query, (name, process_id)):
                 yield [key for _, key, it, time in rows if self.names(find_key(it, members), time, (process_id, path))]
+
+    def find_deleted(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of the instances and evaluations that clients have deleted."""
+        for column, query in _DELETABLE.items() if self._has_deletions else ():
+            for rows in _scan(database, column, query):
+                yield [key for key, time in rows if self.names(name_deletion(key), time)]
 
     def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of messages."""
@@ -175,6 +187,18 @@ def has_cases(database: sqlite3.Connection) -> bool:
 def list_attachment_ids(database: sqlite3.Connection, instances: list[int]) -> list[str]:
     """Return the ids of the attachments of instances. Those that are deleted may still be in a backup."""
     return [it for (it,) in database.execute(_ATTACHED, (json.dumps(instances),))]
+
+
+def name_deletion(key: int) -> int:
+    """Return what stands for a key in a deletion. The key itself would erase and cancel a whole tree."""
+    return -key
+
+
+def find_deletable(database: sqlite3.Connection, keys: list[int]) -> dict[int, int]:
+    """Return the starts of the ended instances and the evaluations among these keys."""
+    listed = "IN (SELECT value FROM json_each(?1))"
+    query = " UNION ALL ".join(f"SELECT {column}, {rest} AND {column} {listed}" for column, rest in _DELETABLE.items())
+    return dict(database.execute(query, (str(keys),)))
 
 
 def find_start(database: sqlite3.Connection, key: int) -> int:

@@ -37,8 +37,8 @@ class Expression:
 
     __slots__ = ("_run", "error", "is_constant", "is_recent", "text")
 
-    def __init__(self, text: str, functions: frozenset[str] = frozenset()) -> None:
-        """`functions` names the variables that it may call."""
+    def __init__(self, text: str, functions: frozenset[str] = frozenset(), *, is_cached: bool = True) -> None:
+        """`functions` names the variables that it may call. A client's text must not displace models from the cache."""
         self.is_recent = False
         self.text = text
         self.error = ""
@@ -47,7 +47,8 @@ class Expression:
         self.is_constant = not formula.startswith("=")
         if not self.is_constant:
             try:
-                self._run, self.is_recent = compile_text(formula[1:], functions)
+                read = compile_text if is_cached else compile_text.__wrapped__
+                self._run, self.is_recent = read(formula[1:], functions)
             except FeelSyntaxError as error:
                 self.error = str(error)
             except RecursionError:

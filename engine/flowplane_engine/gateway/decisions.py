@@ -26,7 +26,7 @@ class DecisionCalls:
         check_tenant(request.tenantId)
         variables = read_variables(request.variables)
         # Clients send -1 for no key.
-        decision, evaluation = await self._partition.submit(
+        decision, evaluation, key = await self._partition.submit(
             self._partition.engine.evaluate_decision, request.decisionId, max(request.decisionKey, 0), variables
         )
         response = gateway.EvaluateDecisionResponse(
@@ -41,6 +41,7 @@ class DecisionCalls:
             failedDecisionId=evaluation.decisions[-1].decision.id if evaluation.failure else "",
             failureMessage=evaluation.failure,
             tenantId=DEFAULT_TENANT,
+            decisionInstanceKey=key,
         )
         if response.ByteSize() > MAX_RESPONSE_BYTES:
             # Clients refuse a larger response, and the explanation repeats the values.

@@ -1,4 +1,4 @@
-"""Calls that read deployed processes and forms. Only REST has them."""
+"""Calls that read deployed processes, decisions and forms. Only REST has them."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import msgspec
 from flowplane_engine.bpmn.forms import read_start_form
 from flowplane_engine.core.bindings import choose_form
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.requests import AddForm
+from flowplane_engine.core.requests import AddDecisions, AddForm
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.own_protocol import Found
 
@@ -32,6 +32,20 @@ class DefinitionCalls:
         """Return the file of a process version, as it was deployed."""
         async with self._partition.reading() as state:
             return Found(_find_process(state, request.key).xml)
+
+    async def get_decision_xml(self, request: Lookup) -> Found:
+        """Return the file that has a version of a decision."""
+        async with self._partition.reading() as state:
+            if (file := state.resources.decisions.get(request.key)) is None:
+                raise CommandRejected(RejectionCode.NOT_FOUND, f"No decision with the key {request.key} is deployed.")
+            return Found(file.content)
+
+    async def get_decision_file_xml(self, request: Lookup) -> Found:
+        """Return a version of a DMN file."""
+        async with self._partition.reading() as state:
+            if not isinstance(file := state.resources.by_key.get(request.key), AddDecisions):
+                raise CommandRejected(RejectionCode.NOT_FOUND, f"No DMN file with the key {request.key} is deployed.")
+            return Found(file.content)
 
     async def get_start_form(self, request: Lookup) -> Found:
         """Return the form that a process's start event links or embeds."""

@@ -12,6 +12,7 @@ from flowplane_engine.gateway.definitions import DefinitionCalls
 from flowplane_engine.gateway.deletions import DeletionCalls
 from flowplane_engine.gateway.deployments import DeploymentCalls
 from flowplane_engine.gateway.events import EventCalls
+from flowplane_engine.gateway.expressions import ExpressionCalls
 from flowplane_engine.gateway.instances import InstanceCalls
 from flowplane_engine.gateway.jobs import JobCalls
 from flowplane_engine.gateway.starts import StartCalls
@@ -59,6 +60,9 @@ def partition_handlers(partition: Partition) -> Handlers:
         **AttachmentCalls(partition).handlers,
         "GetProcessXml": definitions.get_process_xml,
         "CheckUnused": deletions.check_unused,
+        "GetDecisionXml": definitions.get_decision_xml,
+        "GetDecisionFileXml": definitions.get_decision_file_xml,
+        "EvaluateExpression": ExpressionCalls(partition).evaluate,
         "GetStartForm": definitions.get_start_form,
         "GetForm": definitions.get_form,
         "GetUserTask": tasks.get,

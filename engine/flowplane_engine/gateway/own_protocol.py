@@ -126,6 +126,14 @@ class ConditionEvaluation(OwnMessage):
     variables: bytes
 
 
+class ExpressionEvaluation(OwnMessage):
+    """An expression, which also sees the variables of the element instance with this key, unless that is 0."""
+
+    key: int
+    text: str
+    variables: bytes
+
+
 class StartedInstances(OwnMessage):
     """The keys of each instance's process version and of the instance."""
 
@@ -233,6 +241,9 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     **ATTACHMENT_CALLS,
     "GetProcessXml": (Lookup, Found),
     "CheckUnused": (Lookup, Done),
+    "GetDecisionXml": (Lookup, Found),
+    "GetDecisionFileXml": (Lookup, Found),
+    "EvaluateExpression": (ExpressionEvaluation, Found),
     "GetStartForm": (Lookup, Found),
     "GetForm": (Lookup, Found),
     "GetUserTask": (Lookup, Found),

@@ -34,6 +34,7 @@ _KEY_FIELDS: Final = {
     "UpdateJobRetries": "jobKey",
     "UpdateJobTimeout": "jobKey",
     **dict.fromkeys(("GetProcessXml", "GetStartForm", "GetForm", "ApplyModification", "DeliverMessage"), "key"),
+    **dict.fromkeys(("GetDecisionXml", "GetDecisionFileXml", "EvaluateExpression"), "key"),
     **dict.fromkeys(("GetUserTask", "GetUserTaskForm", "SearchUserTaskVariables"), "key"),
     **dict.fromkeys(("ChangeUserTask", "CompleteUserTask", "ActivateAdHocElements"), "key"),
 }

@@ -1,4 +1,4 @@
-"""The order and the pages of searches. Each partition selects candidates, and the gateway cuts the page. Pure."""
+"""The pages of searches without the view. Each partition selects candidates, and the gateway cuts the page. Pure."""
 
 from __future__ import annotations
 

@@ -58,7 +58,7 @@ class UserTaskCalls:
             return describe_form(_find_row(state, request.key).form)
 
     async def search(self, request: PartitionSearch) -> Matches:
-        """Search the open tasks. One that begins or changes meanwhile may be missed."""
+        """Scan the open tasks, in place of the view. One that begins or changes meanwhile may be missed."""
         async with self._searching, self._partition.reading() as state:
             rows = (UserTaskRow(job, state.resources) for job in list_user_tasks(state))
             return await _find_matches(rows, request.search, TASK_FILTERS)

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.contract.protocol import LogRange, Progress
     from flowplane_engine.log.client import LogAccess
+    from flowplane_engine.projection.tasks_and_decisions import TasksAndDecisions
 
 logger = logging.getLogger(__name__)
 
@@ -216,10 +217,19 @@ class Follower:
             return False
         if projection.position < log.first - 1 and not (self.may_skip() and await self._restore(projection, log)):
             return False
+        if not await self._store_records(projection, partition, log.last):
+            return False
+        # These are behind only after an upgrade.
+        tasks, last = projection.tasks, projection.position
+        if tasks.position < log.first - 1 and not await self._restore(tasks, log, last):
+            return False
+        return await self._store_records(tasks, partition, last)
+
+    async def _store_records(self, projection: Projection | TasksAndDecisions, partition: int, last: int) -> bool:
         reader, position = RecordReader(), projection.position
-        while position < log.last:
+        while position < last:
             batches, start, stored = [], position, None
-            for message in await self._fetch_many(partition, position, log.last):
+            for message in await self._fetch_many(partition, position, last):
                 if (found := frames.unwrap(message)) is None or found[0] != position + 1:
                     break
                 position += 1
@@ -253,10 +263,10 @@ class Follower:
         self._verified.add(partition)
         return True
 
-    async def _restore(self, projection: Projection, log: LogRange) -> bool:
+    async def _restore(self, projection: Projection | TasksAndDecisions, log: LogRange, last: int = 2**63) -> bool:
         """Continue from the oldest snapshot that the log follows, which leaves the most history."""
         for position, path in sorted(list_snapshots(Path(log.snapshots)).items()):
-            if position >= log.first - 1:
+            if log.first - 1 <= position <= last:
                 try:
                     state = read_snapshot(path, position).state
                 except (OSError, ValueError, SnapshotDamaged):

@@ -21,6 +21,8 @@ SHORTENED: Final = 2
 ON_SHORTENING: Final = f"UPDATE OF is_partial ON instances WHEN new.is_partial = {SHORTENED}"
 # Generous, so that no tree is underestimated. It includes indexes and the exports' journals.
 ROW_BYTES: Final = 300
+# For each list that a user task is on.
+LISTED_BYTES: Final = 200
 _LARGE_SHARE: Final = 0.1
 _CANCELLED_SHARE: Final = 0.25
 _SAMPLE_BYTES: Final = 100_003
@@ -40,6 +42,9 @@ _TREE: Final = "(SELECT key FROM instances WHERE root = ?1 UNION ALL SELECT ?1)"
 _MEASURE: Final = f"""
 UPDATE tree_sizes SET has_changed = 0, size = (SELECT count(*) * {ROW_BYTES} FROM elements WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + length(CAST(value AS BLOB))) FROM variables WHERE instance IN {_TREE})
+    + (SELECT total(size) FROM decision_instances WHERE instance IN {_TREE})
+    + (SELECT total({ROW_BYTES} + length(headers) + {LISTED_BYTES} * (SELECT count(*) FROM task_lists WHERE task = key))
+        FROM user_tasks WHERE instance IN {_TREE})
 WHERE root = ?1"""
 _NEXT_SIZES: Final = f"""
 SELECT key, (SELECT count(*) * {ROW_BYTES} FROM elements WHERE instance = i.key)
@@ -156,6 +161,8 @@ class LargeTrees:
                     ("jobs", "owner"),
                     ("subscriptions", "owner"),
                     ("correlations", "element"),
+                    ("user_tasks", "owner"),
+                    ("decision_instances", "owner"),
                     ("unsent_spans", "element"),
                     ("failed_attempts", "element"),
                 ):

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
-from flowplane_engine.projection import search_tables
+from flowplane_engine.projection import search_tables, task_tables
 from flowplane_engine.projection.gaps import MAX_GAPS
 
 if TYPE_CHECKING:
@@ -80,6 +80,7 @@ MIGRATIONS: Final = {
         ),
     ),
     5: Migration(search_tables.TABLES, {"job": "INT"}, search_tables.STATEMENTS),
+    6: Migration(task_tables.TABLES, statements=task_tables.STATEMENTS),
     # `is_erased`: the engine is yet to delete it. A reference outlives its variable's value, for erasures.
     9: Migration(
         tables={

@@ -15,11 +15,12 @@ from flowplane_engine.projection.elements import Elements
 from flowplane_engine.projection.gaps import add_gap, list_gaps
 from flowplane_engine.projection.jobs import ADD_MISSING_JOBS
 from flowplane_engine.projection.subscriptions import ADD_MISSING_SUBSCRIPTIONS
+from flowplane_engine.projection.tasks_and_decisions import TasksAndDecisions
 from flowplane_engine.projection.waits import Waits
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Callable, Iterable, Iterator
+    from collections.abc import Callable, Iterable, Iterator, Sequence
 
     from flowplane_engine.storage.records import StoredBatch
 
@@ -80,8 +81,9 @@ class Projection:
         query = "SELECT position, checksum, time FROM partitions WHERE id = ?"
         stored: tuple[int, int, int] = database.execute(query, (partition,)).fetchone() or (0, 0, 0)
         self.position, self.checksum, self._elements.now = stored
+        self.tasks = TasksAndDecisions(database, partition, self.position)
 
-    def store_batches(self, batches: Iterable[StoredBatch], position: int, checksum: int = 0) -> None:
+    def store_batches(self, batches: Sequence[StoredBatch], position: int, checksum: int = 0) -> None:
         """Store the batches that end with the record at this position."""
         elements = self._elements
         with transaction(self._database):
@@ -96,6 +98,8 @@ class Projection:
                     self._store(some, None)
             elements.jobs.store()
             elements.aggregates.store(self._database)
+            if self.tasks.position == self.position:
+                self.tasks.apply(batches, position)
             self._store_position(position, checksum)
 
     def restore(self, state: memoryview, position: int) -> Iterator[None]:
@@ -137,7 +141,8 @@ class Projection:
             database.execute(_DELETE_MISSING, (tables.now, low, tables.last_key))
             database.execute("DROP TABLE restored")
             self._elements.end_batch()
-            self._store_position(position, 0)
+        yield from self.tasks.restore(state, position)
+        self._store_position(position, 0)
 
     def _is_buffered(self, batch: StoredBatch) -> bool:
         return self._unbuffered.isdisjoint(map(type, batch.events))

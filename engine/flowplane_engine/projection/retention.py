@@ -47,7 +47,7 @@ def delete_old(
     for outcome, is_troubled in _OUTCOMES:
         while _delete_instances(database, outcome, now - (troubled_ms if is_troubled else completed_ms)):
             yield
-    while _delete_messages(database, now - messages_ms):
+    while _delete_evaluations(database, now - completed_ms) or _delete_messages(database, now - messages_ms):
         yield
     with transaction(database):
         _merge_pace(database, now - _PACE_BY_MINUTE_MS)
@@ -71,8 +71,9 @@ def make_room(
     `measure_exempt` returns the bytes that do not count. They may grow meanwhile.
     """
     for outcome, _ in _OUTCOMES:
-        while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_instances(
-            database, outcome, now + 1
+        while measure_bytes(database)[0] > max_bytes + measure_exempt() and (
+            _delete_evaluations(database, _find_oldest(database, outcome) or now + 1)
+            or _delete_instances(database, outcome, now + 1)
         ):
             # Messages are kept as far back as the instances that they belong to.
             (oldest,) = database.execute("SELECT min(started_at) FROM instances WHERE state = 'completed'").fetchone()
@@ -101,6 +102,18 @@ def delete_instances(database: sqlite3.Connection, keys: Sequence[tuple[int]]) -
         # Afterwards, so that an export can count the instances whose spans it loses.
         for table in TRACE_TABLES:
             database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
+
+
+def _find_oldest(database: sqlite3.Connection, outcome: str) -> int:
+    query = f"SELECT started_at FROM instances WHERE {outcome} ORDER BY started_at LIMIT 1"
+    return int((database.execute(query).fetchone() or (0,))[0])
+
+
+def _delete_evaluations(database: sqlite3.Connection, before: int) -> bool:
+    """The evaluation of a decision outside any instance counts as a completed instance."""
+    old = "SELECT evaluation FROM decision_instances WHERE instance IS NULL AND evaluated_at < ? ORDER BY evaluated_at"
+    query = f"DELETE FROM decision_instances WHERE evaluation IN ({old} LIMIT {_AT_ONCE})"
+    return bool(database.execute(query, (before,)).rowcount)
 
 
 def _delete_messages(database: sqlite3.Connection, before: int) -> bool:

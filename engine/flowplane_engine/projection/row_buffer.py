@@ -13,6 +13,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 from msgspec.structs import astuple
 
+from flowplane_engine.projection.rows import to_json
+
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Sequence
@@ -130,7 +132,7 @@ class RowBuffer:
 
     def read_ending(self, keys: list[int]) -> None:
         """Read stored elements that will end before the next `store`. Their flows and attempts count from zero."""
-        for key, instance, parent, step, since, wait, name in self._execute(_READ_ENDING, (_to_json(keys),)):
+        for key, instance, parent, step, since, wait, name in self._execute(_READ_ENDING, (to_json(keys),)):
             self.elements[key] = ElementRow(key, instance, parent, step, 0, since, 0)
             self._ending.add(key)
             if wait is not None:
@@ -173,7 +175,7 @@ class RowBuffer:
         """Bring the tables up to date."""
         self.store_history()
         if self.ending_waits:
-            self._execute(_DELETE_WAITS, (_to_json(list(self.ending_waits)),))
+            self._execute(_DELETE_WAITS, (to_json(list(self.ending_waits)),))
             self.ending_waits.clear()
         if self.waits:
             self._write(_ADD_WAITS, list(map(astuple, self.waits.values())))
@@ -190,10 +192,6 @@ class RowBuffer:
             while len(rows) - start >= count:
                 self._execute(_expand(statement, width, count), list(chain.from_iterable(rows[start : start + count])))
                 start += count
-
-
-def _to_json(keys: list[int]) -> str:
-    return msgspec.json.encode(keys).decode()
 
 
 @cache

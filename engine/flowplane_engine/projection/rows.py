@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
+import msgspec
+
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
@@ -33,3 +35,8 @@ def convert(name: str, value: Any) -> Any:
     if name.endswith("_at"):
         return to_datetime(value)
     return bool(value) if name.startswith("is_") else value
+
+
+def to_json(value: object) -> str:
+    """Return JSON for a column, or for `json_each`."""
+    return msgspec.json.encode(value).decode()

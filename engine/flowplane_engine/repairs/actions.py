@@ -139,12 +139,16 @@ class Move(Action, tag="move", kw_only=True):
     source: Annotated[_Id, about("For `move`: the id of the element that the tokens leave.")]
     target: Annotated[_Id, about("For `move`: the id of the element that they go to.")]
 
+    @property
+    def instruction(self) -> dict[str, Any]:
+        """The move as the engine's REST interface takes it."""
+        return {"sourceElementInstruction": {"sourceElementId": self.source}, "targetElementId": self.target}
+
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
         if not self._has_token(database, instance, 2**63 - 1):
             raise NothingToDo(f"It has no token at {self.source!r}.")
-        move = {"sourceElementInstruction": {"sourceElementId": self.source}, "targetElementId": self.target}
-        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=[move])]
+        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=[self.instruction])]
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
@@ -177,7 +181,33 @@ class Migrate(Action, tag="migrate", kw_only=True):
         )
 
 
+class Modify(Action, tag="modify", kw_only=True):
+    """Makes those of several moves for which the instance has a token, in one step."""
+
+    moves: list[Move]
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        if not (moves := [it.instruction for it in self.moves if it.find_problem(database, instance, 2**63 - 1)]):
+            raise NothingToDo("It has no token at any of the sources.")
+        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=moves)]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        return next(filter(None, (it.find_problem(database, instance, last_key) for it in self.moves)), "")
+
+
+class Delete(Action, tag="delete", kw_only=True):
+    """Deletes the history of an instance that has ended. That needs no command, and so no plan."""
+
+
+class DeleteEvaluation(Delete, tag="delete_evaluation", kw_only=True):
+    """Its items are evaluations of decisions."""
+
+
 AnyAction: TypeAlias = Retry | Cancel | SetVariables | Move | Migrate
+# Only batch operations have the others. The right to repair must not include that to delete.
+StoredAction: TypeAlias = AnyAction | Modify | Delete | DeleteEvaluation
 
 
 def _command(method: str, path: str, **body: Any) -> Command:

@@ -17,8 +17,9 @@ from flowplane_engine.queries.instances import select_incidents, select_instance
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found
 from flowplane_engine.repairs import schemas
-from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry
+from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry, StoredAction
 from flowplane_engine.repairs.dry_runs import describe_preview
+from flowplane_engine.repairs.runner import UNFINISHED
 from flowplane_engine.repairs.schemas import MAX_INSTANCES
 
 if TYPE_CHECKING:
@@ -29,17 +30,19 @@ _LASTING_FILTERS: Final = ("process", "definition", "key", "root", "started_afte
 _COUNTS: Final = ", ".join(
     f"(SELECT count(*) FROM repair_items WHERE state IN ({states}) AND repair = r.id) AS {name}_count"
     for name, states in (
-        ("pending", "'pending', 'sent'"),
+        ("pending", UNFINISHED),
         ("succeeded", "'succeeded'"),
         ("failed", "'failed'"),
         ("skipped", "'skipped'"),
     )
 )
 _REPAIR: Final = f"""
-SELECT *, CASE WHEN pending_count THEN 'running' WHEN stopped_at THEN 'stopped' ELSE 'done' END AS state
+SELECT *, CASE WHEN EXISTS (SELECT 1 FROM repair_items WHERE state = 'suspended' AND repair = id) THEN 'suspended'
+    WHEN pending_count THEN 'running' WHEN stopped_at THEN 'stopped' ELSE 'done' END AS state
 FROM (SELECT id, type, requested_by, created_at, stopped_at, {_COUNTS} FROM repairs r WHERE id = ?)"""
-_ITEM: Final = """
-SELECT instance AS instance_key, replace(state, 'sent', 'pending') AS state, message
+_OUTCOME: Final = f"CASE WHEN state IN ({UNFINISHED}) THEN 'pending' ELSE state END"
+_ITEM: Final = f"""
+SELECT instance AS instance_key, {_OUTCOME} AS state, message
 FROM repair_items WHERE rowid = ?"""
 
 
@@ -48,12 +51,12 @@ class _View(ReadSide, Protocol):
     previews: Previews
 
 
-_Request: TypeAlias = FeatureRequest[_View]
-route = Router[_Request]()
+RepairRequest: TypeAlias = FeatureRequest[_View]
+route = Router[RepairRequest]()
 
 
 @route("POST", "repairs", proxy_status=HTTPStatus.ACCEPTED)
-def start_repair(request: _Request, body: schemas.NewRepair) -> schemas.Repair | schemas.DryRun:
+def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Repair | schemas.DryRun:
     """Repair one or many instances.
 
     Poll the repair at `Location` until its `state` is not `running`.
@@ -74,10 +77,15 @@ def start_repair(request: _Request, body: schemas.NewRepair) -> schemas.Repair |
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    return _describe(request, add_repair(request, _narrow(request, body, instances), instances, body.requested_by))
+
+
+def add_repair(request: RepairRequest, action: StoredAction, instances: list[int], requested_by: str = "") -> int:
+    """Store a repair, and return its id. Raises `Refused`."""
     if not request.view.repairs.make_room(len(instances)):
         detail = "Too many repairs are running. Nothing was changed. Wait for them, or stop some."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
-    return _describe(request, request.view.repairs.add(_narrow(request, body, instances), instances, body.requested_by))
+    return request.view.repairs.add(action, instances, requested_by)
 
 
 def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:
@@ -96,7 +104,7 @@ def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:
     raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
 
 
-def _narrow(request: _Request, body: schemas.NewRepair, instances: list[int]) -> AnyAction:
+def _narrow(request: RepairRequest, body: schemas.NewRepair, instances: list[int]) -> AnyAction:
     """Keep a retry to the incidents that its filter means, because their instances may have others too."""
     action = body.action
     if not (isinstance(action, Retry) and body.filter and (selected := select_incidents(request, body.filter))):
@@ -107,7 +115,7 @@ def _narrow(request: _Request, body: schemas.NewRepair, instances: list[int]) ->
     return msgspec.structs.replace(action, incidents=keys)
 
 
-def _select(request: _Request, wanted: schemas.InstanceFilter) -> list[int]:
+def _select(request: RepairRequest, wanted: schemas.InstanceFilter) -> list[int]:
     # Ignoring these would repair more instances than the caller means.
     if wanted.limit or wanted.cursor or wanted.order:
         raise Refused("A repair's filter takes no limit, cursor or order. Give the keys of the instances instead.")
@@ -123,7 +131,7 @@ def _select(request: _Request, wanted: schemas.InstanceFilter) -> list[int]:
     return [key for _, key in found]
 
 
-def _describe(request: _Request, repair: int) -> schemas.Repair:
+def _describe(request: RepairRequest, repair: int) -> schemas.Repair:
     found: list[schemas.Repair] = read_rows(request.database, _REPAIR, (repair,))
     if not found:
         raise not_found(f"The view has no repair {repair}.")
@@ -131,29 +139,29 @@ def _describe(request: _Request, repair: int) -> schemas.Repair:
 
 
 @route("GET", "repairs")
-def list_repairs(request: _Request, query: PageQuery) -> Page[schemas.Repair]:
+def list_repairs(request: RepairRequest, query: PageQuery) -> Page[schemas.Repair]:
     """List repairs, the newest first."""
     return Listing("repairs", ("id", "id"), is_descending=True).read(request.database, query, _REPAIR)
 
 
 @route("GET", "repairs/{repair_id}")
-def get_repair(request: _Request) -> schemas.Repair:
+def get_repair(request: RepairRequest) -> schemas.Repair:
     """Read a repair's progress."""
     return _describe(request, request.key)
 
 
 @route("GET", "repairs/{repair_id}/instances")
-def list_outcomes(request: _Request, query: schemas.OutcomeQuery) -> Page[schemas.Outcome]:
+def list_outcomes(request: RepairRequest, query: schemas.OutcomeQuery) -> Page[schemas.Outcome]:
     """List a repair's instances."""
     _describe(request, request.key)
     listing = Listing("repair_items", ("instance", "rowid"))
     listing.require("repair = ?", request.key)
-    listing.filter("replace(state, 'sent', 'pending') = ?", query.state)
+    listing.filter(f"{_OUTCOME} = ?", query.state)
     return listing.read(request.database, query, _ITEM)
 
 
 @route("POST", "repairs/{repair_id}/stop")
-def stop_repair(request: _Request) -> schemas.Repair:
+def stop_repair(request: RepairRequest) -> schemas.Repair:
     """Stop a repair.
 
     The repair skips the instances that it has not begun with.

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import closing
+from contextlib import closing, suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
@@ -12,7 +12,7 @@ import msgspec
 from flowplane_engine.core.seal import SEALED_REASON
 from flowplane_engine.projection.database import count_rebuilds, transaction
 from flowplane_engine.projection.retention import TROUBLED_MS
-from flowplane_engine.repairs.actions import AnyAction, Cancel, NothingToDo, RepairFailed, Retry
+from flowplane_engine.repairs.actions import Cancel, Delete, Modify, NothingToDo, RepairFailed, Retry, StoredAction
 from flowplane_engine.support.times import MINUTE, SECOND
 
 if TYPE_CHECKING:
@@ -22,7 +22,8 @@ if TYPE_CHECKING:
     from flowplane_engine.contract.protocol import Command, Response
     from flowplane_engine.projection.follower import Follower
 
-# The log does not have these, so a rebuild keeps them. An item is pending, sent, succeeded, failed or skipped.
+# The log does not have these, so a rebuild keeps them. An item is pending, suspended, sent, succeeded, failed or
+# skipped.
 _TABLES: Final = """
 CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, action BLOB, requested_by TEXT,
     created_at INT, stopped_at INT, rebuilds INT);
@@ -30,19 +31,24 @@ CREATE TABLE IF NOT EXISTS repair_items (repair INT, instance INT, state TEXT, c
     message TEXT, PRIMARY KEY (repair, instance));
 CREATE INDEX IF NOT EXISTS repair_items_by_state ON repair_items (state, repair);
 """
-_ITEMS: Final = """
+_OF_TYPES: Final = """
 SELECT repair, instance, changed_at, last_key FROM repair_items
-WHERE state = ? ORDER BY repair DESC, rowid DESC LIMIT ?"""
+WHERE state = ? AND repair IN (SELECT id FROM repairs WHERE type {} ('delete', 'delete_evaluation'))
+ORDER BY repair DESC, rowid DESC LIMIT ?"""
+_ITEMS: Final = _OF_TYPES.format("NOT IN")
+_DELETIONS: Final = _OF_TYPES.format("IN")
+UNFINISHED: Final = "'pending', 'suspended', 'sent'"
 _LAST_KEY: Final = """
 SELECT max(key)
 FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
-_IS_RUNNING: Final = "EXISTS (SELECT 1 FROM repair_items WHERE state IN ('pending', 'sent') AND repair = id)"
+_IS_RUNNING: Final = f"EXISTS (SELECT 1 FROM repair_items WHERE state IN ({UNFINISHED}) AND repair = id)"
 _OUTDATED: Final = f"SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1) AND {_IS_RUNNING}"
 # Every view and every backup has them all.
 MAX_REPAIRS: Final = 2000
 MAX_ITEMS: Final = 1_000_000
 _ENDED: Final = f"""
 SELECT id, (SELECT count(*) FROM repair_items WHERE repair = id) FROM repairs WHERE NOT {_IS_RUNNING} ORDER BY id"""
+_DELETED_AT_ONCE: Final = 200
 _AT_ONCE: Final = 20
 # With the above, at most 200 instances a second, which leaves the engine to its clients.
 _PAUSE_SECONDS: Final = 0.1
@@ -56,18 +62,25 @@ _MAX_CHECKED: Final = 2000
 # A worker that fails again does so soon.
 _RETRY_SETTLES_MS: Final = 2 * SECOND
 _PATIENCE_MS: Final = 10 * SECOND
+STOPPED: Final = "The repair was stopped."
 
 
 class RepairRunner:
     """Sends each instance's commands at most once. If their outcome is not known, the view decides."""
 
     def __init__(
-        self, database: sqlite3.Connection, follower: Follower, send: Callable[[Command], Awaitable[Response]]
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        send: Callable[[Command], Awaitable[Response]],
+        delete: Callable[[list[int]], bool],
     ) -> None:
+        """`delete` returns false while deletions have to wait."""
         database.executescript(_TABLES)
         self._database = database
         self._follower = follower
         self._send = send
+        self._delete = delete
         self.is_sending = False
         self._has_work = asyncio.Event()
 
@@ -88,13 +101,13 @@ class RepairRunner:
             database.executemany("DELETE FROM repairs WHERE id = ?", deleted)
         return True
 
-    def add(self, action: AnyAction, instances: Sequence[int], requested_by: str) -> int:
+    def add(self, action: StoredAction, instances: Sequence[int], requested_by: str) -> int:
         """Store a repair and return its id."""
         now, kind = self._follower.progress.now, action.__struct_config__.tag
         with transaction(self._database):
             rebuilds = count_rebuilds(self._database)
             # Releases before 1.7.0 cannot read this action. The complement makes them stop the repair as outdated.
-            if isinstance(action, Retry) and action.incidents is not None:
+            if isinstance(action, Modify | Delete) or (isinstance(action, Retry) and action.incidents is not None):
                 rebuilds = ~rebuilds
             values = kind, msgspec.json.encode(action), requested_by, now, rebuilds
             repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL, ?)", values).lastrowid
@@ -108,10 +121,17 @@ class RepairRunner:
     def stop(self, repair: int) -> None:
         """Skip the instances that a repair has not begun with."""
         with transaction(self._database):
-            skip = "UPDATE repair_items SET state = 'skipped', message = ? WHERE state = 'pending' AND repair = ?"
-            if self._database.execute(skip, ("The repair was stopped.", repair)).rowcount:
+            skip = """UPDATE repair_items SET state = 'skipped', message = ?
+                WHERE state IN ('pending', 'suspended') AND repair = ?"""
+            if self._database.execute(skip, (STOPPED, repair)).rowcount:
                 values = self._follower.progress.now, repair
                 self._database.execute("UPDATE repairs SET stopped_at = ? WHERE id = ?", values)
+
+    def suspend(self, repair: int, *, is_suspended: bool = True) -> None:
+        """Keep the instances that a repair has not begun with waiting, or go on with them."""
+        states = ("suspended", "pending") if is_suspended else ("pending", "suspended")
+        self._database.execute("UPDATE repair_items SET state = ? WHERE state = ? AND repair = ?", (*states, repair))
+        self._has_work.set()
 
     def delete_old(self, now: int) -> None:
         """Delete the repairs that are older than the instances that they were for."""
@@ -134,7 +154,7 @@ class RepairRunner:
             self._stop_outdated()
             sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
             pending = self._database.execute(_ITEMS, ("pending", _AT_ONCE)).fetchall()
-            if not sent and not pending:
+            if not self._delete_some() and not sent and not pending:
                 await self._has_work.wait()
                 continue
             follower, self.is_sending = self._follower, True
@@ -153,6 +173,17 @@ class RepairRunner:
                 await asyncio.gather(*(self._carry_out(*plan) for plan in plans))
             self.is_sending = False
             await asyncio.sleep(_PAUSE_SECONDS)
+
+    def _delete_some(self) -> bool:
+        """Go on with the deletions, and return whether there were any. Repeating one does no harm."""
+        items = self._database.execute(_DELETIONS, ("pending", _DELETED_AT_ONCE)).fetchall()
+        # A full disk makes them wait too.
+        with suppress(OSError):
+            if items and self._follower.state == "current" and self._delete([key for _, key, *_ in items]):
+                with transaction(self._database):
+                    for repair, key, *_ in items:
+                        self._mark(repair, key, "succeeded")
+        return bool(items)
 
     async def _cancel_unseen(self, repair: int, instance: int) -> None:
         """Cancel an instance whose present the view does not have. The engine's answer decides."""
@@ -173,13 +204,13 @@ class RepairRunner:
                 ("The view was rebuilt, so the outcome is not known.", repair),
             )
 
-    def _read_actions(self, repairs: set[int]) -> dict[int, AnyAction]:
+    def _read_actions(self, repairs: set[int]) -> dict[int, StoredAction]:
         """A repair whose action cannot be read fails, so that the view and the other repairs go on."""
-        actions: dict[int, AnyAction] = {}
+        actions: dict[int, StoredAction] = {}
         for repair in repairs:
             (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
             try:
-                actions[repair] = msgspec.json.decode(content or b"", type=AnyAction)
+                actions[repair] = msgspec.json.decode(content or b"", type=StoredAction)
             except (msgspec.MsgspecError, UnicodeError):
                 self._database.execute(
                     "UPDATE repair_items SET state = 'failed', message = ? "
@@ -188,7 +219,7 @@ class RepairRunner:
                 )
         return actions
 
-    def _plan(self, action: AnyAction, repair: int, instance: int) -> list[Command]:
+    def _plan(self, action: StoredAction, repair: int, instance: int) -> list[Command]:
         database = self._database
         try:
             found = database.execute("SELECT state FROM instances WHERE key = ?", (instance,)).fetchone()
@@ -214,7 +245,7 @@ class RepairRunner:
         if commands:
             self._mark(repair, instance, "sent")
 
-    def _check(self, action: AnyAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
+    def _check(self, action: StoredAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
         age = self._follower.as_of - sent_at
         # Far below zero, the clock has moved backwards.
         if -MINUTE < age <= (_RETRY_SETTLES_MS if isinstance(action, Retry) else 0):

@@ -15,7 +15,7 @@ from flowplane_engine.gateway.arguments import check_tenant, invalid_argument, r
 Int64: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
 Int32: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**31), le=2**31 - 1)]
 EMPTY: Final = msgspec.Raw(b"{}")
-# Clients expect a key for an evaluation, which this engine does not store.
+# Clients expect a key for an evaluation of conditions, which this engine does not store.
 NO_KEY: Final = "0"
 
 # A later client sends its new members with these values as long as its user does not set them.

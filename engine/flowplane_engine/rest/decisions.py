@@ -1,4 +1,4 @@
-"""Evaluates decisions."""
+"""Evaluates decisions, and reads their definitions and past evaluations."""
 
 from __future__ import annotations
 
@@ -6,10 +6,13 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.rest.bodies import NO_KEY, BodyWithVariables, Int64
+from flowplane_engine.rest.bodies import BodyWithVariables, Int64
+from flowplane_engine.rest.deployments import look_up
+from flowplane_engine.rest.reads import search_view
+from flowplane_engine.rest.request import RestRequest
 
 if TYPE_CHECKING:
-    from flowplane_engine.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.rest.request import RestRoutes
 
 
 class _DecisionBody(BodyWithVariables):
@@ -23,16 +26,17 @@ async def _evaluate(request: RestRequest) -> dict[str, Any]:
         decisionId=body.decision_definition_id, decisionKey=body.decision_definition_key, variables=body.text
     )
     result: gateway.EvaluateDecisionResponse = await request.call("EvaluateDecision", evaluation)
+    key = str(result.decisionInstanceKey)
     return {
         **_describe_decision(result),
         "decisionRequirementsId": result.decisionRequirementsId,
         "decisionRequirementsKey": str(result.decisionRequirementsKey),
         "failedDecisionDefinitionId": result.failedDecisionId or None,
         "failureMessage": result.failureMessage or None,
-        "decisionEvaluationKey": NO_KEY,
-        "decisionInstanceKey": NO_KEY,
+        "decisionEvaluationKey": key,
+        "decisionInstanceKey": key,
         "evaluatedDecisions": [
-            _describe_step(step, number) for number, step in enumerate(result.evaluatedDecisions, 1)
+            _describe_step(step, f"{key}-{number}") for number, step in enumerate(result.evaluatedDecisions, 1)
         ],
     }
 
@@ -48,11 +52,11 @@ def _describe_decision(decision: gateway.EvaluateDecisionResponse | gateway.Eval
     }
 
 
-def _describe_step(step: gateway.EvaluatedDecision, number: int) -> dict[str, Any]:
+def _describe_step(step: gateway.EvaluatedDecision, key: str) -> dict[str, Any]:
     return {
         **_describe_decision(step),
         "decisionDefinitionType": step.decisionType,
-        "decisionEvaluationInstanceKey": f"{NO_KEY}-{number}",
+        "decisionEvaluationInstanceKey": key,
         "evaluatedInputs": [
             {"inputId": it.inputId, "inputName": it.inputName, "inputValue": it.inputValue}
             for it in step.evaluatedInputs
@@ -70,4 +74,14 @@ def _describe_rule(rule: gateway.MatchedDecisionRule) -> dict[str, Any]:
     return {**identity, "evaluatedOutputs": outputs}
 
 
-ROUTES: Final[RestRoutes] = {"POST /decision-definitions/evaluation": _evaluate}
+ROUTES: Final[RestRoutes] = {
+    "POST /decision-definitions/evaluation": _evaluate,
+    "POST /decision-definitions/search": search_view,
+    "GET /decision-definitions/{key}": RestRequest.ask_view,
+    "GET /decision-definitions/{key}/xml": look_up("GetDecisionXml", "text/xml"),
+    "POST /decision-requirements/search": search_view,
+    "GET /decision-requirements/{key}": RestRequest.ask_view,
+    "GET /decision-requirements/{key}/xml": look_up("GetDecisionFileXml", "text/xml"),
+    "POST /decision-instances/search": search_view,
+    "GET /decision-instances/{name}": RestRequest.ask_view,
+}

@@ -41,6 +41,7 @@ class RestRequest:
     handlers: Handlers
     topology: Topology
     view: AskView | None
+    is_test: bool = False
 
     @property
     def key(self) -> int:

@@ -13,14 +13,17 @@ import msgspec
 
 from flowplane_engine.rest import (
     attachments,
+    batches,
     cluster,
     decisions,
     deployments,
     events,
+    expressions,
     instances,
     jobs,
     modifications,
     reads,
+    user_task_reads,
     user_tasks,
 )
 from flowplane_engine.rest.problems import describe_error, to_http_error
@@ -50,6 +53,9 @@ ROUTES: Final[RestRoutes] = {
     **jobs.ROUTES,
     **events.ROUTES,
     **decisions.ROUTES,
+    **expressions.ROUTES,
+    **batches.ROUTES,
+    **user_task_reads.ROUTES,
     **user_tasks.ROUTES,
 }
 _PREFIX: Final = "/v2"
@@ -69,6 +75,8 @@ class RestService:
         topology: Topology,
         authorize: Callable[[str], None] | None = None,
         view: AskView | None = None,
+        *,
+        is_test: bool = False,
     ) -> None:
         """`authorize` checks the authorization header; None allows all."""
         self._handlers = handlers
@@ -76,6 +84,7 @@ class RestService:
         self._authorize = authorize
         self._view = view
         self._transfers = asyncio.Semaphore(attachments.TRANSFERS_AT_ONCE)
+        self._is_test = is_test
         self._router = RestRouter(ROUTES)
 
     def route(self, head: HttpHead) -> Responder:
@@ -109,7 +118,9 @@ class RestService:
         IDEMPOTENCY_KEY.set(head.idempotency_key)
         route = found.route
         try:
-            request = RestRequest(*found, parameters, head, content, self._handlers, self._topology, self._view)
+            request = RestRequest(
+                *found, parameters, head, content, self._handlers, self._topology, self._view, self._is_test
+            )
             result = await ROUTES[route](request)
             if result is None:
                 return HttpResponse(HTTPStatus.NO_CONTENT)

@@ -1,19 +1,15 @@
-"""The routes of a task list."""
+"""The commands of a task list."""
 
 from __future__ import annotations
 
-import asyncio
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
 from flowplane_engine.bpmn.assignments import write_attributes
 from flowplane_engine.gateway.arguments import invalid_argument
-from flowplane_engine.gateway.own_protocol import PartitionSearch, UserTaskChange, VariableSearch, VariablesFor
-from flowplane_engine.gateway.user_task_rows import TASK_COLUMNS, TASK_FILTERS, VARIABLE_COLUMNS, VARIABLE_FILTERS
+from flowplane_engine.gateway.own_protocol import UserTaskChange, VariablesFor
 from flowplane_engine.rest.bodies import Body, BodyWithVariables, Int32, Part
-from flowplane_engine.rest.deployments import look_up
-from flowplane_engine.rest.searches import describe_page, read_search
 
 if TYPE_CHECKING:
     from flowplane_engine.rest.request import RestRequest, RestRoutes
@@ -45,18 +41,6 @@ class _TaskChangeBody(Body):
     action: str = ""
 
 
-async def _search(request: RestRequest) -> dict[str, Any]:
-    search = read_search(request, TASK_FILTERS, TASK_COLUMNS)
-    partitions = request.topology.layout.partition_ids
-    calls = [request.call("SearchUserTasks", PartitionSearch(partition, search)) for partition in partitions]
-    return describe_page(await asyncio.gather(*calls), search)
-
-
-async def _search_variables(request: RestRequest) -> dict[str, Any]:
-    search = read_search(request, VARIABLE_FILTERS, VARIABLE_COLUMNS)
-    return describe_page([await request.call("SearchUserTaskVariables", VariableSearch(request.key, search))], search)
-
-
 async def _assign(request: RestRequest) -> None:
     body = request.read(_AssignmentBody)
     if not body.assignee.strip():
@@ -81,11 +65,6 @@ async def _complete(request: RestRequest) -> None:
 
 
 ROUTES: Final[RestRoutes] = {
-    "POST /user-tasks/search": _search,
-    "GET /user-tasks/{key}": look_up("GetUserTask"),
-    "GET /user-tasks/{key}/form": look_up("GetUserTaskForm"),
-    "POST /user-tasks/{key}/variables/search": _search_variables,
-    "POST /user-tasks/{key}/effective-variables/search": _search_variables,
     "POST /user-tasks/{key}/assignment": _assign,
     "DELETE /user-tasks/{key}/assignee": _unassign,
     "PATCH /user-tasks/{key}": _change,

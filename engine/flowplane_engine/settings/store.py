@@ -57,6 +57,10 @@ class Entries(Mapping[str, _Entry]):
         if changed := {_read_id(it): it for it in entries}:
             self._change(self._entries | changed)
 
+    def exchange(self, ids: set[str], entry: _Entry) -> None:
+        """Replace several entries that are never paused by one, with one write."""
+        self._change({**{key: it for key, it in self.items() if key not in ids}, _read_id(entry): entry})
+
     def delete(self, entry_id: str) -> None:
         """Delete an entry if it exists."""
         if entry_id in self:

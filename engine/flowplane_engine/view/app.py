@@ -73,7 +73,12 @@ class View:
             key_sources=settings.key_sources,
         )
         self.previews = Previews()
-        self.repairs = RepairRunner(database, self.follower, self._send_for_repair)
+        self.repairs = RepairRunner(
+            database,
+            self.follower,
+            self._send_for_repair,
+            lambda keys: self.erasures.delete(keys, settings.own_sources),
+        )
         self.exports = Exports(database, self.follower, settings, store)
         self.sources = Sources(
             Dependencies(self.events, self.follower, settings, send_command, self._append_for_source), store

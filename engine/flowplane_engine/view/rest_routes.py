@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.erasure import routes as erasures
+from flowplane_engine.queries.searches import decisions, user_tasks
 from flowplane_engine.queries.searches import routes as searches
+from flowplane_engine.repairs import batches
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -15,4 +18,8 @@ if TYPE_CHECKING:
 # A handler returns what is to be sent as JSON, or None for no content. It may raise `Refused`.
 REST_ROUTES: Final[dict[str, Callable[[FeatureRequest[View]], object]]] = {
     **searches.ROUTES,
+    **user_tasks.ROUTES,
+    **decisions.ROUTES,
+    **batches.ROUTES,
+    **erasures.REST_ROUTES,
 }

@@ -1,6 +1,8 @@
 """A node as it is shipped, with TLS and access tokens, and the environment with which stock clients find it."""
 
+import camunda_orchestration_sdk as sdk
 import pytest
+from tests.bpmn.build import process, start
 from tests.clients.issuer import CLIENT_ID, CLIENT_SECRET, TokenServer
 from tests.gateway.tokens import AUDIENCE
 from tests.node.process import NodeProcess
@@ -44,3 +46,20 @@ def configuration(access, tmp_path_factory):
         "CAMUNDA_MTLS_CA_PATH": access["SSL_CERT_FILE"],
         "CAMUNDA_TOKEN_CACHE_DIR": str(tmp_path_factory.mktemp("tokens")),
     }
+
+
+@pytest.fixture
+def client(configuration):
+    with sdk.CamundaClient(configuration=configuration) as client:
+        yield client
+
+
+@pytest.fixture
+def deploy(client, tmp_path):
+    def deploy(name, *path, **files):
+        files[f"{name}.bpmn"] = process(start(), *path, process_id=name)
+        for file_name, content in files.items():
+            (tmp_path / file_name).write_bytes(content)
+        return client.deploy_resources_from_files([tmp_path / file_name for file_name in files])
+
+    return deploy

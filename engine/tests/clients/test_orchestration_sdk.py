@@ -33,23 +33,6 @@ from tests.dmn.build import DISCOUNT
 from tests.rest.client import SCAN
 
 
-@pytest.fixture
-def client(configuration):
-    with sdk.CamundaClient(configuration=configuration) as client:
-        yield client
-
-
-@pytest.fixture
-def deploy(client, tmp_path):
-    def deploy(name, *path, **files):
-        files[f"{name}.bpmn"] = process(start(), *path, process_id=name)
-        for file_name, content in files.items():
-            (tmp_path / file_name).write_bytes(content)
-        return client.deploy_resources_from_files([tmp_path / file_name for file_name in files])
-
-    return deploy
-
-
 def creation(name, **members):
     return models.ProcessCreationById.from_dict({"processDefinitionId": name, **members})
 

@@ -37,6 +37,7 @@ def test_an_evaluation_explains_its_result(harness):
 
     response = evaluate(harness, {"total": 150.5}, decisionKey=key)
 
+    response.decisionInstanceKey += 1
     assert response == evaluate(harness, {"total": 150.5}, decisionId="price", decisionKey=-1)
     assert (response.decisionOutput, response.failureMessage) == ("135.45", "")
     discount, price = response.evaluatedDecisions

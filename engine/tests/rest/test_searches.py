@@ -1,10 +1,11 @@
-"""Filters, orders and pages, on a node with three partitions."""
+"""Filters, orders and pages, on a node with three partitions: from its view, and without one."""
 
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from tests.bpmn.build import catch, end, message, process, service_task, start, user_task
-from tests.node.process import NodeProcess
+from tests.node.process import NodeProcess, suspend
 from tests.rest.client import Rest, assert_refused
+from tests.view.client import find_view
 
 TASK = user_task(
     "approve",
@@ -24,12 +25,21 @@ TASKS = {
 }
 
 
+@pytest.fixture(scope="module", params=["yes", "no"])
+def node(tmp_path_factory, request):
+    with NodeProcess(tmp_path_factory.mktemp("node"), "--partitions", "3", "--view", request.param) as node:
+        yield node
+
+
 @pytest.fixture(scope="module")
-def rest(tmp_path_factory):
-    with NodeProcess(tmp_path_factory.mktemp("node"), "--partitions", "3") as node, Rest(node.port) as rest:
+def rest(node):
+    with Rest(node.port, retries=True) as rest:
         rest.deploy(process(start(), TASK, end()))
         for number, variables in TASKS.items():
             rest.start(number=number, **variables)
+        # Only the view knows these, so it has started afterwards.
+        ended = rest.send("POST", "user-tasks/search", filter={"state": "COMPLETED"})
+        assert ended.status_code == (200 if "yes" in node.options else 501)
         yield rest
 
 
@@ -41,7 +51,8 @@ def numbers(tasks):
     ("conditions", "expected"),
     [
         ({"state": "CREATED", "tags": [], "name": None}, [1, 2, 3, 4, 5]),
-        ({"state": "COMPLETED"}, []),
+        ({"state": {"$notIn": ["COMPLETED", "other"]}}, [1, 2, 3, 4, 5]),
+        ({"candidateGroup": {"$in": ["legal", "sales", "legal"]}}, [1, 2, 4]),
         ({"assignee": "ada"}, [1]),
         ({"candidateGroup": {"$in": [], "$notIn": []}}, []),
         ({"processInstanceKey": []}, []),
@@ -61,7 +72,9 @@ def numbers(tasks):
     ],
 )
 def test_filters(rest, conditions, expected):
-    result = rest.post("user-tasks/search", filter=conditions)
+    # A search for any state is never answered in place of a view that has failed.
+    result = rest.post("user-tasks/search", filter={"state": {"$exists": True}} | conditions)
+    assert rest.post("user-tasks/search", filter=conditions) == result
 
     assert sorted(numbers(result["items"])) == expected
     assert result["page"]["totalItems"] == len(expected)
@@ -105,6 +118,26 @@ def test_pages_follow_each_other_in_both_directions_and_missing_values_come_last
 )
 def test_an_invalid_search_is_refused(rest, query, reason):
     assert_refused(rest.send("POST", "user-tasks/search", **query), 400, reason)
+
+
+@pytest.mark.faults
+@pytest.mark.parametrize("node", ["yes"], indirect=True)
+def test_pages_go_on_while_the_view_is_down_and_when_it_is_back(node, rest):
+    def search(after, **conditions):
+        query = {"sort": [{"field": "creationDate", "order": "DESC"}], "page": {"limit": 2, "after": after}}
+        result = rest.post("user-tasks/search", filter=conditions, **query)
+        found.extend(numbers(result["items"]))
+        return result["page"]["endCursor"]
+
+    found = []
+    cursor = search(None, state={"$exists": True})
+    suspend(view := find_view(node))
+    try:
+        cursor = search(cursor)
+    finally:
+        view.resume()
+    search(cursor, state={"$exists": True})
+    assert sorted(found) == list(TASKS)
 
 
 def test_a_correlated_message_names_its_instance_on_any_partition(rest):

@@ -114,7 +114,10 @@ INSTANCES: Final = Searchable(
         ),
         "hasRetriesLeft": whether(_RETRYING),
         "incidentErrorHashCode": refuse("hash codes of errors. Filter by errorMessage"),
-        **dict.fromkeys(("batchOperationId", "batchOperationKey"), refuse("an instance's batch operations")),
+        **dict.fromkeys(
+            ("batchOperationId", "batchOperationKey"),
+            compare("m.repair", within="i.key IN (SELECT m.instance FROM repair_items m WHERE {})"),
+        ),
     },
     joint_filters={_WITH_ELEMENT: tuple(_OF_ELEMENTS)},
     # Each index has the state before the start, so a page takes only the first rows of each state.

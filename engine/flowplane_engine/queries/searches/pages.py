@@ -75,7 +75,7 @@ class _Order:
         self._terms = [it._replace(descends=it.descends != is_backward) for it in terms.values()]
         self._is_backward = is_backward
         shape = resource.noun, [it.field for it in sort], [it.descends for it in terms.values()]
-        self._signature = zlib.crc32(msgspec.json.encode(shape))
+        self._signature = [] if resource.shares_cursors else [zlib.crc32(msgspec.json.encode(shape))]
 
     @property
     def sql(self) -> str:
@@ -86,14 +86,17 @@ class _Order:
         )
 
     def write_cursor(self, row: Sequence[Any]) -> str:
-        return base64.b64encode(msgspec.json.encode([self._signature, *row])).decode()
+        if not self._signature:
+            row = [str(it) if place in self.key_places else it for place, it in enumerate(row)]
+        return base64.b64encode(msgspec.json.encode([*self._signature, *row])).decode()
 
     def follow(self, cursor: str, values: Bindings) -> str:
         """Return the condition for the rows that are read after a cursor's."""
         try:
-            signature, *position = _decode_cursor(base64.b64decode(cursor, validate=True))
+            parts = _decode_cursor(base64.b64decode(cursor, validate=True))
         except (ValueError, msgspec.DecodeError):
-            signature, position = None, []
+            parts = []
+        signature, position = parts[: len(self._signature)], parts[len(self._signature) :]
         if signature != self._signature or len(position) != len(self._terms):
             raise Refused("The page's cursor is not from a search with the same sort order.")
         branches, start = [], "1"
@@ -131,15 +134,17 @@ def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound
     rows = database.execute(f"{candidates} ORDER BY {order.sql} LIMIT {limit} OFFSET {offset}", values).fetchall()
     if page.before:
         rows.reverse()
-    total = len(rows)
-    if cursor or offset or total == limit:
-        counting = f"SELECT count(*) FROM ({_select(resource, '1', where)} LIMIT {MAX_ROWS + 1})"
+    total, max_total = len(rows), 2**62 if resource.counts_all or resource.total else MAX_ROWS
+    if resource.total is not None:
+        total = resource.total
+    elif cursor or offset or total == limit:
+        counting = f"SELECT count(*) FROM ({_select(resource, '1', where)} LIMIT {max_total + 1})"
         (total,) = database.execute(counting, values).fetchone()
     return {
         "items": list(_read_items(resource, database, [[row[it] for it in order.key_places] for row in rows], bound)),
         "page": {
-            "totalItems": min(total, MAX_ROWS),
-            "hasMoreTotalItems": total > MAX_ROWS,
+            "totalItems": min(total, max_total),
+            "hasMoreTotalItems": total > max_total,
             "startCursor": order.write_cursor(rows[0]) if rows else None,
             "endCursor": order.write_cursor(rows[-1]) if rows else None,
         },

@@ -89,7 +89,10 @@ class Searchable:
         joint_filters: those that must hold for the same row of another table, by the SQL around them, which has `{}`.
         where: holds for every row.
         order: the members that a search without a `sort` ascends by, before the key.
-        ties_ascend: the key ascends even after a member that descends. No index gives such an order at once.
+        ties_ascend: the key ascends even after a member that descends. It needs an index in that order.
+        shares_cursors: its cursors are those of `gateway.search`, which may answer the next page.
+        counts_all: its total has no limit.
+        total: how many rows match, if that is known beforehand.
     """
 
     noun: str
@@ -101,6 +104,9 @@ class Searchable:
     where: str = "1"
     order: tuple[str, ...] = ()
     ties_ascend: bool = False
+    shares_cursors: bool = False
+    counts_all: bool = False
+    total: int | None = None
 
     @cached_property
     def all_filters(self) -> dict[str, FieldFilter]:
@@ -118,14 +124,15 @@ class Searchable:
         alternatives = [] if (given := required.pop("$or", None)) is None else given
         if not isinstance(alternatives, list) or not all(isinstance(it, dict) for it in alternatives):
             raise Refused("The filter $or must be a list of filters.")
-        groups = [self._drop_unset(it) for it in (required, *alternatives)]
+        groups = [self.drop_unset(it) for it in (required, *alternatives)]
         lists = [it for group in groups for name, it in group.items() if name in _LISTS and isinstance(it, list)]
         if len(groups[0]) + len(alternatives) + sum(map(len, lists)) > MAX_CONDITIONS:
             raise Refused(f"A filter can have at most {MAX_CONDITIONS} conditions.")
         first, *others = (self._compile_group(group, values) for group in groups)
         return all_of([self.where, first, *([any_of(others)] if others else [])])
 
-    def _drop_unset(self, conditions: Mapping[str, Any]) -> dict[str, Any]:
+    def drop_unset(self, conditions: Mapping[str, Any]) -> dict[str, Any]:
+        """Return a filter without the members that clients send although nobody has set them."""
         return {
             name: it
             for name, it in conditions.items()

@@ -5,7 +5,7 @@ import json
 
 import pytest
 from flowplane_engine.connectors.webhook.channel import Webhook
-from flowplane_engine.erasure import routes
+from flowplane_engine.erasure import deletions, routes
 from flowplane_engine.projection.database import clear_tables
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.projection.retention import delete_instances
@@ -13,6 +13,7 @@ from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
 from msgspec.structs import replace
 from tests.bpmn.build import call, catch, end, message, process, service_task, start
+from tests.dmn.build import DISCOUNT
 from tests.view.monitors.scenario import MonitorScenario
 
 ANN = "änn.o'neil@example.org"
@@ -264,3 +265,37 @@ def test_the_retention_refuses_bad_changes_and_keeps_everything_while_it_is_dama
     (tmp_path / "retention.json").write_text(json.dumps([{"event_days": "?"}]))
     scenario.view.retention.reload()
     assert scenario.ask("retention")["event_days"] == 3650
+
+
+def delete(scenario, key, kind="process"):
+    scenario.catch_up()
+    return scenario.call(f"POST /{kind}-instances/{{key}}/deletion", key).status
+
+
+def test_a_deletion_spares_the_rest_of_the_tree_and_outlasts_a_rebuild(scenario):
+    scenario.do(scenario.engine.deploy, [("discount.dmn", DISCOUNT)])
+    *_, evaluation = scenario.do(scenario.engine.evaluate_decision, "discount", 0, b'{"total": 1}')
+    first, second, running = run(scenario), run(scenario), scenario.start()
+    called = max(scenario.keys(root=second))
+    kept = set(scenario.keys()) - {first, called}
+    assert [delete(scenario, it) for it in (first, called, first, running, evaluation)] == [204, 204, 404, 409, 404]
+    assert [delete(scenario, it, "decision") for it in (evaluation, second)] == [204, 404]
+    assert (set(scenario.keys()), scenario.ask("erasures")["total"]) == (kept, 1)
+
+    clear_tables(scenario.database)
+    Projection(scenario.database).store_batches([StoredBatch(scenario.now, scenario.log)], scenario.position)
+    apply(scenario)
+    assert (set(scenario.keys()), scenario.find("decision-instances")) == (kept, [])
+
+
+def test_deletions_wait_only_for_the_cleaning_and_leave_the_room_for_erasures(scenario, monkeypatch):
+    for name, value in {"COLLECTING_SECONDS": 0, "MAX_UNFINISHED": 1, "MAX_REMEMBERED": 2}.items():
+        monkeypatch.setattr(deletions, name, value)
+    monkeypatch.setattr(routes, "MAX_ERASURES", 1)
+    entries, waiting = scenario.view.erasures.entries, run(scenario)
+    for number in range(1, 6):
+        assert (delete(scenario, run(scenario)), delete(scenario, waiting)) == (204, 503)
+        apply(scenario)
+        entries.put_all([replace(it, clean_at=number) for it in entries.values() if it.erased_at and not it.clean_at])
+    assert sorted((it.counts["instance_count"], len(it.roots)) for it in entries.values()) == [(1, 1), (4, 2)]
+    erase(scenario, instances=[waiting])

@@ -1,0 +1,113 @@
+"""Starts and controls the official clients' batch operations, which are repairs. The node has checked each body."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+import msgspec
+
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.types import Key
+from flowplane_engine.queries.searches.decisions import DECISION_INSTANCES
+from flowplane_engine.queries.searches.instances import INSTANCES
+from flowplane_engine.queries.searches.pages import get, search
+from flowplane_engine.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
+from flowplane_engine.repairs.batch_filters import select_keys
+from flowplane_engine.repairs.batch_searches import BATCH_ITEMS, BATCHES
+from flowplane_engine.repairs.routes import add_repair
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.queries.searches.resource import Searchable
+    from flowplane_engine.repairs.actions import StoredAction
+    from flowplane_engine.repairs.routes import RepairRequest
+
+_RUNS: Final = "i.state = 'active'"
+_HAS_INCIDENT: Final = "i.key IN (SELECT instance FROM incidents WHERE ended_at IS NULL)"
+_Id = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
+
+
+class _Selection(msgspec.Struct):
+    filter: dict[str, Any]
+
+
+class _ElementPair(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    source_element_id: _Id
+    target_element_id: _Id
+
+
+class _Plan(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    target_process_definition_key: Key
+    mapping_instructions: list[_ElementPair] | None = None
+
+
+class _Migration(msgspec.Struct, rename="camel"):
+    migration_plan: _Plan
+
+
+class _Modification(msgspec.Struct, rename="camel"):
+    move_instructions: Annotated[list[_ElementPair], msgspec.Meta(min_length=1, max_length=100)]
+
+
+def _start(action: StoredAction, scope: str, request: RepairRequest, resource: Searchable = INSTANCES) -> object:
+    return _add(request, action, select_keys(request.database, resource, request.read_body(_Selection).filter, scope))
+
+
+def _add(request: RepairRequest, action: StoredAction, keys: list[int]) -> object:
+    batch = get(BATCHES, replace(request, name=str(add_repair(request, action, keys))))
+    return {name: batch[name] for name in ("batchOperationKey", "batchOperationType")}
+
+
+def _migrate(request: RepairRequest) -> object:
+    plan = request.read_body(_Migration).migration_plan
+    key = plan.target_process_definition_key
+    if not request.database.execute("SELECT 1 FROM definitions WHERE key = ?", (key,)).fetchone():
+        raise Refused(f"No process with the key {key} is deployed. Nothing was changed.")
+    return _start(Migrate(definition_key=key, elements=_read_pairs(plan.mapping_instructions or [])), _RUNS, request)
+
+
+def _modify(request: RepairRequest) -> object:
+    pairs = _read_pairs(request.read_body(_Modification).move_instructions)
+    return _start(
+        Modify(moves=[Move(source=source, target=target) for source, target in pairs.items()]), _RUNS, request
+    )
+
+
+def _read_pairs(pairs: list[_ElementPair]) -> dict[str, str]:
+    if len(targets := {it.source_element_id: it.target_element_id for it in pairs}) < len(pairs):
+        raise Refused("Two instructions have the same sourceElementId. Nothing was changed.")
+    return targets
+
+
+def _resolve_incidents_of(request: RepairRequest) -> object:
+    conditions = {"processInstanceKey": get(INSTANCES, request)["processInstanceKey"]}
+    return _add(request, Retry(), select_keys(request.database, INSTANCES, conditions, _HAS_INCIDENT))
+
+
+def _find_unfinished(request: RepairRequest) -> int:
+    if (batch := get(BATCHES, request))["state"] not in ("ACTIVE", "SUSPENDED"):
+        raise Refused(f"The batch operation is already {batch['state']}.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    return int(batch["batchOperationKey"])
+
+
+ROUTES: Final[dict[str, Callable[[RepairRequest], object]]] = {
+    "POST /process-instances/cancellation": partial(_start, Cancel(), f"{_RUNS} AND i.caller IS NULL"),
+    "POST /process-instances/migration": _migrate,
+    "POST /process-instances/modification": _modify,
+    "POST /process-instances/incident-resolution": partial(_start, Retry(), _HAS_INCIDENT),
+    "POST /process-instances/{key}/incident-resolution": _resolve_incidents_of,
+    "POST /process-instances/deletion": partial(_start, Delete(), f"NOT {_RUNS}"),
+    "POST /decision-instances/deletion": partial(_start, DeleteEvaluation(), "1", resource=DECISION_INSTANCES),
+    "POST /batch-operations/search": partial(search, BATCHES),
+    "GET /batch-operations/{name}": partial(get, BATCHES),
+    "POST /batch-operation-items/search": partial(search, BATCH_ITEMS),
+    "POST /batch-operations/{name}/cancellation": lambda it: it.view.repairs.stop(_find_unfinished(it)),
+    "POST /batch-operations/{name}/suspension": lambda it: it.view.repairs.suspend(_find_unfinished(it)),
+    "POST /batch-operations/{name}/resumption": lambda it: it.view.repairs.suspend(
+        _find_unfinished(it), is_suspended=False
+    ),
+}
