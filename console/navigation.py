@@ -72,6 +72,7 @@ CLUSTER_PAGES = (
     ClusterPage("view_timers", Permission.WORKFLOWS_READ, finder="Timers"),
     ClusterPage("view_received_events", Permission.WORKFLOWS_READ, finder="Received events"),
     ClusterPage("view_sources", Permission.WORKFLOWS_READ, finder="Kafka sources"),
+    ClusterPage("view_connectors", Permission.WORKFLOWS_READ, finder="Connectors and secrets"),
     ClusterPage("view_repairs", Permission.WORKFLOWS_READ, finder="Repairs"),
     ClusterPage("view_alerts", Permission.WORKFLOWS_READ, tab="Alerts", finder="Alerts and webhooks"),
     ClusterPage("view_exports", Permission.WORKFLOWS_READ, tab="Exports", finder="Exports: search, events, traces"),

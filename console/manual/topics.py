@@ -18,6 +18,7 @@ TOPICS = {
     "docs/build/encrypted-variables.md": ("view_decoder",),
     "docs/build/documents.md": ("view_documents",),
     "docs/build/limits.md": ("view_limits", "view_pause", "view_resume", "view_cancel", "view_delete_messages"),
+    "docs/integrate/connectors.md": ("view_connector",),
     "docs/integrate/events.md": ("view_received_events",),
     "docs/integrate/exports.md": ("view_export",),
     "docs/integrate/kafka.md": ("view_source",),

@@ -7,6 +7,7 @@ from django.urls import path
 from console.views import finder
 from console.workflows import (
     alerts,
+    connectors,
     controls,
     decoder,
     erasures,
@@ -65,6 +66,11 @@ urlpatterns = [
     path(f"{_VIEW}/instances/<int:key>", instances.instance, name="view_instance"),
     path(f"{_VIEW}/decoder", decoder.decoder, name="view_decoder"),
     path(f"{_VIEW}/jobs", lists.jobs, name="view_jobs"),
+    path(f"{_VIEW}/connectors", connectors.connector_list, name="view_connectors"),
+    path(f"{_VIEW}/connectors/on", connectors.switch, {"is_enabled": True}, name="view_connectors_on"),
+    path(f"{_VIEW}/connectors/off", connectors.switch, {"is_enabled": False}, name="view_connectors_off"),
+    path(f"{_VIEW}/secrets/new", connectors.secret_store, name="view_connector_secret"),
+    path(f"{_VIEW}/secrets/<str:secret_name>/delete", connectors.secret_delete, name="view_connector_secret_delete"),
     path(f"{_VIEW}/timers", lists.timers, name="view_timers"),
     path(f"{_VIEW}/subscriptions", lists.subscriptions, name="view_subscriptions"),
     path(f"{_VIEW}/messages", lists.messages, name="view_messages"),

@@ -64,7 +64,7 @@ _NOT_ACCEPTED = (
 )
 _UNCONFIRMED = (
     "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs, alerts, "
-    "exports, sources, monitors, erasures or limits before you send it again."
+    "exports, sources, connectors, monitors, erasures or limits before you send it again."
 )
 
 

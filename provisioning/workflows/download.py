@@ -23,9 +23,9 @@ from tenants.scoping import scope
 PAGE_ITEMS = 200
 _LISTS = (
     *("incidents", "jobs", "timers", "subscriptions", "messages", "events", "repairs", "alerts", "erasures"),
-    *("webhooks", "exports", "sources", "monitors", "documents"),
+    *("webhooks", "exports", "sources", "monitors", "secrets", "documents"),
 )
-_SETTINGS = ("retention", "limits")
+_SETTINGS = ("retention", "limits", "connectors")
 
 
 def download(actor: Actor, cluster: ClusterDetail) -> Iterator[bytes]:

@@ -28,6 +28,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/repairs"): {"action": {"type": "cancel"}, "instances": ["1"]},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/erasures"): {"business_key": "nobody"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/documents/deletion"): {"ids": ["unknown"]},
+    ("patch", "/api/v1/clusters/<uuid:cluster_id>/view/connectors"): {"is_enabled": True},
+    ("put", "/api/v1/clusters/<uuid:cluster_id>/view/secrets/<str:secret_name>"): {"value": "hidden"},
     ("post", _MONITORS): {"name": "More", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>"): {"name": "Renamed", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>/model"): ORDER_MODEL_BODY,

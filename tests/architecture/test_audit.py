@@ -89,6 +89,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
     "/clusters/<uuid:cluster_id>/view/documents/delete": {"id": "unknown", "confirmed": "yes"},
     "/clusters/<uuid:cluster_id>/view/erasures/new": {"business_key": "nobody", "confirmed": 0},
+    "/clusters/<uuid:cluster_id>/view/secrets/new": {"name": "KEY", "value": "hidden"},
     "/clusters/<uuid:cluster_id>/view/retention/change": {
         f"{kind}_days": 100 for kind in ("completed", "troubled", "message", "event")
     },
@@ -147,6 +148,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.add_erasure(waits=True)
         if "monitor" in route.pattern:
             ids |= engine.add_monitor()
+        if "secret_name" in route.pattern:
+            engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
         if "source_id" in route.pattern:
             engine.delete_sources()
             ids |= engine.add_source()

@@ -47,7 +47,8 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         set_missing_variable(ada, checker, shop, cluster)
         decode_variables(ada, checker, shop, cluster, tmp_path, refresh)
         assert_finder_opens_instance(ada, checker, key)
-        for path in ("attention", "instances", "jobs", "subscriptions", "messages", "timers", "repairs"):
+        lists = "attention", "instances", "jobs", "subscriptions", "messages", "timers", "repairs"
+        for path in (*lists, "connectors", "secrets/new"):
             ada.open(f"{cluster}/view/{path}")
             expect(page.locator("tbody tr").first).to_be_visible()
             checker.check()

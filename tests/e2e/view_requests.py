@@ -32,6 +32,8 @@ CONSOLE_PAGES = (
     "delete-messages?name={message_name}",
     "sources",
     "sources/new?kind=messages",
+    "connectors",
+    "secrets/new?name={request_text}",
     "exports/new?to=kafka",
     "exports/new?to=webhook",
     "exports/new?to=traces",
@@ -82,6 +84,8 @@ QUESTIONS = (
     "alerts",
     "webhooks",
     "deliveries",
+    "connectors",
+    "secrets",
 )
 REFUSED = {
     "alerts/1": 404,
@@ -160,6 +164,7 @@ class ViewRequests:
         self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
         self._use_controls(text)
+        self._use_connectors(text)
         self._erase(text)
         self.expect(200, "POST", "rebuild")
 
@@ -199,6 +204,18 @@ class ViewRequests:
             if "returned 422" not in str(error):
                 raise
             return None
+
+    def _use_connectors(self, text):
+        secret = self._names["export_credentials"]
+        self.expect(400, "PATCH", "connectors", {"is_enabled": text})
+        assert self.submit("connectors/off")
+        self.expect(200, "PATCH", "connectors", {"is_enabled": True})
+        self.expect(400, "PUT", "secrets/{request_text}!", {"value": secret})
+        self.expect(204, "PUT", "secrets/{request_text}", {"value": secret})
+        assert self.submit("secrets/new", name=text, value=secret)
+        assert text in self._customer.page(self._address("connectors"))
+        assert self.submit("secrets/{request_text}/delete")
+        self.expect(404, "DELETE", "secrets/{request_text}")
 
     def _use_controls(self, text):
         self.expect(200, "POST", "processes/{process_id}/pause")

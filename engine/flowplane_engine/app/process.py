@@ -9,8 +9,10 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.app.backup_source import BackupSource
 from flowplane_engine.app.client_port import GRACE_SECONDS, ClientPort
+from flowplane_engine.app.connector_support import warn_while_off
 from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.fence import Fence
+from flowplane_engine.app.inbound_routes import InboundRoutes
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.app.seal_keeper import SealKeeper
@@ -100,6 +102,7 @@ def connect_parts(
     writer = BackupWriter(node, versions, settings, view_data, erasures)
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
     handlers = view.presence.watch(handlers) if settings.has_view else handlers
+    handlers = warn_while_off(handlers, view.runs_connectors)
     rest = RestService(handlers, node, authorize, view.request if settings.has_view else None, is_test=settings.is_test)
     http = ViewRoutes(
         view,
@@ -107,7 +110,7 @@ def connect_parts(
         node,
         verifier.read_scopes if verifier else None,
         find_archived_ends=archiver.find_archived_ends,
-        otherwise=rest.route,
+        otherwise=InboundRoutes(view.ask_webhook, rest.route).route,
     )
     server = server_class(methods(handlers, node, authorize), http.route)
     fence = Fence(node, settings)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine import __version__
 from flowplane_engine.contract.documents import Mark
+from flowplane_engine.contract.http_connectors import OFF_BY_DEFAULT
 from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, Generation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
@@ -17,6 +18,7 @@ from flowplane_engine.storage.replacement import check_not_replaced
 from flowplane_engine.storage.versions import DataVersions, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.files import write_durably
 
 if TYPE_CHECKING:
     from flowplane_engine.node.settings import Settings
@@ -42,6 +44,8 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
             raise CannotRun(Problem.DATA_DAMAGED, message)
         if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
             _forget_unreadable_origin(folder, versions)
+        if not versions.is_empty and versions.current.is_before("1.7.0"):
+            write_durably(folder.path / OFF_BY_DEFAULT, b"")
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)
         _undo_unwanted_conversion(folder)

@@ -13,13 +13,23 @@ from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import msgspec
 
+from flowplane_engine.app.connector_support import ConnectorDefault, read_models, stamp_models
 from flowplane_engine.contract import protocol
 from flowplane_engine.contract.events import Appended, AppendEvents
-from flowplane_engine.contract.protocol import ClientRequest, LogRange, Presence, Progress, Response, Stored
+from flowplane_engine.contract.http_connectors import ReadModels
+from flowplane_engine.contract.protocol import (
+    ClientRequest,
+    InboundRequest,
+    LogRange,
+    Presence,
+    Progress,
+    Response,
+    Stored,
+)
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.roles import Generation
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.rpc.http import HttpHead
+from flowplane_engine.rpc.http import HttpError, HttpHead
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
@@ -88,6 +98,7 @@ class ViewChild:
         self.is_active = not node.layout.is_cluster
         self.has_current_standby = self.has_peer_with_room = self.keeps_old_data = False
         self.borrowed_bytes = 0
+        self.connector_default = ConnectorDefault(node, settings)
         self.has_news = asyncio.Event()
         self.start_process: Callable[[str, socket.socket], ChildProcess] = _start_process
         self._node = node
@@ -117,9 +128,9 @@ class ViewChild:
         positions = self.stored.positions
         return sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
 
-    async def call(self, request: ClientRequest | Presence | Appended, deadline: float) -> bytes:
+    async def call(self, request: ClientRequest | InboundRequest | Presence | Appended, deadline: float) -> bytes:
         """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
-        if isinstance(request, ClientRequest) and request.rest_route:
+        if isinstance(request, InboundRequest) or (isinstance(request, ClientRequest) and request.rest_route):
             await asyncio.gather(*(it.log.wait_for_acknowledged() for it in self._node.replicas.values()))
         while (channel := self._channel) is None:
             await self._is_connected.wait()
@@ -127,13 +138,13 @@ class ViewChild:
             raise Unavailable("The view takes nothing.")
         if not isinstance(request, Appended):
             request.progress = self._describe_progress()
-        if not isinstance(request, ClientRequest):
+        if not isinstance(request, ClientRequest | InboundRequest):
             return await channel.request(protocol.encode(request))
         if not self.is_active:
             raise Unavailable("The view has restarted as a standby.")
         request.deadline = deadline
         reply = await channel.request(protocol.encode(request))
-        if request.method != "GET" and request.target.startswith(("exports", "rebuild")):
+        if request.method != "GET" and request.target.startswith(("exports", "rebuild", "connectors")):
             # The client's next instance must find tracing on or off, and the standbys must hear of a rebuild.
             await self._report_once(channel)
             self.has_news.set()
@@ -199,8 +210,14 @@ class ViewChild:
     async def _serve(self, content: bytes) -> bytes:
         match request := protocol.read_view_request(content):
             case protocol.Command():
-                response = await self._services.commands(HttpHead(request.method, request.path))(request.body)
+                head = HttpHead(request.method, request.path, content_type=request.content_type)
+                try:
+                    response = await self._services.commands(head)(request.body)
+                except HttpError as error:
+                    response = error.describe(request.path)
                 return protocol.encode(Response(response.status, response.body))
+            case ReadModels():
+                return protocol.encode(read_models(self._node, request))
             case AppendEvents():
                 try:
                     appended = await self._services.events.append(request.record)
@@ -225,6 +242,7 @@ class ViewChild:
         progress.events, progress.is_active = self._services.events.head, self.is_active
         progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
         progress.has_peer_with_room, progress.sealed_for = self.has_peer_with_room, node.seal.sealed_for
+        progress.models, progress.runs_connectors_by_default = stamp_models(node), self.connector_default.is_on
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
         peers = {node_id: it for node_id, it in node.list_peer_views().items() if it}
         progress.rewritten_erasures = {

@@ -17,7 +17,9 @@ from flowplane_engine.app.worker_presence import WorkerPresence
 from flowplane_engine.contract import protocol
 from flowplane_engine.contract.events import Appended, Counted
 from flowplane_engine.contract.history import ReadCheckpoint
-from flowplane_engine.contract.protocol import ClientRequest, Presence, Response
+from flowplane_engine.contract.http_connectors import NO_WEBHOOK, InboundResponse
+from flowplane_engine.contract.protocol import ClientRequest, InboundRequest, Presence, Response
+from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.rpc.http import HttpError
 from flowplane_engine.support.channel import ChannelClosed
@@ -73,6 +75,28 @@ class ViewHost:
             detail = f"The view does not answer now. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
 
+    def runs_connectors(self) -> bool:
+        """Return whether the cluster does, as far as this node has heard."""
+        election = self._keeper.look_around()
+        if not self._has_view or election.has_earlier_view:
+            return False
+        choice = election.views[election.active].runs_connectors if election.active is not None else None
+        return self._keeper.child.connector_default.is_on if choice is None else choice
+
+    async def ask_webhook(self, request: InboundRequest) -> InboundResponse:
+        """Return the answer for a webhook's caller, who must not start the view of an unused cluster."""
+        first = self._node.replicas[FIRST_PARTITION]
+        try:
+            if not first.state.processes:
+                await asyncio.wait_for(first.log.wait_for_acknowledged(), RESPONSE_SECONDS)
+            is_unused = self._node.is_ready and not any(it.processes for it in self._node.list_states())
+            if is_unused or not self._has_view or self._keeper.look_around().has_earlier_view:
+                return InboundResponse(HTTPStatus.NOT_FOUND, detail=NO_WEBHOOK)
+            return msgspec.msgpack.decode(await self._ask_active(request), type=InboundResponse)
+        except _NO_RESPONSE:
+            detail = "The cluster has not confirmed this request, which may have taken effect."
+            return InboundResponse(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail)
+
     async def run(self) -> None:
         """Keep the view running and informed, until this is cancelled."""
         if self._has_view:
@@ -109,7 +133,7 @@ class ViewHost:
             return _read_counted(await self._ask_active(appended))
         return None
 
-    async def _ask_active(self, request: ClientRequest | Appended) -> bytes:
+    async def _ask_active(self, request: ClientRequest | InboundRequest | Appended) -> bytes:
         """Wait for an election. A read is repeated if its view fails meanwhile."""
         deadline = time.monotonic() + RESPONSE_SECONDS
         while time.monotonic() < deadline:
@@ -126,7 +150,7 @@ class ViewHost:
             await asyncio.sleep(TICK_SECONDS)
         raise Unavailable("No view is active.")
 
-    async def _ask(self, node_id: int, request: ClientRequest | Presence | Appended) -> bytes:
+    async def _ask(self, node_id: int, request: ClientRequest | InboundRequest | Presence | Appended) -> bytes:
         if node_id == self._node.layout.node_id:
             self._keeper.wake()
             async with asyncio.timeout(RESPONSE_SECONDS):
@@ -142,7 +166,7 @@ class ViewHost:
                     return protocol.encode(await self._answer(request))
                 case ReadCheckpoint():
                     return await self._keeper.checkpoints.serve(request)
-                case Presence() | Appended():
+                case Presence() | Appended() | InboundRequest():
                     return await self._ask(self._node.layout.node_id, request)
         return b""
 

@@ -130,6 +130,8 @@ class ViewKeeper:
             archived_events=events.archived_position,
             rewritten_erasures=child.stored.rewritten_erasures,
             quiet_for=self._node.seal.current.sealed_for if is_idle else child.stored.quiet_for,
+            runs_connectors=child.stored.runs_connectors,
+            keeps_connector_jobs=child.connector_default.is_marked,
         )
 
     def _check_disk(self) -> None:
@@ -146,6 +148,7 @@ class ViewKeeper:
         events = self._services.events
         while True:
             self._check_disk()
+            self.child.connector_default.remember()
             for peer in filter(None, self._node.list_peer_views().values()):
                 events.archived_position = max(events.archived_position, peer.archived_events)
                 if peer.known_events or (peer.is_needed and peer.generation):

@@ -113,6 +113,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         counts: from the previous manifest on.
         until: a restore leaves out the records after this time.
         message_partitions: 0 unless partitions were added. One that is younger than the chain has no snapshot.
+        keeps_connector_jobs: the cluster's connectors are off by default.
     """
 
     format: int
@@ -126,6 +127,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     counts: list[Counts] = []
     until: int | None = None
     message_partitions: int = 0
+    keeps_connector_jobs: bool = False
 
     @classmethod
     def begin(cls, chain: Chain, contents: list[PartitionContent]) -> Manifest:

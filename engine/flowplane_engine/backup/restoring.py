@@ -17,6 +17,7 @@ from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.contract.documents import Document, Restored
 from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.contract.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.contract.http_connectors import OFF_BY_DEFAULT
 from flowplane_engine.contract.protocol import FOLDER, has_settings
 from flowplane_engine.core.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
@@ -34,7 +35,7 @@ from flowplane_engine.storage.usage import count_started, write_inherited
 from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS, SEAL_FILE, Origin
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
-from flowplane_engine.support.files import rename_durably, write_privately
+from flowplane_engine.support.files import rename_durably, write_durably, write_privately
 from flowplane_engine.support.sealing import Sealer
 
 if TYPE_CHECKING:
@@ -84,6 +85,12 @@ class _Backup(NamedTuple):
 
     def is_sealed_for(self, number: int) -> bool:
         return all(it.engine.state.seal.sealed_for == number for it in self.replays.values())
+
+    @property
+    def keeps_connector_jobs(self) -> bool:
+        """Settings that cannot be opened may have switched the connectors off."""
+        is_earlier = Origin(release=self.manifest.release).is_before("1.7.0")
+        return is_earlier or self.manifest.keeps_connector_jobs or any(it.content is None for it in self.documents)
 
     @property
     def is_used(self) -> bool:
@@ -164,9 +171,11 @@ async def restore(
     folder.open()
     if backup is not None:
         write_inherited(folder.path, requested.timeline, count_started(it.engine.state for it in replays.values()))
+        is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
+        if is_copy or backup.keeps_connector_jobs:
+            write_durably(settings.data / OFF_BY_DEFAULT, b"")
         # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
         if backup.documents and not has_settings(settings.data):
-            is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
             write_privately(
                 folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy, is_move))
             )

@@ -32,6 +32,7 @@ from flowplane_engine.backup.counts import count_running
 from flowplane_engine.backup.documents import write_changes
 from flowplane_engine.backup.transfer import Append, FindNewest, Transfer
 from flowplane_engine.backup.view_data import ViewData, export_log
+from flowplane_engine.contract.http_connectors import OFF_BY_DEFAULT
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.documents import Changes
@@ -94,6 +95,7 @@ class BackupWriter:
         self._node = node
         self._versions = versions
         self._store, self._placement = settings.store, settings.placement
+        self._connectors_mark = settings.data / OFF_BY_DEFAULT
         self._writes_points = bool(settings.archive_interval_seconds)
         self._counts: list[Counts] = []
         self._writing = asyncio.Lock()
@@ -277,7 +279,7 @@ class BackupWriter:
         manifest = Manifest.begin(chain, list(contents.values()))
         if len(contents) > (homes := self._node.layout.message_partitions):
             manifest.format, manifest.message_partitions = BACKUP_FORMAT, homes
-        manifest.taken_at = cut.time
+        manifest.taken_at, manifest.keeps_connector_jobs = cut.time, self._connectors_mark.exists()
         since = max(previous.taken_at, previous.archive.since)
         manifest.counts = [*previous.counts[-1:], *(it for it in self._counts if since <= it.at <= cut.time)]
         return manifest

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.elements import ACTIVITIES, BEHAVIORS
 from flowplane_engine.bpmn.events import COMPENSATION, THROWING, event_kind
+from flowplane_engine.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE, list_unsupported
 from flowplane_engine.bpmn.problems import name_kind, shorten
 from flowplane_engine.bpmn.warnings import WarningCode
 
@@ -18,7 +19,7 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.warnings import Warnings
 
 _CONNECTOR_PREFIXES: Final = ("io.camunda:", "io.camunda.agenticai:")
-_BUILT_IN_CONNECTORS: Final = ("io.camunda:http-json:1", "io.camunda:webhook:1")
+_BUILT_IN_CONNECTORS: Final = (REST_TYPE, WEBHOOK_TYPE)
 
 _OWNERS: Final = {*BEHAVIORS, "sequenceFlow"}
 _JOBS: Final = {"serviceTask", "sendTask", "businessRuleTask", "scriptTask", "adHocSubProcess", *THROWING}
@@ -112,6 +113,8 @@ def _check_connectors(warnings: Warnings, owner: XmlElement) -> None:
     if inbound and inbound not in _BUILT_IN_CONNECTORS:
         text = f"uses the inbound connector {shorten(inbound)!r}, which is not built in: it needs its own runtime"
         warnings.add(owner, WarningCode.NEEDS_RUNTIME, text)
+    for text in list_unsupported(owner):
+        warnings.add(owner, WarningCode.CONNECTOR_SETTING, text)
 
 
 def _read_property(owner: XmlElement, name: str) -> str:

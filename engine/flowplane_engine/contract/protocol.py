@@ -11,6 +11,7 @@ import msgspec
 from flowplane_engine.contract.documents import Mark, ReadDocuments, Replica, WriteDocuments
 from flowplane_engine.contract.events import Appended, AppendEvents
 from flowplane_engine.contract.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
+from flowplane_engine.contract.http_connectors import ReadModels
 from flowplane_engine.log.client import LogAccess
 from flowplane_engine.log.heads import Head
 
@@ -37,6 +38,8 @@ class Section(StrEnum):
     MONITORS = "monitors"
     RETENTION = "retention"
     ERASURES = "erasures"
+    CONNECTORS = "connectors"
+    SECRETS = "secrets"
 
 
 def has_settings(data: Path) -> bool:
@@ -142,6 +145,7 @@ class Progress(msgspec.Struct, tag=True):
         rewritten_erasures: as in `Stored`, of each other running node that has a view.
         nodes_with_old_data: those that keep files which no erasure can rewrite.
         sealed_for: the seal under which the view must change and send nothing, or 0.
+        models: changes whenever a process is deployed or deleted.
     """
 
     now: int
@@ -162,6 +166,8 @@ class Progress(msgspec.Struct, tag=True):
     rewritten_erasures: dict[int, tuple[str, ...]] = {}
     nodes_with_old_data: list[int] = []
     sealed_for: int = 0
+    models: tuple[int, int] = (0, 0)
+    runs_connectors_by_default: bool = False
 
 
 class Tracing(msgspec.Struct, frozen=True):
@@ -184,6 +190,7 @@ class Stored(msgspec.Struct):
         lacks_events: its file cannot take those that wait in the event log.
         rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
         quiet_for: the seal for which it has stopped, and given the log servers its last positions.
+        runs_connectors: None until a person has chosen.
     """
 
     state: str = "starting"
@@ -198,6 +205,7 @@ class Stored(msgspec.Struct):
     lacks_events: bool = False
     rewritten_erasures: tuple[str, ...] = ()
     quiet_for: int = 0
+    runs_connectors: bool | None = None
 
 
 class Presence(msgspec.Struct, tag="Sightings"):
@@ -243,12 +251,24 @@ class ClientRequest(msgspec.Struct, tag="Question"):
         return f"{self.method} {self.target.partition('?')[0].strip('/')}" == EVENTS_ROUTE
 
 
+class InboundRequest(msgspec.Struct, tag=True):
+    """A request to a model's webhook. `deadline` is as in `ClientRequest`."""
+
+    method: str
+    target: str
+    headers: dict[str, str]
+    body: bytes
+    deadline: float = 0
+    progress: Progress | None = None
+
+
 class Command(msgspec.Struct, tag=True):
-    """A request to the engine's REST interface, which the view makes for a repair."""
+    """A request to the engine's REST interface, which the view makes for a repair, a source or a connector."""
 
     method: str
     path: str
     body: bytes
+    content_type: str = ""
 
 
 class Response(msgspec.Struct):
@@ -263,11 +283,11 @@ class Response(msgspec.Struct):
 
 
 encode = msgspec.msgpack.Encoder().encode
-NodeRequest: TypeAlias = Progress | Presence | ClientRequest | Appended | ReadCheckpoint
+NodeRequest: TypeAlias = Progress | Presence | ClientRequest | InboundRequest | Appended | ReadCheckpoint
 _requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
-ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments | AppendEvents
+ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments | AppendEvents | ReadModels
 _view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
 read_view_request = _view_requests.decode
 read_replica = msgspec.msgpack.Decoder(Replica).decode

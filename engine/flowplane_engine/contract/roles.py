@@ -76,7 +76,8 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
         has_room: its disk is far from the point where history is deleted for space.
         keeps_old_data: its node has files that no erasure can rewrite.
         is_restoring: it still has to read a backup's history.
-        is_replicated, attention, last_gap, rewritten_erasures, quiet_for: as the view has last said.
+        is_replicated, attention, last_gap, rewritten_erasures, quiet_for, runs_connectors: as the view has last said.
+        keeps_connector_jobs: the connectors are off by default.
         known_events, stored_events, archived_events: positions in the event log.
     """
 
@@ -99,3 +100,5 @@ class ViewReport(msgspec.Struct, omit_defaults=True):
     archived_events: int = 0
     rewritten_erasures: tuple[str, ...] = ()
     quiet_for: int = 0
+    runs_connectors: bool | None = None
+    keeps_connector_jobs: bool = False

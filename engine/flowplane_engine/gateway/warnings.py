@@ -17,7 +17,7 @@ from flowplane_engine.bpmn.problems import shorten
 from flowplane_engine.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Iterable, Sequence
 
     from google.protobuf.message import Message
 
@@ -34,7 +34,12 @@ _MAX_HEADER_BYTES: Final = 3_000
 
 def attach_warnings(response: Message, deployed: Sequence[Deployed]) -> None:
     """Add the warnings of a deployment to its response."""
-    found = (_describe(it.resource_name, warning) for it in deployed for warning in it.warnings)
+    add_warnings(response, ((it.resource_name, warning) for it in deployed for warning in it.warnings))
+
+
+def add_warnings(response: Message, by_resource: Iterable[tuple[str, ModelWarning]]) -> None:
+    """Add warnings before those that a response has."""
+    found = (_describe(*it) for it in by_resource)
     if warnings := list(islice(found, MAX_WARNINGS)):
         if next(found, None):
             warnings.append(_describe("", MORE_WARNINGS))
@@ -46,7 +51,7 @@ def take_warnings(response: Message) -> list[dict[str, str]]:
     """Remove the warnings from a deployment's response, and return them."""
     found = [json.loads(it.data) for it in UnknownFieldSet(response) if it.field_number == _FIELD_NUMBER]
     response.DiscardUnknownFields()
-    return found[0] if found else []
+    return [warning for some in reversed(found) for warning in some]
 
 
 def take_warning_metadata(response: Message) -> list[tuple[str, str]]:

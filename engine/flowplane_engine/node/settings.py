@@ -27,8 +27,9 @@ MEGABYTE: Final = 1024 * 1024
 MAX_NODES: Final = 100
 MIN_SECRET_LENGTH: Final = 32
 MAX_ALERT_DELAY_SECONDS: Final = 86_400
+_LOOPBACK: Final = ("127.0.0.0/8", "::1/128")
 # All other options are refused, also future ones: none may lead an engine that can be purged to real data.
-_TEST_OPTIONS: Final = ("listen", "advertise", "log-server-program", "webhook-networks")
+_TEST_OPTIONS: Final = ("listen", "advertise", "log-server-program", "webhook-networks", "connectors")
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,6 +79,7 @@ class Settings:
     view_disk_bytes: int
     alert_delay_seconds: int
     webhook_networks: tuple[str, ...]
+    runs_connectors: bool
     store: StoreSettings | None
     archive_interval_seconds: int
     origin: Origin | None
@@ -158,9 +160,11 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add(
         "webhook-networks",
         "CIDR,...",
-        "private networks for webhooks, exports and sources (none)",
+        "private networks for webhooks, exports, sources and connectors (none; loopback with --test)",
         type=_parse_networks,
     )
+    secrets = f"{PREFIX}SECRET_NAME gives them a secret"
+    add("connectors", "yes|no", f"new data runs HTTP connectors (yes, but no with --test); {secrets}", type=_parse_yes)
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY, or AWS's own variables"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
     add("backup-bucket", "NAME", f"the bucket in that store; {PREFIX}SEALING_KEYS seals the settings there")
@@ -229,7 +233,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         has_view=args.view,
         view_disk_bytes=args.view_disk,
         alert_delay_seconds=args.alert_delay,
-        webhook_networks=args.webhook_networks or (),
+        webhook_networks=args.webhook_networks or (_LOOPBACK if args.test else ()),
+        runs_connectors=not args.test if args.connectors is None else args.connectors,
         store=store,
         archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),

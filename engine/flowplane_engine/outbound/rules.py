@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 _MAX_RETRY_AFTER_SECONDS: Final = 600.0
 # More than any pause needs, and few enough for a float.
 _MAX_DOUBLINGS: Final = 32
-_HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9a-z-]+")
+HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9a-z-]+")
 _OWN_HEADERS: Final = re.compile("host|connection|content-.*|transfer-encoding|te|upgrade|expect")
 
 
@@ -95,7 +95,7 @@ def read_retry_after(retry_after: bytes) -> float:
 def clean_header(name: str, value: str) -> tuple[str, str]:
     """Return a tenant's header without what people add in typing. Raises `ValueError`."""
     name, value = name.strip().removesuffix(":").lower(), value.strip()
-    if not _HEADER_NAME.fullmatch(name) or not re.fullmatch("[ -~]+", value):
+    if not HEADER_NAME.fullmatch(name) or not re.fullmatch("[ -~]+", value):
         raise ValueError("A header needs a name without spaces, and a value of one line. Both must be ASCII.")
     if _OWN_HEADERS.fullmatch(name):
         raise ValueError("The export sets the headers about the connection and the content itself. Leave them out.")

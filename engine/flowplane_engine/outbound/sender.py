@@ -23,14 +23,24 @@ if TYPE_CHECKING:
 
 _CONNECT_SECONDS: Final = 4.0
 _READ_BYTES: Final = 16 * 1024
+# Of all responses that one sender is reading.
+_MAX_BUFFERED_BYTES: Final = 64 * 1024 * 1024
 
 
 class Response(NamedTuple):
-    """The names of the headers are in lower case."""
+    """The names of the `headers` are in lower case. `fields` has them as they were sent, with repeats."""
 
     status: int
     headers: dict[bytes, bytes]
     body: bytes
+    fields: Sequence[tuple[bytes, bytes]] = ()
+
+
+class Timeouts(NamedTuple):
+    """Those of one request, in place of its rules' timeout."""
+
+    connect_seconds: float
+    response_seconds: float
 
 
 class Sender:
@@ -41,29 +51,41 @@ class Sender:
         self._rules = rules
         self._resolver = Resolver(networks, authority, lookups)
         self._paused_until: dict[Target, float] = {}
+        self._buffered_bytes = 0
 
-    async def send(self, target: Target, headers: Mapping[str, str], body: bytes, method: str = "POST") -> Response:
+    async def send(
+        self,
+        target: Target,
+        headers: Mapping[str, str],
+        body: bytes,
+        method: str = "POST",
+        timeouts: Timeouts | None = None,
+    ) -> Response:
         """Return the response, whatever its status. Raises `RemoteFailed` without one."""
         if target in self._paused_until:
             await sleep(self._paused_until.pop(target) - time.monotonic())
-        response = await self._exchange(method, target, headers, body)
+        response = await self._exchange(method, target, headers, body, timeouts)
         if self._rules.obeys_retry_after and self._rules.classify(response.status) is Outcome.DEFERRED:
             self._paused_until[target] = time.monotonic() + read_retry_after(response.headers.get(b"retry-after", b""))
         return response
 
-    async def _exchange(self, method: str, target: Target, headers: Mapping[str, str], body: bytes) -> Response:
-        noun, seconds = self._rules.noun, self._rules.timeout_seconds
+    async def _exchange(
+        self, method: str, target: Target, headers: Mapping[str, str], body: bytes, timeouts: Timeouts | None
+    ) -> Response:
+        noun, seconds = self._rules.noun, timeouts.connect_seconds if timeouts else self._rules.timeout_seconds
         try:
-            async with asyncio.timeout(seconds):
+            async with asyncio.timeout(seconds) as limit:
                 tls = await self._resolver.load_tls()
                 reader, writer = await self._connect(target)
                 try:
                     if target.is_encrypted:
                         await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
+                    if timeouts:
+                        limit.reschedule(asyncio.get_running_loop().time() + (seconds := timeouts.response_seconds))
                     connection = h11.Connection(h11.CLIENT)
                     writer.write(connection.send(_make_head(method, target, headers, len(body))))
                     writer.write(connection.send(h11.Data(data=body)))
-                    return await _read_response(connection, reader, self._rules.max_response_bytes)
+                    return await self._read_response(connection, reader)
                 finally:
                     writer.transport.abort()
         except TimeoutError:
@@ -82,6 +104,28 @@ class Sender:
                     return await asyncio.open_connection(address, target.port)
         raise RemoteFailed(f"The {self._rules.noun} accepts no connection, or a firewall is in the way.")
 
+    async def _read_response(self, connection: h11.Connection, reader: asyncio.StreamReader) -> Response:
+        head, body = Response(0, {}, b""), bytearray()
+        try:
+            while not head.status or len(body) < self._rules.max_response_bytes:
+                event = connection.next_event()
+                if event is h11.NEED_DATA:
+                    connection.receive_data(await reader.read(_READ_BYTES))
+                elif isinstance(event, h11.Response):
+                    head = Response(event.status_code, dict(event.headers), b"", event.headers.raw_items())
+                elif isinstance(event, h11.Data):
+                    body += event.data
+                    self._buffered_bytes += len(event.data)
+                    if self._buffered_bytes > _MAX_BUFFERED_BYTES and len(body) > _READ_BYTES:
+                        raise RemoteFailed("Too many large responses are arriving at once.")
+                elif isinstance(event, h11.EndOfMessage):
+                    break
+                # A server may send any number of informational responses.
+                await asyncio.sleep(0)
+        finally:
+            self._buffered_bytes -= len(body)
+        return head._replace(body=bytes(body))
+
 
 def _make_head(method: str, target: Target, headers: Mapping[str, str], length: int) -> h11.Request:
     fields = {
@@ -92,20 +136,3 @@ def _make_head(method: str, target: Target, headers: Mapping[str, str], length: 
         **headers,
     }
     return h11.Request(method=method, target=target.path, headers=list(fields.items()))
-
-
-async def _read_response(connection: h11.Connection, reader: asyncio.StreamReader, max_bytes: int) -> Response:
-    status, headers, body = 0, {}, bytearray()
-    while not status or len(body) < max_bytes:
-        event = connection.next_event()
-        if event is h11.NEED_DATA:
-            connection.receive_data(await reader.read(_READ_BYTES))
-        elif isinstance(event, h11.Response):
-            status, headers = event.status_code, dict(event.headers)
-        elif isinstance(event, h11.Data):
-            body += event.data
-        elif isinstance(event, h11.EndOfMessage):
-            break
-        # A server may send any number of informational responses.
-        await asyncio.sleep(0)
-    return Response(status, headers, bytes(body))

@@ -15,6 +15,8 @@ if TYPE_CHECKING:
 
     from flowplane_engine.rpc.limits import ByteBudget
 
+INBOUND_PREFIX = "/inbound/"
+
 
 @dataclass(frozen=True, slots=True)
 class HttpHead:
@@ -23,6 +25,7 @@ class HttpHead:
     Attributes:
         event_headers: the attributes of a CloudEvent, without their prefix `ce-`.
         base_url: the scheme and host by which the client has reached the server.
+        all_headers: only of a request to a webhook.
     """
 
     method: str
@@ -35,6 +38,7 @@ class HttpHead:
     if_match: str | None = None
     idempotency_key: str = ""
     base_url: str = ""
+    all_headers: tuple[tuple[str, str], ...] = ()
 
     @classmethod
     def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
@@ -47,8 +51,22 @@ class HttpHead:
         host = fields.get(b":authority") or fields.get(b"host")
         base_url = (b"%s://%s" % (fields.get(b":scheme", b"http"), host)).decode("latin-1") if host else ""
         return cls(
-            *request, authorization, content_type, origin, traceparent, _find_event(fields), if_match, key, base_url
+            *request,
+            authorization,
+            content_type,
+            origin,
+            traceparent,
+            _find_event(fields),
+            if_match,
+            key,
+            base_url,
+            _list_headers(fields) if request[1].startswith(INBOUND_PREFIX) else (),
         )
+
+
+def _list_headers(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:
+    named = {b"host": fields.get(b":authority", b""), **fields}
+    return tuple((name.decode(), value.decode("latin-1")) for name, value in named.items() if name[:1] != b":")
 
 
 def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:

@@ -33,6 +33,7 @@ class StallFinder:
 
     def __init__(self, database: sqlite3.Connection, explain: Callable[[list[Stall]], list[Stall]] = list) -> None:
         """`explain` may replace stalls by what only the node knows."""
+        self.runs_connectors: Callable[[], bool] = lambda: False
         self._explain = explain
         self._database = database
         self._incidents = IncidentGroups(database)
@@ -48,7 +49,7 @@ class StallFinder:
         if not 0 <= now - self._found_at < lifetime:
             started_at = time.process_time()
             explained = [stall for rule in RULES for stall in rule(database, now)]
-            explained += find_missing_workers(database, now, self._baselines)
+            explained += find_missing_workers(database, now, self._baselines, runs_connectors=self.runs_connectors())
             stalls = [
                 *self._incidents.find(),
                 *explained,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.bpmn.http_settings import REST_TYPE
 from flowplane_engine.bpmn.ignored import needs_connector_worker
 from flowplane_engine.projection.aggregates import PRESENCE_MS
 from flowplane_engine.projection.gaps import Gap, find_known_since, list_gaps, overlaps
@@ -34,11 +35,14 @@ _IS_READY: Final = "kind = 'job' AND name = ? AND state = 'ready' AND step IN {s
 _IS_BUSY: Final = "SELECT 1 FROM waits WHERE kind = 'job' AND name = ? AND state = 'activated' AND due > ? LIMIT 1"
 
 
-def find_missing_workers(database: sqlite3.Connection, now: int, baselines: Baselines) -> Iterator[Stall]:
+def find_missing_workers(
+    database: sqlite3.Connection, now: int, baselines: Baselines, *, runs_connectors: bool
+) -> Iterator[Stall]:
     """Yield a stall for each element whose jobs are ready while their type has had no worker for unusually long."""
     gaps = list_gaps(database, "history")
     for job_type, process_id, element_id, since in database.execute(_READY).fetchall():
-        is_new, is_connector = now - since < MIN_WAIT_MS, needs_connector_worker(job_type)
+        is_off = job_type == REST_TYPE and not runs_connectors
+        is_new, is_connector = now - since < MIN_WAIT_MS, is_off or needs_connector_worker(job_type)
         if (is_new and not is_connector) or database.execute(_IS_BUSY, (job_type, now)).fetchone():
             continue
         query = f"SELECT since, until FROM presence WHERE job_type = ? ORDER BY since DESC LIMIT {_MAX_PERIODS}"
@@ -60,7 +64,10 @@ def find_missing_workers(database: sqlite3.Connection, now: int, baselines: Base
             explanation = f"No worker has asked for this job type {last}, with {count_of(count, 'job')} ready."
             advice = "Start the worker, and check its job type, its endpoint and its credential."
             idle = [] if periods else database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)).fetchall()
-            if is_connector:
+            if is_off:
+                explanation += " The cluster's own connectors are switched off."
+                advice = "Switch them on at the page Connectors, or start your own worker for this type."
+            elif is_connector:
                 explanation += " It belongs to a connector that is not built in."
                 advice = "This connector needs a worker: start a connector runtime, or your own worker for its type."
             elif similar := find_similar_name(job_type, (it for (it,) in idle)):

@@ -11,6 +11,9 @@ from flowplane_engine.erasure.erasures import Erasures
 from flowplane_engine.events.follower import EventFollower
 from flowplane_engine.events.store import EventStore
 from flowplane_engine.exports.exports import Exports
+from flowplane_engine.http_connectors.catalogue import ConnectorCatalogue
+from flowplane_engine.http_connectors.runtime import HttpConnectors
+from flowplane_engine.http_connectors.settings import ConnectorSettings
 from flowplane_engine.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.monitors.monitors import Monitors
 from flowplane_engine.projection.follower import Follower
@@ -32,6 +35,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from flowplane_engine.contract.events import Appended
+    from flowplane_engine.contract.http_connectors import Models
     from flowplane_engine.contract.protocol import Command, Progress, Response, ViewSettings
     from flowplane_engine.replication.replicator import Replicator
     from flowplane_engine.stalls.stall import Stall
@@ -48,6 +52,8 @@ class View:
         send_command: Callable[[Command], Awaitable[Response]],
         replicator: Replicator | None = None,
         append_events: Callable[[bytes], Awaitable[Appended]] | None = None,
+        *,
+        read_models: Callable[[list[int]], Awaitable[Models]] | None = None,
     ) -> None:
         """`send_command` runs the commands of repairs and sources."""
         self._send_command = send_command
@@ -84,6 +90,11 @@ class View:
             Dependencies(self.events, self.follower, settings, send_command, self._append_for_source), store
         )
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store, self.retention)
+        catalogue = ConnectorCatalogue(database, read_models)
+        self.connectors = HttpConnectors(
+            ConnectorSettings(store), catalogue, self.follower, settings.networks, send_command
+        )
+        self.stalls.runs_connectors = lambda: self.connectors.is_enabled
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
@@ -97,6 +108,7 @@ class View:
         """As a standby, read the settings again."""
         for part in (self.exports, self.sources, self.monitors, self.alerts, self.retention, self.erasures):
             part.reload()
+        self.connectors.settings.reload()
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.connectors.registry import CHANNELS, EXPORTS
 from flowplane_engine.contract.protocol import Section
+from flowplane_engine.http_connectors.settings import Switch
 from flowplane_engine.sources.source import Source
 
 if TYPE_CHECKING:
@@ -13,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def pause_outbound(store: SettingsStore) -> None:
-    """Pause all webhooks, exports and sources, before a `View` reads them. Raises `OSError`, and can be repeated."""
+    """Pause all that reaches the outside, before a `View` reads it. Raises `OSError`, and can be repeated."""
     sections: list[Entries[Any]] = [
         store.open(Section.WEBHOOKS, CHANNELS),
         store.open(Section.EXPORTS, EXPORTS),
@@ -24,3 +25,7 @@ def pause_outbound(store: SettingsStore) -> None:
         for entry in list(entries.values()):
             # Storing a paused one completes a move that a crash has interrupted.
             entries.put(entry if entry.is_paused else entry.revise(is_paused=True))
+    # Without a choice, a copy's connectors are off anyway.
+    (switch := store.open(Section.CONNECTORS, Switch)).check_files()
+    if switch:
+        switch.put(Switch(is_enabled=False))

@@ -13,6 +13,7 @@ import msgspec
 from flowplane_engine.connectors.traces.export import find_tracing
 from flowplane_engine.contract import protocol
 from flowplane_engine.contract.events import Appended, AppendEvents
+from flowplane_engine.contract.http_connectors import Models, ReadModels
 from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.core.seal import SEALED_REASON
@@ -133,10 +134,20 @@ class ViewProcess:
             return
         view.exports.begin_sending()
         self._is_active.set()
-        await asyncio.gather(view.repairs.run(), view.alerts.run(), view.sources.run(), view.erasures.lead())
+        await asyncio.gather(
+            view.repairs.run(), view.alerts.run(), view.sources.run(), view.connectors.run(), view.erasures.lead()
+        )
 
     def _make_view(self, replicator: Replicator) -> View:
-        return View(self._database, self._progress, self._settings, self._send_command, replicator, self._append_events)
+        return View(
+            self._database,
+            self._progress,
+            self._settings,
+            self._send_command,
+            replicator,
+            self._append_events,
+            read_models=self._read_models,
+        )
 
     def _follow(self, progress: Progress | None) -> Progress:
         assert progress is not None
@@ -146,6 +157,7 @@ class ViewProcess:
             self._is_chosen.set()
         if self._started.done():
             self._started.result().follower.follow(progress)
+            self._started.result().connectors.has_news.set()
         return progress
 
     async def _reply(self, content: bytes) -> bytes:
@@ -160,6 +172,10 @@ class ViewProcess:
                 await self._started
                 self._store_presence(request, progress)
                 return protocol.encode(Response(HTTPStatus.OK))
+            case protocol.InboundRequest():
+                self._follow(request.progress)
+                await self._is_active.wait()
+                return protocol.encode(await self._started.result().connectors.inbound.respond(request))
             case Appended():
                 return protocol.encode(await count_events(await self._started, request))
         assert isinstance(request, ClientRequest)
@@ -183,6 +199,7 @@ class ViewProcess:
             lacks_events=view.event_follower.is_blocked,
             rewritten_erasures=view.erasures.list_rewritten(),
             quiet_for=self._quiet_for,
+            runs_connectors=view.connectors.settings.choice,
         )
 
     async def _serve(self, request: ClientRequest, progress: Progress) -> Response:
@@ -200,6 +217,8 @@ class ViewProcess:
         elif view.follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
             with suppress(TimeoutError):
                 await asyncio.wait_for(view.follower.wait_for(progress.now), _CATCH_UP_SECONDS)
+        if request.target.lstrip("/").startswith(("connectors", "secrets")):
+            await view.connectors.refresh()
         if time.monotonic() > request.deadline:
             return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow.")
         return await self._respond(view, request)
@@ -230,6 +249,9 @@ class ViewProcess:
 
     async def _send_command(self, command: Command) -> Response:
         return protocol.read_response(await self._channel.request(protocol.encode(command)))
+
+    async def _read_models(self, known: list[int]) -> Models:
+        return msgspec.msgpack.decode(await self._channel.request(protocol.encode(ReadModels(known))), type=Models)
 
     async def _append_events(self, record: bytes) -> Appended:
         reply = await self._channel.request(protocol.encode(AppendEvents(record)))

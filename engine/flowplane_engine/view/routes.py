@@ -8,6 +8,7 @@ from flowplane_engine.alerts import routes as alerts
 from flowplane_engine.erasure import routes as erasure
 from flowplane_engine.events import routes as events
 from flowplane_engine.exports import routes as exports
+from flowplane_engine.http_connectors import routes as http_connectors
 from flowplane_engine.monitors import case_routes, comparison_routes
 from flowplane_engine.monitors import routes as monitors
 from flowplane_engine.queries import attachments, instance, instances, overview, processes, waits
@@ -36,6 +37,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     case_routes.route,
     comparison_routes.route,
     sources.route,
+    http_connectors.route,
     erasure.route,
 ]
 ROUTES: Final = [route for router in _ROUTERS for route in router.routes]

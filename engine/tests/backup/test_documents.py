@@ -39,11 +39,14 @@ def test_settings_come_back_on_an_empty_disk_and_paused_in_a_copy(tmp_path, pref
         with start("empty", *prefix.restoring(2)) as other, ViewClient(other.port) as others:
             assert (read_settings(others), read_files(other)) == (settings, files)
             assert [it["state"] for it in others.ask("repairs")["items"]] == ["stopped"]
+            assert others.ask("connectors")["is_enabled"]
         with start("copy", *prefix.restoring(2), "--backup-prefix", "copy") as other, ViewClient(other.port) as others:
             assert read_settings(others) == dict.fromkeys(settings, True) | {"orders": None}
             assert others.ask("repairs")["items"] == others.ask("deliveries")["items"] == []
+            assert not others.ask("connectors")["is_enabled"]
     with start("stranger", *prefix.restoring(2), key="wrong") as node, ViewClient(node.port) as client:
         assert (read_settings(client), node.waiting_instances()) == ({}, {key})
+        assert not client.ask("connectors")["is_enabled"]
         assert "The backup's settings cannot be opened" in [it["summary"] for it in client.ask("stalls")["items"]]
 
 

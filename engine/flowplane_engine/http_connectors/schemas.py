@@ -1,0 +1,55 @@
+"""The requests and responses about connectors and secrets."""
+
+from datetime import datetime
+from typing import Annotated, TypedDict
+
+import msgspec
+
+from flowplane_engine.contract.types import Input, about
+
+
+class ConnectorsChange(Input):
+    """Who runs the REST connectors and inbound webhooks."""
+
+    is_enabled: Annotated[bool, about("While it is false, the jobs are left to your workers, and no webhook is open.")]
+
+
+class SecretValue(Input):
+    """No response has it."""
+
+    value: Annotated[str, msgspec.Meta(min_length=1, max_length=8192), about(exact=True)]
+
+
+class InboundWebhook(TypedDict):
+    """A webhook of a latest version, or of one with running instances."""
+
+    path: Annotated[str | None, about("At the cluster's address. Null without `workflows:write`: it is a credential.")]
+    method: str
+    process_id: str
+    definition_key: str
+    element_id: str
+    is_authenticated: bool
+    problem: Annotated[str | None, about("Why it takes no requests.")]
+
+
+class Connectors(TypedDict):
+    """The switch, and the first 1,000 webhooks."""
+
+    is_enabled: bool
+    webhooks: list[InboundWebhook]
+
+
+class ConnectorSecret(TypedDict):
+    """A secret that the cluster has, or that a model needs."""
+
+    name: str
+    is_missing: bool
+    changed_at: Annotated[datetime | None, about("Null if it is missing, or comes from the engine's environment.")]
+    process_ids: list[str]
+
+
+class ConnectorSecrets(TypedDict):
+    """The first 1,000, by name."""
+
+    items: list[ConnectorSecret]
+    total: int

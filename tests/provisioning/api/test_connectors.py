@@ -1,0 +1,47 @@
+"""The switch, secrets and webhooks, through the console and the REST API."""
+
+import pytest
+
+from tenants.models import AuditEvent
+from tests.conftest import set_role
+from tests.console.pages import text_of
+from tests.views import MODEL, view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.django_db]
+
+SETTINGS = {
+    "type": "io.camunda:webhook:1",
+    "context": "orders",
+    "auth.type": "APIKEY",
+    "auth.apiKey": "secrets.SHOP_KEY",
+    "auth.apiKeyLocator": "=request.params.key",
+}
+
+
+def test_a_team_gives_a_webhook_its_secret_and_closes_it_again(view_engine, cluster, api, browser, alice):
+    def call(key):
+        return view_engine.request("POST", "/inbound/orders", "no token", params={"key": key}).status_code
+
+    view_engine.serve(cluster)
+    view, client, pages = f"/clusters/{cluster.pk}/view", api(alice), browser(alice)
+    properties = "".join(f'<zeebe:property name="inbound.{name}" value="{it}"/>' for name, it in SETTINGS.items())
+    start = f'"start"><extensionElements><zeebe:properties>{properties}</zeebe:properties></extensionElements>'
+    model = MODEL.format(process_id="orders", revision=1).replace('"start"/>', f"{start}</startEvent>")
+    view_engine.command("deployments", files={"resources": ("model.bpmn", model)})
+    assert "The secret SHOP_KEY is missing" in text_of(pages, f"{view}/connectors")
+
+    refused = pages.post(f"{view}/secrets/new", {"name": "SHOP KEY", "value": "first-word"})
+    assert (refused.status_code, "first-word" in refused.text) == (422, False)
+    page = pages.post(f"{view}/secrets/new", {"name": "SHOP_KEY", "value": "first-word"}, follow=True).text
+    assert ("/inbound/orders" in page, "first-word" in page, call("first-word")) == (True, False, 200)
+    assert client.put(f"/api/v1{view}/secrets/SHOP_KEY", {"value": " next-word"}, format="json").status_code == 204
+    assert (call("first-word"), call(" next-word")) == (401, 200)
+    for path, status in (("secrets/SHOP_KEY/delete", 503), ("connectors/off", 404)):
+        assert text_of(pages, f"{view}/{path}")
+        pages.post(f"{view}/{path}")
+        assert call(" next-word") == status
+
+    set_role("flowplane_system")
+    assert [it.changes for it in AuditEvent.objects.filter(action__contains="connector")] == [{}] * 4
