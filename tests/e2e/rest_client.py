@@ -43,6 +43,12 @@ def run_order(client, mark):
     client.complete_user_task(task.user_task_key, data=completion)
     assert client.search_user_tasks(data=models.UserTaskSearchQuery.from_dict(search)).items == []
 
+    own = {"filter": {"processDefinitionId": mark, "variables": [{"name": "customer", "value": f'"{mark}"'}]}}
+    (found,) = client.search_process_instances(data=models.ProcessInstanceSearchQuery.from_dict(own)).items
+    assert found.state == "COMPLETED"
+    variables = client.search_variables(data=models.VariableSearchQuery.from_dict({"filter": {"value": f'"{mark}"'}}))
+    assert mark in client.get_variable(variables.items[0].variable_key).value
+
     # A rejection quotes the request, and must not be logged either.
     with suppress(errors.UnexpectedStatus):
         unknown = {"processDefinitionId": f"{mark}-unknown"}

@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import groupby
 
 from flowplane_engine.bpmn import elements, events, listeners
 from flowplane_engine.bpmn.warnings import MAX_WARNINGS, WarningCode
 from flowplane_engine.node import settings
-from flowplane_engine.rest.service import ROUTES
 
 from tools.manual.markup import code, plain, table
 
@@ -107,15 +105,3 @@ def describe_options() -> Iterator[str]:
             if each.help
         ),
     )
-
-
-def describe_routes() -> Iterator[str]:
-    """Yield the page of the routes below /v2."""
-
-    def resource_of(route: str) -> str:
-        return route.split("/")[1].replace("-", " ")
-
-    yield "# Engine REST routes"
-    yield "These are below `/v2` at [a cluster's endpoint](../build/engine-rest.md). Deleting a resource gets 501."
-    groups = groupby(sorted(ROUTES, key=resource_of), resource_of)
-    yield table(("resource", "routes"), ((resource, code(*routes)) for resource, routes in groups))

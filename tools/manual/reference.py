@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tools.manual import engine, errors, feel, rest, settings
+from tools.manual import engine, engine_routes, errors, feel, rest, settings
 
 NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
     "bpmn.md": engine.describe_elements,
     "engine-options.md": engine.describe_options,
-    "engine-routes.md": engine.describe_routes,
+    "engine-routes.md": engine_routes.describe_routes,
     "errors.md": errors.describe_errors,
     "feel.md": feel.describe_functions,
     "rest-api.md": rest.describe_routes,

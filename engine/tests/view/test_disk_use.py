@@ -1,6 +1,7 @@
 """One node's short disk must not cost the cluster its history."""
 
 import pytest
+from flowplane_engine.contract.protocol import ViewSettings
 from flowplane_engine.view.disk_use import keep_within_disk
 from tests.node.process import ONE_TASK
 from tests.view.scenario import ViewScenario
@@ -18,3 +19,15 @@ def test_a_short_disk_costs_history_only_if_no_other_node_has_room(has_peer_with
     list(keep_within_disk(scenario.view))
 
     assert scenario.ask("instances", state="completed")["total"] == kept
+
+
+def test_the_whole_of_a_large_value_goes_before_any_instance():
+    scenario = ViewScenario(ONE_TASK, settings=ViewSettings("no/folder", max_bytes=2**20))
+    for _ in range(3):
+        scenario.start({"scan": "x" * 400_000})
+        scenario.complete("pay")
+
+    list(keep_within_disk(scenario.view))
+
+    found = scenario.read("POST /variables/search", query="truncateValues=false")["items"]
+    assert (len(found), found[0]["isTruncated"]) == (3, True)

@@ -1,8 +1,12 @@
 """The view as a process beside real nodes: it follows them, and is never in their way."""
 
+import json
 import shutil
+import sqlite3
+from contextlib import closing
 
 import pytest
+from flowplane_engine.projection.retention import delete_large_values
 from tests.bpmn.build import catch, end, message, process, service_task, start
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
@@ -105,6 +109,7 @@ def test_the_view_gives_up_its_space_before_the_engine_lacks_any(tmp_path):
             wait_until(lambda: node.status()["view"] == "no_space")
             (stall,) = client.request("GET", "stalls").json()["items"]
             assert (stall["reason"], node.status()["reason"]) == ("lagging_view", "")
+            assert_refused(client.send("GET", f"process-instances/{keys[0]}"), 503, "no_space")
             disk.free()
             assert client.keys(order="asc") == keys
 
@@ -119,6 +124,9 @@ def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
         wait_until(lambda: client.request("GET", "overview", token=reader).status_code == 200)
         assert_refused(client.request("POST", "rebuild", token=reader), 403, "workflows:write")
         assert_refused(client.http.get("topology", headers={"authorization": f"Bearer {reader}"}), 401, "only the view")
+        search = client.http.post("variables/search", headers={"authorization": f"Bearer {reader}"})
+        assert_refused(search, 401, "only the view")
+        assert_refused(client.request("GET", "v2/1", token=reader), 404, "The view has no")
         assert client.request("POST", "rebuild", token=issuer.token()).status_code == 200
         assert_refused(post(client, event(1)), 401, "needs an access token")
         assert send(client, event(1), {"authorization": f"Bearer {issuer.token()}"}) == (1, 0)
@@ -130,7 +138,32 @@ def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
 def test_an_engine_without_a_view_says_so(tmp_path):
     with NodeProcess(tmp_path / "data") as node, ViewClient(node.port) as client:
         assert_refused(client.request("GET", "overview"), 501, "--view no")
+        assert_refused(client.send("GET", "process-instances/1"), 501, "--view no")
         assert client.request("GET", "nodes").status_code == 200
+
+
+def check_reads_see_commands(cluster, writer):
+    for node_id, node in cluster.nodes.items():
+        with ViewClient(node.port, retries=True) as reader:
+            for number in range(4):
+                key = writer.start(id=(order := f"{node_id}-{number}"))
+                assert reader.get(f"process-instances/{key}")["state"] == "ACTIVE"
+                sent = writer.post("messages/correlation", name="paid", correlationKey=order)
+                found = reader.post("correlated-message-subscriptions/search", filter={"processInstanceKey": key})
+                assert [it["messageKey"] for it in found["items"]] == [sent["messageKey"]]
+
+
+def test_a_get_returns_a_whole_value_or_says_that_it_cannot(node, client):
+    client.deploy(ONE_TASK)
+    # As JSON within JSON, it is larger than a message between nodes.
+    key = client.start(quotes=(quotes := '"' * 1_600_000))
+    path = f"variables/{client.post('variables/search')['items'][0]['variableKey']}"
+    assert json.loads(client.get(path)["value"]) == quotes
+    with closing(sqlite3.connect(node.folder / "view/view.db", isolation_level=None, timeout=60)) as database:
+        list(delete_large_values(database, 0))
+    assert json.loads(client.get(path)["value"]) == quotes
+    client.post(f"process-instances/{key}/cancellation")
+    assert_refused(client.send("GET", path), 410, "only the start")
 
 
 def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
@@ -144,6 +177,7 @@ def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
         client.take_jobs("idle")
         wait_until(lambda: keys <= set(map(int, client.keys(element="pack"))))
         wait_until(lambda: "idle" in [it["type"] for it in client.ask("job-types")["items"]])
+        check_reads_see_commands(cluster, client)
         nodes = client.request("GET", "nodes").json()["items"]
         assert sorted(node["id"] for node in nodes) == [0, 1, 2]
         assert sorted(partition for node in nodes for partition in node["leads"]) == [1, 2, 3]
