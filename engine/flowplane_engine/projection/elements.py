@@ -58,7 +58,7 @@ class Elements:
         self.traces = Traces(database)
         self.order = EndOrder(database, partition)
         self.buffer = RowBuffer(database)
-        self.jobs = JobHistory(database, self.buffer, self.order.last_key)
+        self.jobs = JobHistory(database, self.buffer, self.order.last_key, partition)
         self.subscriptions = SubscriptionHistory(database)
         self._sampler = TreeSampler(self.buffer.defer)
         self._execute = database.execute

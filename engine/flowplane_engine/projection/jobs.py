@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.projection.database import key_range
 
 if TYPE_CHECKING:
     import sqlite3
@@ -31,6 +32,10 @@ FROM elements e CROSS JOIN step_details sd ON sd.id = e.step LEFT JOIN waits w O
 _BY_JOB: Final = f"{_SEPARATE} e.key BETWEEN ?1 - {MAX_DISTANCE} AND ?1 AND e.key + job = ?1"
 _END: Final = "UPDATE jobs SET state = 'COMPLETED', ended_at = ? WHERE key = ? AND ended_at IS NULL"
 _THROW: Final = "UPDATE jobs SET state = 'ERROR_THROWN', ended_at = ?, message = ?, error_code = ? WHERE key = ?"
+# For a wait `w` of the element `e`: joins its job if that is a listener's, and selects what is known of either kind.
+JOIN_LISTENER: Final = "LEFT JOIN jobs l ON l.key = w.key AND l.listener_event != 'UNSPECIFIED'"
+ATTEMPTS: Final = """iif(l.key, l.worker, e.worker) AS worker, iif(l.key, l.attempts, e.attempts) AS attempts,
+    iif(l.key, l.message, e.failure) AS failure"""
 # For the open jobs that an earlier release has stored.
 ADD_MISSING_JOBS: Final = f"""
 INSERT OR IGNORE INTO jobs (key, owner, instance, type, retries, created_at, worker, message, state)
@@ -48,12 +53,15 @@ class JobHistory:
         workers, ends: each wait's last worker and its end, by its key, until `store` looks which of them have a row.
     """
 
-    def __init__(self, database: sqlite3.Connection, buffer: RowBuffer, last_key: int) -> None:
+    def __init__(self, database: sqlite3.Connection, buffer: RowBuffer, last_key: int, partition: int) -> None:
         self.last_key_before = last_key
         self.workers: dict[int, str] = {}
         self.ends: dict[int, int] = {}
         self._execute = database.execute
         self._buffer = buffer
+        # No listener's job has a higher key, so other models' jobs need no statement.
+        query = "SELECT coalesce(max(key), 0) FROM jobs WHERE key BETWEEN ? AND ?"
+        self._last_listener: int = self._execute(query, key_range(partition)).fetchone()[0]
 
     def add(self, event: e.JobCreated, instance: int | None, step: StoredStep | None, now: int) -> None:
         """Note a new job. One from a snapshot comes without its step, because it may have changed since it began."""
@@ -67,6 +75,13 @@ class JobHistory:
         elif event.type != NATIVE_USER_TASK_TYPE:
             details = event.kind.name, event.listener_event.name, event.headers.decode() or None
             self._execute(_ADD, (event.key, owner, instance, event.type, event.retries, now, *details))
+            if event.listener_event:
+                self._last_listener = max(self._last_listener, event.key)
+
+    def is_listener(self, key: int) -> bool:
+        """Return whether a job is a listener's. Its worker, attempts and failures are not those of its element."""
+        query = "SELECT 1 FROM jobs WHERE key = ? AND listener_event != 'UNSPECIFIED'"
+        return key <= self._last_listener and self._execute(query, (key,)).fetchone() is not None
 
     def separate(self, owner: int, now: int) -> None:
         """Give a stored element's plain job a row, because the element will no longer describe it."""

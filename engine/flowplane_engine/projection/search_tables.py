@@ -21,7 +21,7 @@ TABLES: Final = {
     "jobs": """(key INTEGER PRIMARY KEY, owner INT, instance INT, type TEXT, retries INT, created_at INT,
         kind TEXT DEFAULT 'BPMN_ELEMENT', listener_event TEXT DEFAULT 'UNSPECIFIED', headers TEXT,
         state TEXT DEFAULT 'CREATED', changed_at INT, ended_at INT, worker TEXT, message TEXT, error_code TEXT,
-        denied_reason TEXT)""",
+        denied_reason TEXT, attempts INT DEFAULT 0)""",
     "incident_jobs": "(instance INT, key INTEGER PRIMARY KEY, job INT)",
     # Those for messages, also after their end.
     "subscriptions": """(key INTEGER PRIMARY KEY, owner INT, instance INT, step INT, name TEXT, correlation_key TEXT,

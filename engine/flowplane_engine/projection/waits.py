@@ -95,7 +95,9 @@ class Waits:
             owner, job_type = self._buffer.ending_waits[event.key]
         else:
             owner, job_type = self._execute("SELECT owner, name FROM waits WHERE key = ?", (event.key,)).fetchone()
-        if (element := self._buffer.elements.get(owner)) is not None:
+        if self._jobs.is_listener(event.key):
+            self._execute("UPDATE jobs SET attempts = attempts + 1 WHERE key = ?", (event.key,))
+        elif (element := self._buffer.elements.get(owner)) is not None:
             element.worker, element.attempts = event.worker, element.attempts + 1
         else:
             query = "UPDATE elements SET worker = ?, attempts = attempts + 1 WHERE key = ?"
@@ -109,12 +111,14 @@ class Waits:
         state = "blocked" if event.retries < 1 else "retrying" if event.retry_at else "ready"
         self._set_job_state(event.key, state, event.retry_at)
         self._update_retries(event)
+        is_own = not self._jobs.is_listener(event.key)
         if not self._elements.is_restoring:
-            self._elements.traces.add_failure(event, self._elements.now)
+            if is_own:
+                self._elements.traces.add_failure(event, self._elements.now)
             self._jobs.fail(event, event.message[:_MAX_MESSAGE_LENGTH], self._elements.now)
         else:
             self._jobs.change(event.key, self._elements.now, state="FAILED")
-        if event.message:
+        if event.message and is_own:
             query = "UPDATE elements SET failure = ? WHERE key = (SELECT owner FROM waits WHERE key = ?)"
             self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
 

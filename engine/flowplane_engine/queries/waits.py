@@ -8,6 +8,7 @@ from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page
 from flowplane_engine.projection.aggregates import PRESENCE_MS
+from flowplane_engine.projection.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.projection.rows import JOIN_PLACE, PLACE, convert, read_rows
 from flowplane_engine.queries import parameters, schemas
 from flowplane_engine.queries.listing import Listing
@@ -25,8 +26,11 @@ SELECT i.key, i.instance AS instance_key, i.owner AS element_key, {PLACE}, i.rea
 FROM incidents i {JOIN_PLACE.format(step="i.step")} WHERE i.key = ?"""
 _WAIT: Final = f"""
 SELECT w.key, w.instance AS instance_key, {PLACE}, w.since AS since_at, {{}}
-FROM waits w {JOIN_PLACE.format(step="w.step")} LEFT JOIN elements e ON e.key = w.owner WHERE w.key = ?"""
-_JOB: Final = _WAIT.format("w.name AS type, w.state, w.retries, w.due AS due_at, e.worker, e.attempts, e.failure")
+FROM waits w {JOIN_PLACE.format(step="w.step")} LEFT JOIN elements e ON e.key = w.owner
+{JOIN_LISTENER} WHERE w.key = ?"""
+_JOB: Final = _WAIT.format(f"w.name AS type, w.state, w.retries, w.due AS due_at, {ATTEMPTS}")
+_OF_JOB: Final = f"""(
+SELECT {ATTEMPTS} FROM waits w JOIN elements e ON e.key = w.owner {JOIN_LISTENER} WHERE w.key = waits.key)"""
 _TIMER: Final = _WAIT.format("w.due AS due_at, nullif(w.name, '') AS cycle")
 _SUBSCRIPTION: Final = _WAIT.format("w.kind, w.name, w.correlation_key")
 _MESSAGE: Final = (
@@ -59,8 +63,8 @@ def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.
     listing = Listing("waits", ("key", "key"), conditions=["kind = 'job'"])
     listing.filter("name = ?", query.type)
     listing.filter("state = ?", query.state)
-    listing.filter("(SELECT worker FROM elements WHERE key = owner) = ?", query.worker)
-    listing.filter("contains_text((SELECT failure FROM elements WHERE key = owner), ?)", query.message)
+    listing.filter(f"(SELECT worker FROM {_OF_JOB}) = ?", query.worker)
+    listing.filter(f"contains_text((SELECT failure FROM {_OF_JOB}), ?)", query.message)
     return _read(request, listing, query, _JOB)
 
 

@@ -16,12 +16,13 @@ _OVERDUE_MS: Final = 2 * MINUTE
 _IS_OVERDUE: Final = "kind = 'timer' AND due < ?"
 # A boundary event's timer holds the token at its activity.
 _TIMER_STEP: Final = "coalesce((SELECT step FROM elements WHERE key = waits.owner), waits.step)"
-# Nothing else is open in its scope.
+# Nothing else is open in its scope, and no join there waits for a listener.
 _IS_DEADLOCKED: Final = """
 step IN {steps} AND ended_at IS NULL AND waiting_since < ? AND NOT EXISTS (
     SELECT 1 FROM elements other INDEXED BY open_children CROSS JOIN steps s ON s.id = other.step
     WHERE other.parent = elements.parent AND other.ended_at IS NULL
-        AND (s.role != 'join' OR other.waiting_since IS NULL))"""
+        AND (s.role != 'join' OR other.waiting_since IS NULL
+            OR EXISTS (SELECT 1 FROM waits WHERE owner = other.key)))"""
 _OPEN_JOINS: Final = """
 SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
     AND EXISTS (SELECT 1 FROM elements WHERE step = s.id AND ended_at IS NULL AND waiting_since < ?)"""

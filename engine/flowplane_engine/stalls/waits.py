@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.projection.gaps import list_gaps, overlaps
+from flowplane_engine.projection.jobs import JOIN_LISTENER
 from flowplane_engine.stalls.baselines import MIN_WAIT_MS
 from flowplane_engine.stalls.error_messages import strip_frames
 from flowplane_engine.stalls.stall import Reason, Stall, Tokens, count_of, find_place
@@ -54,6 +55,9 @@ def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:
     """Return the advice that follows from what the oldest token waits for, or ""."""
     oldest = tokens.select("key, step, failure, min(waiting_since)")
     key, step, failure, _ = database.execute(oldest, tokens.values).fetchone()
+    query = f"SELECT w.name FROM waits w {JOIN_LISTENER} WHERE w.owner = ? AND l.key"
+    if listener := database.execute(query, (key,)).fetchone():
+        return f"The oldest waits for the listener “{listener[0][:100]}”. Look at the logs of its workers."
     match database.execute("SELECT kind, name FROM waits WHERE owner = ? AND +step = ?", (key, step)).fetchone():
         case ("job", _) if failure:
             return f"Fix what makes the worker fail. The oldest job last failed with: {strip_frames(failure)[:200]}"

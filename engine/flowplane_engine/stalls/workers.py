@@ -6,6 +6,7 @@ from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn.http_settings import REST_TYPE
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
 from flowplane_engine.bpmn.ignored import needs_connector_worker
 from flowplane_engine.projection.aggregates import PRESENCE_MS
 from flowplane_engine.projection.gaps import Gap, find_known_since, list_gaps, overlaps
@@ -24,10 +25,11 @@ if TYPE_CHECKING:
 # A new process is often deployed before its workers.
 _FIRST_WORKER_MS: Final = 15 * MINUTE
 _MAX_PERIODS: Final = 2000
-_READY: Final = """
+_READY: Final = f"""
 SELECT w.name, s.process_id, s.element_id, min(w.since) FROM (
     SELECT name, step, min(since) AS since FROM waits WHERE kind = 'job' AND +state = 'ready' GROUP BY name, state, step
-) w CROSS JOIN steps s ON s.id = w.step WHERE s.role = 'job' GROUP BY 1, 2, 3"""
+) w CROSS JOIN steps s ON s.id = w.step
+WHERE s.role = 'job' OR w.name NOT IN ('{USER_TASK_TYPE}', '{NATIVE_USER_TASK_TYPE}') GROUP BY 1, 2, 3"""
 _IDLE_TYPES: Final = """
 SELECT DISTINCT job_type FROM workers WHERE seen_at >= ?
     AND NOT EXISTS (SELECT 1 FROM waits WHERE kind = 'job' AND name = job_type) LIMIT 500"""
