@@ -18,7 +18,10 @@ MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     <serviceTask id="pack"><extensionElements><zeebe:taskDefinition type="{mark}"/></extensionElements></serviceTask>
     <sequenceFlow id="to-approve" sourceRef="pack" targetRef="approve"/>
     <userTask id="approve">
-      <extensionElements><zeebe:userTask/><zeebe:assignmentDefinition assignee="=packer"/></extensionElements>
+      <extensionElements>
+        <zeebe:userTask/><zeebe:assignmentDefinition assignee="=packer"/>
+        <zeebe:taskListeners><zeebe:taskListener eventType="assigning" type="{mark}"/></zeebe:taskListeners>
+      </extensionElements>
     </userTask>
   </process>
 </definitions>"""
@@ -35,6 +38,9 @@ def run_order(client, mark):
     (job,) = client.activate_jobs(data=models.JobActivationRequest.from_dict(activation)).jobs
     assert job.variables.to_dict() == {"customer": mark}
     client.complete_job(job.job_key, data=models.JobCompletionRequest.from_dict({"variables": {"packer": mark}}))
+    (job,) = client.activate_jobs(data=models.JobActivationRequest.from_dict(activation)).jobs
+    result = {"type": "userTask", "corrections": {"candidateGroups": [mark]}}
+    client.complete_job(job.job_key, data=models.JobCompletionRequest.from_dict({"result": result}))
 
     search = {"filter": {"processInstanceKey": instance.process_instance_key, "state": "CREATED"}}
     (task,) = client.search_user_tasks(data=models.UserTaskSearchQuery.from_dict(search)).items

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core import events as e
 from flowplane_engine.core import snapshot_rows as rows
 from flowplane_engine.core.documents import NO_VARIABLES
-from flowplane_engine.core.listening import Listening
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -24,16 +23,11 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
     for p in rows.unpack(tables.processes, rows.PROCESSES):
         yield e.ProcessDeployed(p.key, p.version, p.process_id, p.resource_name, p.xml, p.element_ids, p.start_messages)
     yield from map(e.ResourceDeleted, tables.deleted)
-    listening = {}
     for instance in rows.unpack(tables.instances, rows.INSTANCES):
         yield from _list_instance_events(instance, tables.now)
-        if instance.listening is not None:
-            listening[instance.key] = instance.listening.event
     yield from (e.AttachmentBegun(it) for it in rows.unpack(tables.attachments, rows.ATTACHMENTS) if it.id)
     for wait in rows.unpack(tables.waits, rows.WAITS):
         yield from _list_wait_events(wait)
-    # These are the states of user tasks, so they follow the jobs.
-    yield from (e.ListeningChanged(key, Listening(event)) for key, event in listening.items())
     for m in rows.unpack(tables.messages, rows.MESSAGES):
         yield e.MessagePublished(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id)
         yield from (e.MessageCorrelated(m.key, process_id) for process_id in m.received_by)

@@ -5,8 +5,8 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.bpmn.http_settings import REST_TYPE
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
+from flowplane_engine.bpmn.http_settings import REST_TYPE
 from flowplane_engine.bpmn.ignored import needs_connector_worker
 from flowplane_engine.projection.aggregates import PRESENCE_MS
 from flowplane_engine.projection.gaps import Gap, find_known_since, list_gaps, overlaps

@@ -5,6 +5,7 @@ from contextlib import suppress
 
 import pytest
 from tests.backup.store import Prefix, back_up, restart
+from tests.bpmn.build import process, service_task, start
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK, NodeProcess
@@ -31,9 +32,10 @@ def fill(client):
     client.deploy(ONE_TASK)
     result_of(client.http.post("documents?documentId=kept", files={"file": SCAN}))
     variables = {"note": "canary " * 3000, "scans": [client.upload(b"canary " * 50_000, fileName="canary.pdf")]}
+    client.deploy(process(start(), service_task("pay"), process_id="heard", listeners={"cancel": "nobody"}))
     ended, _ = (
-        client.post("/process-instances", processDefinitionId="process", businessId=KEY, variables=variables)
-        for _ in range(2)
+        client.post("/process-instances", processDefinitionId=process_id, businessId=KEY, variables=variables)
+        for process_id in ("process", "heard")
     )
     assert ended["businessId"] == KEY
     client.upload(b"canary", processInstanceKey=ended["processInstanceKey"])

@@ -1,6 +1,6 @@
 """Data as earlier commits wrote it: `python -m tests.formats.recorded FORMAT` records a new format, once.
 
-A recording is never made again, because it stands for what users have on their disks.
+After its release, a recording is never made again, because it stands for what users have on their disks.
 """
 
 import json
@@ -28,12 +28,15 @@ from tests.bpmn.build import (
 )
 from tests.cluster.nodes import Cluster
 from tests.dmn.build import DISCOUNT, decision_task
+from tests.formats.application import HALVES, leave_application
 from tests.node.process import ROOT, NodeProcess
 from tests.rest.client import Rest
 from tests.view.client import ViewClient
 
 # The commit that first wrote each data format. docs/admin/engine.md has the same list.
 FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293", 5: "8200efb"}
+# Format 5 got further events before its release.
+RECORDED_COMMITS = FIRST_COMMITS | {5: "846125d"}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)
 # An order passes every kind of wait. Its buffered message and its timer outlast this test.
@@ -142,16 +145,18 @@ def assert_questions_finish(node):
 
 def leave_controls(node):
     """Leave a limit and an instance stopped at it in a snapshot, and a pause only in the log."""
-    with ViewClient(node.port) as client:
+    with ViewClient(node.port) as client, Rest(node.port) as rest:
+        leave_application(rest, HALVES[0])
         client.request("PATCH", "limits", json={"instance_megabytes": 1}).raise_for_status()
         node.create({"text": "x" * 2**20}, "sleeper")
         assert node.request("/snapshot", "POST")[0] == 200
+        leave_application(rest, HALVES[1])
         client.request("POST", "processes/process/pause").raise_for_status()
 
 
 def record(version, folder):
     (data := folder / "data").mkdir()
-    program = check_out(FIRST_COMMITS[version], folder)
+    program = check_out(RECORDED_COMMITS[version], folder)
     if version != 2:
         with NodeProcess(data / "node-0", program=program) as node:
             if version == 3:

@@ -11,6 +11,7 @@ from tests.cluster.client import Client
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.dmn.build import DISCOUNT
+from tests.formats.application import INSTANCES, assert_application_finishes
 from tests.formats.recorded import (
     ASKING,
     DECIDING,
@@ -24,6 +25,7 @@ from tests.formats.recorded import (
     publish,
 )
 from tests.node.process import ROOT, NodeProcess
+from tests.rest.client import Rest
 from tests.servers.collector import Backend
 from tests.view.client import ViewClient
 from tests.view.receiver import NETWORK
@@ -95,7 +97,9 @@ def test_a_single_node_of_format_5_opens(tmp_path):
         assert b"flowplane_engine_incidents 1" in node.request("/metrics")[1]
         assert not node.take_jobs()
         client.request("POST", "processes/process/resume").raise_for_status()
-        assert_orders_finish(Client({0: node}), other_instances=1)
+        assert_orders_finish(Client({0: node}), other_instances=1 + INSTANCES)
+        with Rest(node.port) as rest:
+            assert_application_finishes(rest)
 
 
 @pytest.mark.product

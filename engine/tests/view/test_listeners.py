@@ -47,3 +47,32 @@ def test_a_missing_worker_is_the_only_stall(path, listeners, place):
     (token,) = scenario.ask(f"instances/{key}")["tokens"]
     assert token["stall_id"]
     assert (token["role"] in ("job", "container"), token["waits"][0]["name"]) == (True, "log")
+
+
+@pytest.mark.parametrize("follows", [True, False], ids=["log", "snapshots"])
+def test_a_task_shows_its_state_and_corrections(follows):
+    listeners = dict.fromkeys(("creating", "assigning", "completing", "canceling"), "log")
+    task = b.user_task("x", native=True, assignment={"assignee": "ada"}, listeners=listeners)
+    scenario = ViewScenario(b.process(b.start(), task))
+    engine, scenario.is_following = scenario.engine, follows
+
+    def check(state, assignee):
+        if not follows:
+            scenario.continue_from_snapshot()
+            scenario.is_following = False
+        assert [(it["state"], it["assignee"]) for it in scenario.find("user-tasks", state=state)] == [(state, assignee)]
+
+    key = scenario.start()
+    check("CREATING", None)
+    scenario.complete("log")
+    check("ASSIGNING", None)
+    scenario.complete("log", corrections={"assignee": "bob"})
+    scenario.do(engine.complete_user_task, *engine.state.user_tasks)
+    check("COMPLETING", "bob")
+    scenario.complete("log", is_denied=True)
+    check("CREATED", "bob")
+    scenario.do(engine.cancel_instance, key)
+    check("CANCELING", "bob")
+    scenario.is_following = True
+    scenario.complete("log")
+    check("CANCELED", "bob")
