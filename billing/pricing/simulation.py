@@ -1,6 +1,9 @@
 """Replays a past month under a budget. A suspension lowers the later figures, and so delays later thresholds.
 
 A final month keeps its usage only by day, so the replay advances a day at a time.
+
+The simulation uses each cluster's latest stage. It counts only running time as saved. It assumes that a cluster which
+ran for part of a day ran outside the night, and that nobody answers a question.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Turns readings of an engine's counters into started instances."""
+"""Turns readings of an engine's counters into started instances.
+
+Flowplane bills what exceeds each timeline's highest counts, so a reading may be repeated or late, and brings back the
+instances that a restored database lacks. Counts from a wrong clock go to the nearest hour between two readings.
+"""
 
 from __future__ import annotations
 

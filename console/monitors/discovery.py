@@ -1,4 +1,8 @@
-"""What the pages make of a monitor's graph and variants: its figures, and the part of it that is worth drawing."""
+"""What the pages make of a monitor's graph and variants: its figures, and the part of it that is worth drawing.
+
+The typical duration is the median of the complete cases in the 100 most frequent variants, each with its variant's
+mean.
+"""
 
 from __future__ import annotations
 

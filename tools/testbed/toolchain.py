@@ -1,4 +1,7 @@
-"""Run the Go that setup has linked into the virtual environment."""
+"""Run the Go that setup has linked into the virtual environment.
+
+If needed, Go fetches the toolchain of `tools/testbed/box/go.mod` as a module.
+"""
 
 from __future__ import annotations
 

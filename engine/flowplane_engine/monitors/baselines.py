@@ -1,4 +1,9 @@
-"""Learns from an activity's past how long cases wait after it, and whether they end there."""
+"""Learns from an activity's past how long cases wait after it, and whether they end there.
+
+Without `end_activities`, an activity is an end if at least a quarter of its cases stopped there, and at least five.
+Only the time of the older half of the cases that went on counts, so an outage does not make an end. A case whose last
+two activities came in the other order is complete too.
+"""
 
 from __future__ import annotations
 

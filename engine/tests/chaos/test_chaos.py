@@ -1,4 +1,7 @@
-"""The promises of docs/build/guarantees.md hold under faults. A failed run leaves its history and logs."""
+"""The promises of docs/build/guarantees.md hold under faults. A failed run leaves its history and logs.
+
+Delays are 100 ms, and clocks an hour off, except the log server's. A run fails after 200 s without progress.
+"""
 
 import os
 import subprocess

@@ -1,4 +1,8 @@
-"""Stripe on loopback. stripe-mock checks the shape of every request, and localstripe then answers it."""
+"""Stripe on loopback. stripe-mock checks the shape of every request, and localstripe then answers it.
+
+localstripe lacks Checkout, the search for customers, a customer's payment intents, Stripe's order of cards and
+idempotency keys.
+"""
 
 import json
 import socket
