@@ -264,10 +264,10 @@ class _Steps:
     def _delete_abandoned_points(self) -> None:
         """A recovery cannot wait for the cleanup of what an unfenced engine has archived in the target."""
         row, target = self._row, self.move.target_id
-        departure = row.moves.filter(old_region=target).exclude(switched_at=None).order_by("switched_at").last()
-        if departure and departure.reads_second_site and departure.backup and not shares_store(row.region_id, target):
+        last_move = row.moves.filter(old_region=target).exclude(switched_at=None).order_by("switched_at").last()
+        if last_move and last_move.reads_second_site and last_move.backup and not shares_store(row.region_id, target):
             with suppress(Permanent):  # Object Lock must not keep the cluster down
-                LogArchive(self._backend.bucket(), row.pk).delete_points_after(departure.backup.taken_at)
+                LogArchive(self._backend.bucket(), row.pk).delete_points_after(last_move.backup.taken_at)
 
     def _copy_all(self) -> str | None:
         row = self._row
