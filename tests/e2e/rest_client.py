@@ -7,6 +7,7 @@ import sys
 from contextlib import suppress
 from io import BytesIO
 from pathlib import Path
+from uuid import uuid4
 
 from camunda_orchestration_sdk import CamundaClient, errors, models, types
 
@@ -31,8 +32,15 @@ def run_order(client, mark):
     model = Path(f"{mark}.bpmn")
     model.write_text(MODEL.format(mark=mark))
     client.deploy_resources_from_files([model])
-    creation = {"processDefinitionId": mark, "variables": {"customer": mark}}
+    creation = {"processDefinitionId": mark, "variables": {"customer": mark}, "tags": [f"of:{mark}"]}
+    headers = client.client.get_httpx_client().headers
+    headers["Idempotency-Key"] = f"{mark}-{uuid4()}"
     instance = client.create_process_instance(data=models.ProcessCreationById.from_dict(creation))
+    assert client.create_process_instance(data=models.ProcessCreationById.from_dict(creation)) == instance
+    del headers["Idempotency-Key"]
+    with suppress(errors.ConflictError):
+        # Its refusal names the process.
+        client.delete_resource(instance.process_definition_key, data=None)
 
     activation = {"type": mark, "worker": mark, "timeout": 60_000, "maxJobsToActivate": 1, "requestTimeout": 20_000}
     (job,) = client.activate_jobs(data=models.JobActivationRequest.from_dict(activation)).jobs

@@ -84,8 +84,15 @@ def variables_field(name: str, condition: Any) -> Test:
     return lambda row: all(test(row[name].get(variable)) for variable, test in tests)
 
 
-TAGS: Final = field_of(_read_text)
-_LIST_FIELDS: Final = (TAGS, variables_field)
+def tags_field(name: str, condition: Any) -> Test:
+    """Return the test that a row has all these tags."""
+    if not isinstance(condition, list) or not all(isinstance(it, str) for it in condition):
+        raise invalid_argument(f"The filter {name!r} must be a list of strings.")
+    wanted = set(condition)
+    return lambda row: wanted.issubset(row[name])
+
+
+_LIST_FIELDS: Final = (tags_field, variables_field)
 
 
 def compile_filter(document: bytes, fields: Mapping[str, Field]) -> Test:

@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, read_attribute
+from flowplane_engine.core.bindings import choose_form
 from flowplane_engine.core.documents import split
 from flowplane_engine.core.user_tasks import decode_headers
 from flowplane_engine.core.variables import scopes_of
@@ -14,12 +15,12 @@ from flowplane_engine.feel import EvaluationError
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.filters import (
     NUMBER,
-    TAGS,
     TEXT,
     TIME,
     Field,
     any_text_of,
     normalize_json,
+    tags_field,
     variables_field,
 )
 from flowplane_engine.gateway.search import Columns
@@ -27,14 +28,14 @@ from flowplane_engine.gateway.search import Columns
 if TYPE_CHECKING:
     from flowplane_engine.core.instances import Job
     from flowplane_engine.core.requests import AddForm
-    from flowplane_engine.core.resources import Resources
+    from flowplane_engine.core.state import State
     from flowplane_engine.gateway.filters import Row
 
 TASK_FILTERS: Final[dict[str, Field]] = {
     **dict.fromkeys(("state", "assignee", "name", "elementId", "processDefinitionId", "tenantId"), TEXT),
     **dict.fromkeys(("userTaskKey", "processDefinitionKey", "processInstanceKey", "elementInstanceKey"), TEXT),
     "businessId": TEXT,
-    "tags": TAGS,
+    "tags": tags_field,
     **dict.fromkeys(("creationDate", "completionDate", "followUpDate", "dueDate"), TIME),
     **dict.fromkeys(("processInstanceVariables", "localVariables"), variables_field),
     "priority": NUMBER,
@@ -58,9 +59,9 @@ VARIABLE_COLUMNS: Final = Columns(
 class UserTaskRow(Mapping[str, Any]):
     """A user task. A search looks at many, so each value is worked out only when it is asked for."""
 
-    def __init__(self, job: Job, resources: Resources) -> None:
+    def __init__(self, job: Job, state: State) -> None:
         self.job = job
-        self._resources = resources
+        self._state = state
 
     @cached_property
     def headers(self) -> dict[str, str]:
@@ -69,12 +70,11 @@ class UserTaskRow(Mapping[str, Any]):
 
     @property
     def form(self) -> AddForm | None:
-        """The version that was the latest when the task began. A form that was deployed later is found too."""
-        definition = self.job.owner.element.job
-        key = read_attribute(self.headers, "formKey") or ""
-        return self._resources.forms.get(key) or self._resources.latest_forms.get(
-            definition.form_id if definition else ""
-        )
+        """The version that the task began with. A form that was deployed later is found too."""
+        form = self._state.resources.forms.get(read_attribute(self.headers, "formKey") or "")
+        if form is None and (definition := self.job.owner.element.job):
+            return choose_form(self._state, self.job.process, definition.form_id, definition.form_binding)
+        return form
 
     def __getitem__(self, name: str) -> Any:
         return (_MEMBERS.get(name) or _FOR_FILTERS[name])(self)

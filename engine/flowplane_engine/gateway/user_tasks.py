@@ -60,7 +60,7 @@ class UserTaskCalls:
     async def search(self, request: PartitionSearch) -> Matches:
         """Scan the open tasks, in place of the view. One that begins or changes meanwhile may be missed."""
         async with self._searching, self._partition.reading() as state:
-            rows = (UserTaskRow(job, state.resources) for job in list_user_tasks(state))
+            rows = (UserTaskRow(job, state) for job in list_user_tasks(state))
             return await _find_matches(rows, request.search, TASK_FILTERS)
 
     async def search_variables(self, request: VariableSearch) -> Matches:
@@ -91,7 +91,7 @@ class UserTaskCalls:
 
 
 def _find_row(state: State, key: int) -> UserTaskRow:
-    return UserTaskRow(find_user_task(state, key), state.resources)
+    return UserTaskRow(find_user_task(state, key), state)
 
 
 async def _in_slices(items: Iterable[_Item]) -> AsyncIterator[_Item]:

@@ -75,7 +75,11 @@ def test_labels_reach_the_jobs_and_an_instruction_ends_the_instance(client, depl
     deploy("sdk-labels", service_task("outer", "sdk-outer"), call("call", "sdk-called"), service_task("never"))
     ending = [{"type": "TERMINATE_PROCESS_INSTANCE", "afterElementId": "call"}]
     request = creation("sdk-labels", tags=["team:a"], businessId="Größe 1", runtimeInstructions=ending)
+    client.client.get_httpx_client().headers["Idempotency-Key"] = "sdk-labels"
     started = client.create_process_instance(data=request)
+    assert client.create_process_instance(data=request) == started
+    with pytest.raises(errors.ConflictError, match="running instances"):
+        client.delete_resource(started.process_definition_key, data=None)
     assert (started.tags, started.business_id) == (["team:a"], "Größe 1")
 
     for job_type, tags in (("sdk-outer", ["team:a"]), ("sdk-inner", [])):

@@ -38,6 +38,12 @@ def test_ordinary_bodies_work_whatever_their_content_type(rest, body):
     assert [job["processInstanceKey"] for job in rest.take_jobs("pay")] == [key]
 
 
+def test_a_deletion_that_includes_history_is_refused_as_a_whole(rest, deployed):
+    path = f"resources/{deployed['processDefinitionKey']}/deletion"
+    assert_refused(rest.send("POST", path, deleteHistory=True), 501, "Leave deleteHistory out")
+    assert rest.start()
+
+
 def test_a_key_may_be_a_number_or_a_string(rest, deployed):
     for key in (deployed["processDefinitionKey"], int(deployed["processDefinitionKey"])):
         assert rest.post("process-instances", processDefinitionKey=key)["processDefinitionId"] == "process"

@@ -6,6 +6,7 @@ import pytest
 from flowplane_engine.node.capacity import Shortage
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn import build as b
+from tests.core.versions import form
 from tests.rest.client import assert_refused, result_of
 
 
@@ -78,3 +79,15 @@ def test_a_refused_start_leaves_its_key_unused(rest):
 
     assert result_of(start(rest, tags=["a"] * 11))["tags"] == ["a"]
     assert len(rest.take_jobs("pay")) == 1
+
+
+def test_a_user_task_has_its_instances_tags_and_finds_a_tagged_form_that_comes_later(rest):
+    link = {"formId": "form", "bindingType": "versionTag", "versionTag": "v1"}
+    rest.deploy(b.process(b.start(), b.user_task("ask", native=True, form=link)))
+    start(rest, tags=["a", "b"])
+    for tag in ("v1", "v2"):
+        rest.deploy(("a.form", form(tag, tag)))
+
+    (task,) = rest.find_tasks(tags=["b"])
+    assert (task["tags"], rest.find_tasks(tags=["a", "c"])) == (["a", "b"], [])
+    assert rest.get(f"user-tasks/{task['userTaskKey']}/form")["version"] == 1

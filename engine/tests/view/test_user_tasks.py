@@ -32,7 +32,7 @@ def states(scenario, **conditions):
 
 def assert_as_in_engine(scenario):
     state = scenario.engine.state
-    expected = [dict(UserTaskRow(it, state.resources)) for _, it in sorted(state.user_tasks.items())]
+    expected = [dict(UserTaskRow(it, state)) for _, it in sorted(state.user_tasks.items())]
     assert scenario.find("user-tasks") == json.loads(json.dumps(expected))
 
 
