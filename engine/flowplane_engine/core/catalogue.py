@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 VersionName: TypeAlias = tuple[ResourceKind, str, int]
 
 
-class Catalogue:
+class VersionCatalogue:
     """The versions of all kinds. A decision is listed under the key of its file.
 
     Attributes:

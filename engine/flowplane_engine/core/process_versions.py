@@ -16,7 +16,7 @@ from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.core.requests import AddPackedProcess
 
 if TYPE_CHECKING:
-    from flowplane_engine.core.catalogue import Catalogue
+    from flowplane_engine.core.catalogue import VersionCatalogue
     from flowplane_engine.core.snapshot_rows import ProcessRow
 
 # A compiled model refers to itself, so only the garbage collector frees it. That seldom runs by itself in a node.
@@ -28,7 +28,7 @@ MODEL_FACTOR: Final = 3
 class ProcessVersions(Mapping[int, Process]):
     """The versions by their keys. Reading one compiles it, unless an instance in memory or `State.latest` has it."""
 
-    def __init__(self, catalogue: Catalogue) -> None:
+    def __init__(self, catalogue: VersionCatalogue) -> None:
         self._catalogue = catalogue
         self._tags: dict[int, str] = {}
         self._packed: dict[int, ProcessRow] = {}

@@ -11,7 +11,7 @@ from flowplane_engine.core.requests import AddDecisions, AddForm
 from flowplane_engine.dmn.reader import restore_file
 
 if TYPE_CHECKING:
-    from flowplane_engine.core.catalogue import Catalogue
+    from flowplane_engine.core.catalogue import VersionCatalogue
     from flowplane_engine.core.requests import AddResource
     from flowplane_engine.dmn.model import Decision, DecisionFile
 
@@ -29,7 +29,7 @@ class Resources:
         tags: for the key of a file, the version tags of its decisions or its form, by their ids.
     """
 
-    def __init__(self, catalogue: Catalogue) -> None:
+    def __init__(self, catalogue: VersionCatalogue) -> None:
         self._catalogue = catalogue
         self.tags: dict[int, dict[str, str]] = {}
         self.by_key: dict[int, AddResource] = {}

@@ -16,7 +16,7 @@ from flowplane_engine.bpmn.graph import Behavior, ResourceKind
 from flowplane_engine.core import events as e
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.attachment_table import AttachmentTable
-from flowplane_engine.core.catalogue import Catalogue
+from flowplane_engine.core.catalogue import VersionCatalogue
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.instances import (
     ELEMENT_BYTES,
@@ -77,7 +77,7 @@ class State(WaitTables):
         self.seal = NO_SEAL
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
-        self.catalogue = Catalogue()
+        self.catalogue = VersionCatalogue()
         self.resources = Resources(self.catalogue)
         self.processes = ProcessVersions(self.catalogue)
         self.attachments = AttachmentTable(self)
