@@ -25,7 +25,7 @@ SHOP = process(
 PARCEL = process(start(), service_task("label"), end(), process_id="parcel")
 RESOURCES = ["ProcessInstance", "ElementInstance", "Variable", "Incident", "ProcessDefinition", "Job"]
 RESOURCES += ["MessageSubscription", "CorrelatedMessageSubscription"]
-REFUSED = {"incidentErrorHashCode": 1, "batchOperationId": "1", "batchOperationKey": "1"}
+REFUSED = {"incidentErrorHashCode": 1}
 
 
 @pytest.fixture(scope="module")
