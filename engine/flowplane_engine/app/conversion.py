@@ -25,7 +25,7 @@ from flowplane_engine.rpc.http import HttpResponse
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.folder import DataFolder
-from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.clock import EngineClock, read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import sync, sync_tree
 from flowplane_engine.support.sealing import Sealer
@@ -92,7 +92,7 @@ async def convert(versions: DataVersions, settings: Settings, single: Layout, cl
 async def _drain(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
     disk = DataDisk(folder.path, settings.disk_reserve_bytes)
     capacity = Capacity(disk, settings.memory_limit_bytes, settings.memory_size_bytes)
-    node = _IdleNode(folder, PrivateLogServer(folder.log), capacity)
+    node = _IdleNode(folder, PrivateLogServer(folder.log), capacity, EngineClock())
     async with node.loaded():
         await _update_view(node, versions, settings)
         for replica in node.replicas.values():
