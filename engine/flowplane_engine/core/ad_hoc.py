@@ -17,7 +17,6 @@ import msgspec
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.bpmn.problems import shorten
-from flowplane_engine.core.cancelling import cancel_jobs
 from flowplane_engine.core.catching import is_interrupted
 from flowplane_engine.core.conditions import holds
 from flowplane_engine.core.documents import NO_VARIABLES, split
@@ -40,8 +39,9 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Sequence
 
     from flowplane_engine.bpmn.graph import AdHoc, Element
-    from flowplane_engine.core.instances import ElementInstance, LoopProgress
+    from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.job_results import JobResult
+    from flowplane_engine.core.loop_progress import LoopProgress
     from flowplane_engine.core.tokens import Tokens
     from flowplane_engine.feel import Context
 
@@ -112,7 +112,7 @@ class AdHocSubprocesses:
         steps, has_condition = self._tokens.steps, _settings(parent).completion_condition is not None
         # The completion condition comes first, so that nothing that it cancels can do another step.
         if parent.element.behavior is Behavior.AD_HOC:
-            cancel_jobs(self._tokens, parent, JobKind.AD_HOC_SUB_PROCESS)
+            self._tokens.cancel_jobs(parent, JobKind.AD_HOC_SUB_PROCESS)
             if completed is parent.element.body:
                 if not has_condition and _settings(parent).worker is None and not _has_flow(parent):
                     self._complete_when_empty(parent)

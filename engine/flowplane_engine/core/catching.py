@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.bpmn.times import next_due
-from flowplane_engine.core.cancelling import cancel_jobs, hold_boundary_event, hold_event_subprocess
+from flowplane_engine.core.cancelling import hold_boundary_event, hold_event_subprocess
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     ConditionSubscribed,
@@ -183,7 +183,7 @@ class EventCatcher:
             for wait in owner.waits:
                 if isinstance(wait, Subscription) and is_event_subprocess(wait.element):
                     tokens.end_wait(wait)
-            cancel_jobs(tokens, owner, JobKind.AD_HOC_SUB_PROCESS)
+            tokens.cancel_jobs(owner, JobKind.AD_HOC_SUB_PROCESS)
         if element.is_interrupting and owner.child_count:
             subprocess = tokens.place(owner, element)
             hold_event_subprocess(tokens, subprocess)

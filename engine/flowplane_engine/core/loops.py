@@ -7,8 +7,9 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from flowplane_engine.core.events import IncidentReason, LoopItemCompleted, LoopStarted, Step
-from flowplane_engine.core.instances import ELEMENT_BYTES, ITEM_BYTES
+from flowplane_engine.core.instances import ELEMENT_BYTES
 from flowplane_engine.core.limits import MAX_VISIBLE_BYTES
+from flowplane_engine.core.loop_progress import ITEM_BYTES
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import Context, decode_json, encode_json

@@ -11,13 +11,13 @@ from flowplane_engine.core.instances import (
     ElementInstance,
     Incident,
     Job,
-    LoopProgress,
     MessageSubscription,
     PostponedStep,
     SignalSubscription,
     Timer,
     element_of,
 )
+from flowplane_engine.core.loop_progress import LoopProgress
 from flowplane_engine.core.message_buffer import Message
 
 if TYPE_CHECKING:

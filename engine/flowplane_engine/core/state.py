@@ -18,13 +18,8 @@ from flowplane_engine.core import variables as documents
 from flowplane_engine.core.attachment_table import AttachmentTable
 from flowplane_engine.core.catalogue import VersionCatalogue
 from flowplane_engine.core.documents import NO_VARIABLES
-from flowplane_engine.core.instances import (
-    ELEMENT_BYTES,
-    ElementInstance,
-    LoopProgress,
-    Wait,
-    element_of,
-)
+from flowplane_engine.core.instances import ELEMENT_BYTES, ElementInstance, Wait, element_of
+from flowplane_engine.core.loop_progress import LoopProgress
 from flowplane_engine.core.message_buffer import Message
 from flowplane_engine.core.open_documents import OpenDocuments
 from flowplane_engine.core.outbox import Outbox

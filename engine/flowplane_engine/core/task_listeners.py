@@ -9,7 +9,6 @@ import msgspec
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, find_problem, read_attribute
 from flowplane_engine.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.bpmn.problems import shorten
-from flowplane_engine.core.cancelling import find_task
 from flowplane_engine.core.documents import NO_VARIABLES, split
 from flowplane_engine.core.events import (
     JobDenied,
@@ -19,6 +18,7 @@ from flowplane_engine.core.events import (
     Step,
     WaitEnded,
 )
+from flowplane_engine.core.instances import find_task
 from flowplane_engine.core.job_results import PendingChange
 from flowplane_engine.core.limits import require_room
 from flowplane_engine.core.listening import Listening

@@ -10,11 +10,11 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior
-from flowplane_engine.bpmn.job_kinds import ListenerEvent
+from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.budgets import Budgets
-from flowplane_engine.core.cancelling import delay_end
 from flowplane_engine.core.chains import Chains
 from flowplane_engine.core.changes import VariableChanges
 from flowplane_engine.core.documents import NO_VARIABLES
@@ -26,13 +26,16 @@ from flowplane_engine.core.events import (
     IncidentRaised,
     IncidentReason,
     InstanceStarted,
+    JobCancelled,
     ListeningChanged,
     RequestSent,
     Step,
     VariablesSet,
     WaitEnded,
 )
-from flowplane_engine.core.instances import ConditionSubscription, Incident, MessageSubscription
+from flowplane_engine.core.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
+from flowplane_engine.core.listening import Listening
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import Unsubscribe
 from flowplane_engine.feel import Context
 
@@ -40,7 +43,6 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element, Process
     from flowplane_engine.core.instances import ElementInstance, Wait
     from flowplane_engine.core.job_results import PendingChange
-    from flowplane_engine.core.listening import Listening
     from flowplane_engine.core.requests import PartitionRequest
     from flowplane_engine.core.state import State
     from flowplane_engine.core.tracing import Tracer
@@ -237,8 +239,34 @@ class Tokens:
         """
         for it in reversed(list(instance.walk())):
             may_stay = it.child_count or it.element.listeners or it.rare_fields
-            if skips_listeners or not (may_stay and delay_end(self, it)):
+            if skips_listeners or not (may_stay and self._delay_end(it)):
                 self.leave(it, Exit.TERMINATED, ends_scope=ends_scope or it is not instance)
+
+    def cancel_jobs(self, instance: ElementInstance, *kinds: JobKind) -> None:
+        """End an instance's jobs of some kinds, and their incidents. A user task stays."""
+        for job in instance.waits:
+            if isinstance(job, Job) and job.kind in kinds and job.type != NATIVE_USER_TASK_TYPE:
+                for wait in instance.waits:
+                    if isinstance(wait, Incident) and wait.wait_key == job.key:
+                        self.end_wait(wait)
+                self.emit(JobCancelled(job.key))
+
+    def _delay_end(self, instance: ElementInstance) -> bool:
+        """Return whether a terminated instance must stay, and if so, prepare that. Its children come first."""
+        if instance.is_cancelled:
+            return True
+        if instance.listening is not None and (change := self.pending_changes.pop(instance.key, None)):
+            change.end(CommandRejected(RejectionCode.NOT_FOUND, "The user task was cancelled while its listeners ran."))
+        task = find_task(instance)
+        event = ListenerEvent.CANCEL if task is None else ListenerEvent.CANCELING
+        if not instance.child_count and event not in instance.element.listeners:
+            return False
+        self.cancel_jobs(instance, *JobKind)
+        for wait in instance.waits:
+            if wait is not task and wait.key in self.state.waits:
+                self.end_wait(wait)
+        self.listen(instance, Listening(event), Step.CONTINUE)
+        return True
 
     def listen(self, instance: ElementInstance, listening: Listening | None, step: Step) -> None:
         """Begin or end a wait for listeners, and queue the next step."""

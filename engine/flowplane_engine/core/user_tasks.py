@@ -8,10 +8,9 @@ import msgspec
 
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, find_problem, read_attribute, write_time
 from flowplane_engine.bpmn.job_kinds import ListenerEvent
-from flowplane_engine.core.cancelling import find_task
 from flowplane_engine.core.events import IncidentReason, JobHeadersChanged
 from flowplane_engine.core.formats import CONDITIONS_FORMAT, require_format
-from flowplane_engine.core.instances import Incident
+from flowplane_engine.core.instances import Incident, find_task
 from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.task_listeners import begin_change, check_attributes, check_unchanging, with_attributes

@@ -5,6 +5,7 @@ from contextlib import suppress
 import httpx
 from tests.bpmn import build as b
 from tests.cluster.client import wait_until
+from tests.dmn.build import DISCOUNT
 from tests.rest.client import result_of
 
 # The first is in the snapshot, and the second only in the log.
@@ -41,7 +42,8 @@ def _complete(rest, job_type, **result):
 def leave_application(rest, half):
     """Leave a task halfway through its completion, and one whose cancellation a boundary event waits for."""
     rest.deploy(_AGENT, _bound("first"))
-    rest.deploy(_bound("second"))
+    rest.deploy(_bound("second"), ("discount.dmn", DISCOUNT))
+    rest.post("decision-definitions/evaluation", decisionDefinitionId="discount", variables={"total": 100})
     (gone,) = rest.deploy(b.process(b.start(), process_id=half))
     rest.post(f"resources/{gone['processDefinition']['processDefinitionKey']}/deletion")
     for name in (half, f"{half}-gone"):

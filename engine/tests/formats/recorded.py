@@ -36,7 +36,7 @@ from tests.view.client import ViewClient
 # The commit that first wrote each data format. docs/admin/engine.md has the same list.
 FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293", 5: "8200efb"}
 # Format 5 got further events before its release.
-RECORDED_COMMITS = FIRST_COMMITS | {5: "846125d"}
+RECORDED_COMMITS = FIRST_COMMITS | {5: "a47ba58"}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)
 # An order passes every kind of wait. Its buffered message and its timer outlast this test.
