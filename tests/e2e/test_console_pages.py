@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
+
 import pytest
 from playwright.sync_api import expect
 
@@ -39,6 +41,31 @@ def cluster_id(ada):
     ada.page.get_by_role("button", name="Save setting").click()
     ada.wait_for_phase("healthy")
     return cluster_id
+
+
+@pytest.fixture(scope="module")
+def operator(stack):
+    return stack.operator()
+
+
+@contextmanager
+def as_operator(ada, operator):
+    context, own = ada.page.context, ada.page.context.cookies()
+    ada.page.goto("about:blank")
+    context.add_cookies(
+        [{"name": it.name, "value": it.value, "url": ada.public_url} for it in operator._session.cookies]
+    )
+    try:
+        yield
+    finally:
+        ada.page.goto("about:blank")
+        context.add_cookies(own)
+
+
+def preview_action(ada, path):
+    ada.open(f"/operator/{path}/")
+    ada.page.get_by_label("Reason").fill("Ticket 7")
+    ada.page.get_by_role("button", name="Preview").click()
 
 
 @pytest.fixture
@@ -103,13 +130,9 @@ def test_pages_of_a_point_in_time(ada, checker, cluster_id):
     checker.check()
 
 
-def test_pages_of_the_operator_site(ada, checker, stack, cluster_id):
-    page, own = ada.page, ada.page.context.cookies()
-    page.goto("about:blank")
-    page.context.add_cookies(
-        [{"name": it.name, "value": it.value, "url": ada.public_url} for it in stack.operator()._session.cookies]
-    )
-    try:
+def test_pages_of_the_operator_site(ada, checker, operator, cluster_id):
+    page = ada.page
+    with as_operator(ada, operator):
         ada.open(f"/operator/provisioning/cluster/{cluster_id}/change/")
         page.get_by_role("button", name="Read figures and logs").click()
         expect(page.locator("#nodes")).to_contain_text("INFO log_read")
@@ -122,47 +145,52 @@ def test_pages_of_the_operator_site(ada, checker, stack, cluster_id):
         forms = ("/operator/provisioning/region/local/change/", "/operator/billing/pricebook/add/")
         checker.crawl(*tabs, *forms, follows=lambda _: False)
         assert len(checker.checked) == 12
-        ada.open("/operator/provisioning/region/local/actions/drain/")
-        page.get_by_label("Reason").fill("Ticket 7")
-        page.get_by_role("button", name="Preview").click()
+        preview_action(ada, "provisioning/region/local/actions/drain")
         checker.check()
-    finally:
-        page.context.add_cookies(own)
 
 
-def test_pages_of_operator_tokens_and_notices(ada, checker, stack, cluster_id):
-    page, own = ada.page, ada.page.context.cookies()
-    page.goto("about:blank")
-    page.context.add_cookies(
-        [{"name": it.name, "value": it.value, "url": ada.public_url} for it in stack.operator()._session.cookies]
-    )
-    try:
+def test_pages_of_operator_tokens_and_notices(ada, checker, operator, cluster_id):
+    with as_operator(ada, operator):
         check_token_pages(ada, checker)
         check_notice_pages(ada, checker)
-    finally:
-        page.context.add_cookies(own)
 
 
-def test_pages_of_maintenance_and_fleet_upgrades(ada, checker, stack, cluster_id):
+def test_pages_of_maintenance_and_fleet_upgrades(ada, checker, stack, operator, cluster_id):
     rows = f"from tests.provisioning.rows import *; row = Cluster.objects.get(pk='{cluster_id}')"
     stack.manage("system", "shell", "-c", f"{rows}; make_maintenance(row); make_fleet_upgrade(row, 'paused')")
-    page, own = ada.page, ada.page.context.cookies()
+    page = ada.page
     ada.open(f"/clusters/{cluster_id}/maintenance")
     page.get_by_role("button", name="Postpone").click()
     checker.check()
-    page.goto("about:blank")
-    page.context.add_cookies(
-        [{"name": it.name, "value": it.value, "url": ada.public_url} for it in stack.operator()._session.cookies]
-    )
-    try:
+    with as_operator(ada, operator):
         checker.crawl("/operator/provisioning/fleetupgrade/start/", "/operator/upgrades/", follows=lambda _: False)
         page.get_by_role("link", name="Cancel upgrade").click()
         page.get_by_label("Reason").fill("Ticket 7")
         page.get_by_role("button", name="Preview").click()
         page.get_by_role("button", name="Cancel upgrade").click()
         checker.check()
-    finally:
-        page.context.add_cookies(own)
+
+
+def test_pages_of_a_recovery(ada, checker, stack, operator, cluster_id):
+    main = ada.page.locator("main")
+    with stack.without("worker", "clock", "watch"), stack.superuser() as database:
+        try:
+            database.execute("""
+                INSERT INTO provisioning_region SELECT copy.* FROM provisioning_region own,
+                    json_populate_record(own, '{"slug": "spare", "name": "Spare"}') copy WHERE own.slug = 'local';
+                UPDATE provisioning_region SET silent_since = now() WHERE slug = 'local'""")
+            with as_operator(ada, operator):
+                preview_action(ada, "provisioning/region/local/actions/declare-lost")
+                expect(main).to_contain_text("Recovered in “spare”")
+                checker.check()
+            database.execute("UPDATE provisioning_region SET lost_since = now() WHERE slug = 'local'")
+            ada.open(f"/clusters/{cluster_id}/recover")
+            expect(main).to_contain_text("may repeat")
+            checker.check()
+        finally:
+            database.execute("""
+                DELETE FROM provisioning_region WHERE slug = 'spare';
+                UPDATE provisioning_region SET silent_since = NULL, lost_since = NULL""")
 
 
 def test_pages_of_a_former_engine(ada, checker, stack, cluster_id):
@@ -182,7 +210,7 @@ def test_overview_and_menus_during_an_operation(ada, checker, cluster_id):
         checker.check()
 
 
-def test_pages_of_a_closure(ada, checker):
+def test_pages_of_a_closure(ada, checker, operator):
     page = ada.page
     ada.open("/accounts/close")
     checker.check()
@@ -197,9 +225,18 @@ def test_pages_of_a_closure(ada, checker):
     checker.check()
     page.get_by_role("link", name="the report").click()
     checker.check()
+    with as_operator(ada, operator):
+        ada.open("/operator/tenants/closure/")
+        checker.check()
+        page.locator("#result_list tbody a").first.click()
+        checker.check()
     ada.open("/organization/close")
     page.get_by_role("button", name="Undo closure").click()
     expect(page.locator("main")).to_contain_text("The closure is undone.")
+    with as_operator(ada, operator):
+        preview_action(ada, f"tenants/organization/{organization['id']}/actions/close")
+        expect(page.get_by_role("button", name="Close organization")).to_be_visible()
+        checker.check()
 
 
 def test_pages_of_second_factors(ada, stack):

@@ -3,12 +3,16 @@
 import os
 import re
 import signal
+from itertools import chain
+from uuid import uuid4
 
 import pytest
 
 from embedded.http_client import wait_for
+from tests.e2e.canaries import control_plane_files, files, find_canaries, monitor_redis, postgres_dump, postgres_files
 from tests.e2e.clusters import LATER_RELEASES, running_cluster
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
+from tests.provisioning.backends.tokens import PROCESS
 
 pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(1800)]
 
@@ -42,10 +46,20 @@ def test_a_broken_release_fails_its_rehearsal_and_a_good_one_completes_and_rolls
     def all_run(release):
         return all(it.healthy()["release"] == release for it in (first, second))
 
-    with running_cluster(stack, stack.customer()) as first, running_cluster(stack, stack.customer()) as second:
+    canary = f"canary-{uuid4().hex}"
+    marked = PROCESS.decode().replace('"waiting"', f'"{canary}"').replace('"work"', f'"{canary}"').encode()
+    with (
+        monitor_redis(stack.home) as tasks,
+        running_cluster(stack, stack.customer()) as first,
+        running_cluster(stack, stack.customer()) as second,
+    ):
         for cluster in (first, second):
             cluster.client.deploy()
             cluster.client.create(1, 2)
+            cluster.client.call("DeployResource", resources=[{"name": f"{canary}.bpmn", "content": marked}])
+            cluster.client.call(
+                "CreateProcessInstance", bpmnProcessId=canary, version=-1, variables=f'{{"{canary}": 1}}'
+            )
         press("start", release=BROKEN_RELEASE, is_urgent="on")
         state, counts = await_end(stack)
         assert (state, counts[1:]) == ("stopped", [{"waiting": 1}] * 2)
@@ -59,3 +73,7 @@ def test_a_broken_release_fails_its_rehearsal_and_a_good_one_completes_and_rolls
         press("roll-back")
         wait_for(lambda: all_run(CURRENT_RELEASE) or None, seconds=300, what="The rollback")
         assert first.client.complete_waiting() == second.client.complete_waiting() == {1, 2}
+        assert find_canaries({"workflow": canary}, files(stack.home.region))
+
+    written = chain(postgres_dump(stack), postgres_files(stack.home), tasks.chunks(), control_plane_files(stack.home))
+    assert find_canaries({"workflow": canary}, written) == []
