@@ -26,6 +26,9 @@ MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
     </userTask>
   </process>
 </definitions>"""
+DECISION = """<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/" id="{mark}-file">
+  <decision id="{mark}"><literalExpression><text>"{mark}"</text></literalExpression></decision>
+</definitions>"""
 
 
 def run_order(client, mark):
@@ -69,6 +72,19 @@ def run_order(client, mark):
         client.create_process_instance(data=models.ProcessCreationById.from_dict(unknown))
 
 
+def decide_and_clean_up(client, mark):
+    (file := Path(f"{mark}.dmn")).write_text(DECISION.format(mark=mark))
+    client.deploy_resources_from_files([file])
+    decision = {"decisionDefinitionId": mark}
+    client.evaluate_decision(data=models.DecisionEvaluationByID.from_dict(decision))
+    assert client.search_decision_instances(
+        data=models.DecisionInstanceSearchQuery.from_dict({"filter": decision})
+    ).items
+    assert client.evaluate_expression(data=models.ExpressionEvaluationRequest(f'="{mark}"')).result == mark
+    unused = models.ProcessInstanceDeletionBatchOperationRequest.from_dict({"filter": {"businessId": f"{mark}-unused"}})
+    client.delete_process_instances_batch_operation(data=unused)
+
+
 def store_document(client, mark):
     metadata = models.DocumentMetadata.from_dict({"customProperties": {"note": mark}})
     upload = models.CreateDocumentData(types.File(BytesIO(mark.encode()), mark), metadata)
@@ -80,5 +96,6 @@ def store_document(client, mark):
 if __name__ == "__main__":
     with CamundaClient() as sdk:
         run_order(sdk, sys.argv[1])
+        decide_and_clean_up(sdk, sys.argv[1])
         store_document(sdk, sys.argv[1])
     print("completed")

@@ -1,6 +1,10 @@
 """Filters, orders and pages, on a node with three partitions: from its view, and without one."""
 
+import sqlite3
+from contextlib import closing
+
 import pytest
+from flowplane_engine.contract.history import HISTORY_COPY, ORIGINALS
 from flowplane_engine.core.partitioning import partition_of_key
 from tests.bpmn.build import catch, end, message, process, service_task, start, user_task
 from tests.node.process import NodeProcess, suspend
@@ -36,7 +40,8 @@ def rest(node):
     with Rest(node.port, retries=True) as rest:
         rest.deploy(process(start(), TASK, end()))
         for number, variables in TASKS.items():
-            rest.start(number=number, **variables)
+            members = {"variables": {"number": number, **variables}, "tags": ["all", f"n{number}"]}
+            rest.post("process-instances", processDefinitionId="process", **members)
         # Only the view knows these, so it has started afterwards.
         ended = rest.send("POST", "user-tasks/search", filter={"state": "COMPLETED"})
         assert ended.status_code == (200 if "yes" in node.options else 501)
@@ -54,6 +59,7 @@ def numbers(tasks):
         ({"state": {"$notIn": ["COMPLETED", "other"]}}, [1, 2, 3, 4, 5]),
         ({"candidateGroup": {"$in": ["legal", "sales", "legal"]}}, [1, 2, 4]),
         ({"assignee": "ada"}, [1]),
+        ({"tags": ["all", "n2"]}, [2]),
         ({"candidateGroup": {"$in": [], "$notIn": []}}, []),
         ({"processInstanceKey": []}, []),
         ({"processInstanceVariables": [{"name": "names", "value": '[ "M\\u00fcller", 1.5 ]'}]}, [5]),
@@ -138,6 +144,17 @@ def test_pages_go_on_while_the_view_is_down_and_when_it_is_back(node, rest):
         view.resume()
     search(cursor, state={"$exists": True})
     assert sorted(found) == list(TASKS)
+
+
+@pytest.mark.faults
+@pytest.mark.parametrize("node", ["yes"], indirect=True)
+def test_a_view_adds_the_tasks_that_the_history_of_an_earlier_release_lacks(node, rest):
+    before = rest.find_tasks(state={"$exists": True})
+    node.stop()
+    with closing(sqlite3.connect(node.folder / ORIGINALS[HISTORY_COPY])) as database, database:
+        database.execute("DELETE FROM migrations WHERE number = 6")
+    node.start()
+    assert rest.find_tasks(state={"$exists": True}) == before
 
 
 def test_a_correlated_message_names_its_instance_on_any_partition(rest):

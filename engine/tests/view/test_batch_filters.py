@@ -48,6 +48,7 @@ def test_a_filter_that_would_lose_a_condition_is_refused(scenario, conditions):
 def test_no_condition_is_overridden(scenario, route, conditions, count):
     key = scenario.read(route, filter=conditions)["batchOperationKey"]
     assert scenario.read("GET /batch-operations/{name}", key)["operationsTotalCount"] == count
+    assert len(scenario.find("process-instances", batchOperationId=key)) == count
 
 
 def test_a_suspended_batch_keeps_its_action_and_shows_as_a_repair_that_can_be_stopped(scenario):

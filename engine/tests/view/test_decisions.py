@@ -3,6 +3,7 @@
 import json
 
 import msgspec
+import pytest
 from flowplane_engine.core.decision_records import MAX_RECORD_BYTES
 from flowplane_engine.core.formats import DECISIONS_FORMAT
 from flowplane_engine.core.room import Room
@@ -69,3 +70,14 @@ def test_definitions_come_from_a_snapshot_too():
 
     assert [it["version"] for it in scenario.find("decision-definitions", isLatestVersion=True)] == [2]
     assert [it["version"] for it in scenario.find("decision-requirements", resourceName="second.dmn")] == [2]
+
+
+@pytest.mark.parametrize("is_following", [True, False])
+def test_a_deleted_file_leaves_with_its_decisions_but_not_their_evaluations(is_following):
+    scenario = ViewScenario(DISCOUNT)
+    evaluate(scenario, total=1)
+    scenario.is_following = is_following
+    scenario.do(scenario.engine.delete_resource, *scenario.engine.state.resources.by_key)
+    if not is_following:
+        scenario.continue_from_snapshot()
+    assert [len(scenario.find(f"decision-{it}")) for it in ("requirements", "definitions", "instances")] == [0, 0, 1]

@@ -87,6 +87,10 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     send(client, event("new"))
     documents.append(client.upload(SCAN))
     past, files = read_past(client), read_files(cluster.nodes[first])
+    waiting = change(client, "POST", "repairs", action={"type": "cancel"}, instances=[*range(2**52, 2**52 + 5000)])[
+        "id"
+    ]
+    client.post(f"batch-operations/{waiting}/suspension")
     # The real instance comes last, when the node is gone.
     keys = [*range(2**51 + 10**6, 2**51 + 10**6 + 400), key]
     repair = change(client, "POST", "repairs", action={"type": "cancel"}, instances=keys)["id"]
@@ -100,6 +104,7 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     assert read_files(cluster.nodes[wait_for_views(cluster)]) == files
     wait_until(lambda: client.ask(f"repairs/{repair}")["state"] == "done")
     assert client.ask(f"instances/{key}")["state"] == "canceled"
+    assert client.get(f"batch-operations/{waiting}")["state"] == "SUSPENDED"
     wait_until(lambda: (source, f"{unsent}-completed") in list_exported(receiver))
     wait_until(lambda: pending["message_id"] in [it.headers.get("webhook-id") for it in receiver.requests])
     raise_incident(client, "Timeout at bank")

@@ -73,6 +73,23 @@ def test_ended_tasks_are_found_on_request_until_their_instances_expire(scenario)
     assert "ada" not in "".join(scenario.database.iterdump())
 
 
+def test_a_task_has_the_states_and_corrections_of_its_listeners():
+    listeners = {it: it for it in ("creating", "assigning", "canceling")}
+    scenario = ViewScenario(process(start(), user_task("ask", native=True, assignment=ASSIGNMENT, listeners=listeners)))
+    instance = scenario.start({"owner": "ada"})
+    assert states(scenario) == ["CREATING"]
+    scenario.is_following = False
+    scenario.complete("creating")
+    scenario.continue_from_snapshot()
+    assert (states(scenario), states(scenario, state="CREATED")) == (["ASSIGNING"], [])
+    scenario.complete("assigning", corrections={"assignee": "bob"})
+    assert states(scenario, assignee="bob") == ["CREATED"]
+    scenario.do(scenario.engine.cancel_instance, instance)
+    assert_as_in_engine(scenario)
+    scenario.complete("canceling")
+    assert states(scenario, state=ANY_STATE) == ["CANCELED"]
+
+
 def test_a_task_for_a_worker_is_stored_but_not_listed():
     scenario = ViewScenario(process(start(), user_task("approve", assignment=ASSIGNMENT), end()))
     key = scenario.start({"owner": "ada"})
