@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.files import read_form_tag
 from flowplane_engine.core.requests import AddDecisions, AddForm
 from flowplane_engine.dmn.reader import restore_file
 from flowplane_engine.projection.large_trees import ROW_BYTES, TreeSampler
@@ -32,7 +33,9 @@ class Decisions:
     def add_resource(self, resource: AddResource) -> None:
         """Store a version of a form or a DMN file."""
         if isinstance(resource, AddForm):
-            self._execute("REPLACE INTO forms VALUES (?, ?)", (resource.key, resource.form_id))
+            # JSON can hold half of a character, which SQLite refuses.
+            tag = read_form_tag(resource.content).encode(errors="replace").decode()
+            self._execute("REPLACE INTO forms VALUES (?, ?, ?)", (resource.key, resource.form_id, tag))
         if isinstance(resource, AddDecisions):
             file = restore_file(resource.content)
             row = resource.key, file.id, file.name, resource.version, resource.resource_name

@@ -10,12 +10,12 @@ TABLES: Final = {
     # One that is not native is a job for a worker. Dates are as `bpmn.assignments` writes them, and lists are JSON.
     "user_tasks": """(key INTEGER PRIMARY KEY, owner INT, instance INT, step INT, is_native INT, state TEXT,
         created TEXT, ended TEXT, form_id TEXT, assignee TEXT, due TEXT, follow_up TEXT, priority INT, form_key TEXT,
-        external_form TEXT, candidate_groups TEXT, candidate_users TEXT, headers TEXT)""",
+        form_tag TEXT, external_form TEXT, candidate_groups TEXT, candidate_users TEXT, headers TEXT)""",
     # A native task is on the lists of its assignee and its candidates, and on that of all, whose kind and name are "".
     "task_lists": """(task INT, kind TEXT, name TEXT, state TEXT, created TEXT,
         PRIMARY KEY (task, kind, name)) WITHOUT ROWID""",
     "task_counts": "(kind TEXT, name TEXT, state TEXT, count INT, PRIMARY KEY (kind, name, state)) WITHOUT ROWID",
-    "forms": "(key INTEGER PRIMARY KEY, id TEXT)",
+    "forms": "(key INTEGER PRIMARY KEY, id TEXT, tag TEXT)",
     "decision_files": "(key INTEGER PRIMARY KEY, id TEXT, name TEXT, version INT, resource_name TEXT)",
     "decisions": "(key INTEGER PRIMARY KEY, file INT, id TEXT, name TEXT, version INT)",
     # An evaluation has a row for each of its decisions. That of a client has no `owner`, `instance` and `definition`.

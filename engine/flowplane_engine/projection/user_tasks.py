@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.storage.records import StoredBatch
 
 TASK_TYPES: Final = frozenset({NATIVE_USER_TASK_TYPE, USER_TASK_TYPE})
+_NO_FORM: Final = ("", None)
 _PLACE: Final = """
 SELECT e.instance, e.step, s.definition, s.element_id, e.started_at, sd.headers
 FROM elements e CROSS JOIN steps s ON s.id = e.step CROSS JOIN step_details sd ON sd.id = s.id WHERE e.key = ?"""
@@ -28,9 +29,9 @@ _FIND_OPEN: Final = """
 SELECT j.value, t.key FROM json_each(?1) j CROSS JOIN user_tasks t ON t.key = j.value WHERE ended IS NULL
 UNION ALL SELECT j.value, t.key FROM json_each(?1) j CROSS JOIN user_tasks t ON t.owner = j.value WHERE ended IS NULL"""
 _ADD: Final = """
-INSERT INTO user_tasks (key, owner, instance, step, is_native, state, created, form_id)
-VALUES (?, ?, ?, ?, ?, 'CREATED', ?, ?)
-ON CONFLICT (key) DO UPDATE SET step = excluded.step, form_id = excluded.form_id, state = 'CREATED'"""
+INSERT INTO user_tasks (key, owner, instance, step, is_native, state, created, form_id, form_tag)
+VALUES (?, ?, ?, ?, ?, 'CREATED', ?, ?, ?) ON CONFLICT (key) DO UPDATE
+SET step = excluded.step, form_id = excluded.form_id, form_tag = excluded.form_tag, state = 'CREATED'"""
 _SINGLE_ATTRIBUTES: Final = ("assignee", "dueDate", "followUpDate", "priority", "formKey", "externalReference")
 _SET_ATTRIBUTES: Final = """
 UPDATE user_tasks SET assignee = ?, due = ?, follow_up = ?, priority = ?, form_key = ?, external_form = ?,
@@ -49,7 +50,7 @@ class UserTasks:
         self._database = database
         self._execute = database.execute
         self._sampler = TreeSampler(database.execute)
-        self._find_form_ids = lru_cache(maxsize=1000)(self._read_form_ids)
+        self._find_forms = lru_cache(maxsize=1000)(self._read_forms)
         # Each gets the key of the open task that its event names, or whose element it names, and the time.
         self._changes: dict[type[e.Event], Callable[[int, Any, int], object]] = {
             e.JobHeadersChanged: lambda key, event, _: self._set_attributes(key, decode_headers(event.headers)),
@@ -92,8 +93,8 @@ class UserTasks:
         instance, step, definition, element_id, started_at, model_headers = place
         headers, is_native = decode_headers(event.headers or model_headers), event.type == NATIVE_USER_TASK_TYPE
         created = read_attribute(headers, "creationDate") if is_native else write_time(started_at)
-        form_id = self._find_form_ids(definition).get(element_id)
-        self._execute(_ADD, (event.key, event.owner_key, instance, step, is_native, created, form_id))
+        form = self._find_forms(definition).get(element_id, _NO_FORM)
+        self._execute(_ADD, (event.key, event.owner_key, instance, step, is_native, created, *form))
         lists = self._set_attributes(event.key, headers)
         self._sampler.count(instance, ROW_BYTES + len(event.headers) + LISTED_BYTES * lists)
         return True
@@ -115,10 +116,18 @@ class UserTasks:
 
     def _migrate(self, key: int, owner: int) -> None:
         _, step, definition, element_id, *_ = self._execute(_PLACE, (owner,)).fetchone()
-        form_id = self._find_form_ids(definition).get(element_id)
-        self._execute("UPDATE user_tasks SET step = ?, form_id = ? WHERE key = ?", (step, form_id, key))
+        form = self._find_forms(definition).get(element_id, _NO_FORM)
+        self._execute("UPDATE user_tasks SET step = ?, form_id = ?, form_tag = ? WHERE key = ?", (step, *form, key))
 
-    def _read_form_ids(self, definition: int) -> dict[str, str]:
+    def _read_forms(self, definition: int) -> dict[str, tuple[str, str | None]]:
         (xml,) = self._execute("SELECT xml FROM definitions WHERE key = ?", (definition,)).fetchone()
         tasks = document.descendants(document.parse_xml(xml), "userTask")
-        return {document.attribute(it, "id"): read_form_id(it) for it in tasks}
+        return {document.attribute(it, "id"): _read_form(it) for it in tasks}
+
+
+def _read_form(task: document.XmlElement) -> tuple[str, str | None]:
+    """Return the id of a task's form, and the version tag that it is bound to."""
+    if (form := document.extension(task, "formDefinition")) is None:
+        return _NO_FORM
+    tag = document.attribute(form, "versionTag") if document.attribute(form, "bindingType") == "versionTag" else ""
+    return read_form_id(task), tag or None

@@ -12,7 +12,8 @@ from tests.bpmn.build import end, process, start, user_task
 from tests.view.scenario import ViewScenario
 
 ASSIGNMENT = {"assignee": "=owner", "candidateGroups": "=groups"}
-TASK = user_task("approve", native=True, assignment=ASSIGNMENT, form={"formId": "form"}, inputs={"total": "=2"})
+FORM = {"formId": "form", "bindingType": "versionTag", "versionTag": "a"}
+TASK = user_task("approve", native=True, assignment=ASSIGNMENT, form=FORM, inputs={"total": "=2"})
 ANY_STATE = {"$exists": True}
 
 
@@ -40,8 +41,9 @@ def test_a_task_follows_changes_a_later_form_a_migration_and_a_snapshot(scenario
     engine = scenario.engine
     instance = scenario.start({"groups": ["sales", "sales"]}, business_id="o-1")
     scenario.do(engine.change_user_task, open_task(scenario), {"assignee": "ada", "dueDate": "2027-01-01"})
-    scenario.do(engine.deploy, [("a.form", b'{"id": "form", "components": []}')])
-    assert_as_in_engine(scenario)
+    for tag in (b"b", b"a", rb"\ud800"):
+        scenario.do(engine.deploy, [("a.form", b'{"id": "form", "versionTag": "%s", "components": []}' % tag)])
+        assert_as_in_engine(scenario)
     (other,) = scenario.do(engine.deploy, [("b.bpmn", process(start(), user_task("check", native=True), end()))])
     scenario.do(engine.migrate_instance, instance, other.model.key, {"approve": "check"})
     assert_as_in_engine(scenario)

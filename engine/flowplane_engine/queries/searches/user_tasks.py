@@ -27,10 +27,10 @@ _RARE: Final = ("userTaskKey", "processInstanceKey", "elementInstanceKey", "busi
 _MAX_LISTS: Final = 20
 _IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind = '{}' AND {{}})"
 _HAS_VARIABLE: Final = "EXISTS (SELECT 1 FROM variables v WHERE v.instance = t.instance AND v.scope = {} AND {{}})"
-# The version that the task began with, or else the latest one.
-_FORM: Final = (
-    "coalesce((SELECT key FROM forms WHERE key = t.form_key), (SELECT max(key) FROM forms WHERE id = t.form_id))"
-)
+# The version that the task began with, or else as `core.bindings` chooses.
+_FORM: Final = """coalesce((SELECT key FROM forms WHERE key = t.form_key),
+    (SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
+    (SELECT max(key) FROM forms WHERE id = t.form_id))"""
 _SIZES: Final = """
 SELECT name, state, count FROM task_counts
 WHERE kind = ? AND name IN (SELECT value FROM json_each(?)) AND state IN (SELECT value FROM json_each(?))"""
