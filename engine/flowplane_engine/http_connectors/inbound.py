@@ -22,7 +22,6 @@ from flowplane_engine.http_connectors.inbound_access import IssuerKeys, authenti
 from flowplane_engine.http_connectors.inbound_request import HookCall
 from flowplane_engine.http_connectors.vault import Vault
 from flowplane_engine.outbound.errors import RemoteFailed
-from flowplane_engine.rpc.http import INBOUND_PREFIX
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
@@ -87,7 +86,7 @@ class InboundHooks:
         return [it for it in hooks if it.process_id == hooks[0].process_id]
 
     def _match(self, request: InboundRequest) -> list[InboundHook]:
-        wanted = unquote(request.target.partition("?")[0].removeprefix(INBOUND_PREFIX)).strip("/").encode()
+        wanted = unquote(request.target.partition("?")[0].split("/", 2)[2]).strip("/").encode()
         vault, found = Vault(self._state.settings.read_values()), []
         for context, hooks in self._state.catalogue.hooks.items():
             with suppress(Unusable):

@@ -1,20 +1,22 @@
 """Only a model's own placeholders are filled, and no secret comes back."""
 
 import asyncio
+import zlib
 
 import pytest
 from flowplane_engine.app.inbound_routes import MAX_PLACES, InboundRoutes
 from flowplane_engine.bpmn import document
-from flowplane_engine.contract.http_connectors import InboundResponse
+from flowplane_engine.contract.http_connectors import InboundResponse, Models
 from flowplane_engine.contract.protocol import ViewSettings
 from flowplane_engine.feel import Context, Expression
 from flowplane_engine.http_connectors import routes
+from flowplane_engine.http_connectors.catalogue import ConnectorCatalogue
 from flowplane_engine.http_connectors.errors import Unusable
 from flowplane_engine.http_connectors.secret_places import find_places, find_shared_places
 from flowplane_engine.http_connectors.vault import Vault
 from flowplane_engine.rpc.http import HttpHead
-from tests.bpmn.build import process, script_task
-from tests.view.http_connectors.parts import rest_task
+from tests.bpmn.build import process, script_task, start
+from tests.view.http_connectors.parts import rest_task, webhook
 from tests.view.scenario import ViewScenario
 
 A = "{{secrets.A}}"
@@ -91,3 +93,14 @@ def test_callers_that_leave_keep_their_places_until_the_view_has_answered():
 
     answered = asyncio.Event()
     asyncio.run(call_too_often())
+
+
+def test_a_webhooks_address_is_hidden_from_those_who_may_only_read():
+    async def read_models(_):
+        return Models((1, 0), [1], [], [(1, "process", zlib.compress(process(start(extensions=webhook("orders")))))])
+
+    scenario = ViewScenario()
+    scenario.view.connectors.catalogue = catalogue = ConnectorCatalogue(scenario.database, read_models)
+    asyncio.run(catalogue.refresh())
+    paths = [scenario.ask("connectors", scopes=it)["webhooks"][0]["path"] for it in (None, {"workflows:read"})]
+    assert paths == ["/inbound/orders", None]
