@@ -38,7 +38,7 @@ from tests.kubernetes import Kubernetes, marked_cluster
 from tests.provisioning.sizes import add_larger_sizes
 from tools import testbench
 
-pytest_plugins = ["tests.parallel"]
+pytest_plugins = ["tests.parallel", "flowplane_engine.pytest_plugin"]
 
 # Use the same examples in every run, so that failures are reproducible.
 hypothesis.settings.register_profile(

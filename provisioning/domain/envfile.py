@@ -117,6 +117,8 @@ def _rest_variables(access: Access) -> dict[str, str]:
     """Return the names that `camunda-orchestration-sdk` and `@camunda8/orchestration-cluster-api` read."""
     return {
         "CAMUNDA_REST_ADDRESS": access.endpoint.rest,
+        # Without this one, c8ctl ignores the others.
+        "CAMUNDA_BASE_URL": f"{access.endpoint.rest}/v2",
         "CAMUNDA_CLIENT_ID": access.client_id or CLIENT_ID_PLACEHOLDER,
         "CAMUNDA_CLIENT_SECRET": access.client_secret or SECRET_PLACEHOLDER,
         "CAMUNDA_TOKEN_AUDIENCE": str(access.cluster_id),

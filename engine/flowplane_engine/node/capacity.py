@@ -6,6 +6,7 @@ import ctypes
 import mmap
 import os
 import time
+import weakref
 from enum import StrEnum
 from math import inf
 from typing import TYPE_CHECKING, Final
@@ -74,6 +75,7 @@ class Capacity:
         self._next_check_at = 0.0
         # Open from the start: a node may run out of file descriptors under a flood of connections.
         self._statistics = os.open("/proc/self/statm", os.O_RDONLY)
+        weakref.finalize(self, os.close, self._statistics)
 
     @property
     def memory_bytes(self) -> int:

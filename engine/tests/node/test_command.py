@@ -3,6 +3,7 @@
 import subprocess
 import sys
 
+import httpx
 import pytest
 from flowplane_engine.node.settings import read_settings
 from tests.node.process import ROOT, NodeProcess, run_command
@@ -43,6 +44,13 @@ def test_a_second_node_takes_neither_folder_nor_address(node, tmp_path):
 
     node.deploy()
     assert node.status()["position"] == 1
+
+
+def test_only_a_test_engine_has_a_clock_and_a_purge(node):
+    paths = "actuator/cluster/purge", "actuator/clock/add", "v2/clock/reset"
+
+    with httpx.Client(base_url=f"http://127.0.0.1:{node.port}", trust_env=False, timeout=60) as client:
+        assert [client.post(path).status_code for path in paths] == [404, 404, 501]
 
 
 def test_a_file_in_place_of_the_folder(tmp_path):

@@ -2,7 +2,8 @@
 
 import pytest
 from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.view.disk_use import keep_within_disk
+from flowplane_engine.support.times import DAY
+from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
 from tests.node.process import ONE_TASK
 from tests.view.scenario import ViewScenario
 
@@ -31,3 +32,15 @@ def test_the_whole_of_a_large_value_goes_before_any_instance():
 
     found = scenario.read("POST /variables/search", query="truncateValues=false")["items"]
     assert (len(found), found[0]["isTruncated"]) == (3, True)
+
+
+@pytest.mark.parametrize("is_test", [True, False])
+def test_only_a_test_engine_keeps_history_when_a_year_has_passed(is_test):
+    scenario = ViewScenario(ONE_TASK, settings=ViewSettings("no/folder", is_test=is_test))
+    scenario.start()
+    scenario.complete("pay")
+    scenario.view.follower.progress.now += 366 * DAY
+
+    list(delete_expired(scenario.view))
+
+    assert scenario.ask("instances", state="completed")["total"] == is_test

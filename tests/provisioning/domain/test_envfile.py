@@ -90,6 +90,7 @@ def test_a_cluster_with_rest_leaves_clients_their_default_protocol():
     }
     assert dict(after.items() - before.items()) == {
         "CAMUNDA_REST_ADDRESS": "https://engine.example:26501",
+        "CAMUNDA_BASE_URL": "https://engine.example:26501/v2",
         "CAMUNDA_CLIENT_RESTADDRESS": "https://engine.example:26501",
         "CAMUNDA_CLIENT_ZEEBE_RESTADDRESS": "https://engine.example:26501",
         "CAMUNDA_CLIENT_ID": "fpc_1",

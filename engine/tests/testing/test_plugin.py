@@ -1,0 +1,71 @@
+"""The pytest plugin: its mocks, and that each assertion can fail and then says where the instance is."""
+
+import re
+import runpy
+import subprocess
+import sys
+
+import pytest
+from tests.node.process import ROOT
+from tests.testing.models import VARIABLES, write_models
+
+
+def test_a_claim_from_start_to_end(engine):
+    engine.throw_error("pay", "DECLINED")
+    payments = engine.complete_jobs("pay", lambda variables: {"paid": variables["amount"]})
+    failures = engine.fail_jobs("pay", times=2)
+    claim = engine.start("claim", VARIABLES)
+
+    assert claim.complete_user_task("approve", {"note": "ü" * 9000})["assignee"] == "ada"
+    with pytest.raises(AssertionError, match="messages: sent with key '7'"):
+        claim.assert_completed()
+    engine.publish("sent", "7")
+
+    assert (len(failures.calls), len(payments.calls)) == (2, 1)
+    assert claim.path == ["start", "rate", "pay", "approve", "wait", "end"]
+    claim.assert_variables(paid=140, note="ü" * 9000)
+    claim.assert_no_incidents()
+    claim.assert_completed()
+
+
+def test_each_assertion_can_fail(engine):
+    engine.fail_jobs("pay", "No money")
+    claim = engine.start("claim", VARIABLES)
+
+    for check in (
+        claim.assert_completed,
+        claim.assert_no_incidents,
+        lambda: claim.assert_waiting_at("rate"),
+        lambda: claim.assert_path("pay", "rate"),
+        lambda: claim.assert_not_reached("end", "pay"),
+        lambda: claim.assert_variables(missing=None),
+        lambda: claim.assert_incident("pay", "No time"),
+        lambda: claim.complete_user_task("approve"),
+    ):
+        with pytest.raises(AssertionError, match=r"(?s)start > rate > pay\n  waiting at: pay.*No money.*total=150"):
+            check()
+    with pytest.raises(ValueError, match="or gateway aprove"):
+        claim.assert_not_reached("aprove")
+    with pytest.raises(AssertionError, match=r"have one: \['claim'\]"):
+        engine.find_instance("clam")
+    engine.complete_jobs("pay", lambda variables: variables["missing"])
+    with pytest.raises(KeyError):
+        engine.start("claim", VARIABLES)
+
+
+def test_other_suites_import_nothing_of_the_engine_on_any_system():
+    program = (
+        "import sys, pytest; sys.platform = 'darwin'; before = set(sys.modules);"
+        "import flowplane_engine.pytest_plugin; print(len(set(sys.modules) - before))"
+    )
+
+    assert subprocess.check_output([sys.executable, "-c", program], cwd=ROOT) == b"2\n"
+
+
+def test_the_manuals_example_passes(flowplane, tmp_path, monkeypatch):
+    (example,) = re.findall(r"```python\n(.*?)```", (ROOT.parent / "docs/build/testing.md").read_text(), re.S)
+    (tmp_path / "example.py").write_text(example)
+    write_models(tmp_path)
+    monkeypatch.chdir(tmp_path)
+
+    runpy.run_path("example.py")["test_claim_expires"](flowplane)
