@@ -25,7 +25,7 @@ def serve_tests(settings: Settings) -> None:
 
     async def serve() -> None:
         stopped = watch_signals()
-        with TemporaryDirectory(prefix="flowplane-test-") as folder:
+        with TemporaryDirectory(prefix="flowplane-engine-") as folder:
             await PurgeableEngine(settings, Path(folder), views, stopped).run()
 
     uvloop.run(serve())

@@ -109,6 +109,8 @@ class RoutesForTests:
 
     async def _describe_topology(self, _: bytes) -> object:
         response = await self._engine.node.parts.server.service(HttpHead("GET", "/v2/topology"))(b"")
+        if response.status is not HTTPStatus.OK:
+            raise RpcError(RpcStatus.INTERNAL, "The node cannot describe itself. Its log has the reason.")
         return msgspec.json.decode(response.body) | {"lastCompletedChangeId": str(self._engine.purges)}
 
 
