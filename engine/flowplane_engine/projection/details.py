@@ -55,6 +55,7 @@ def store_details(
             messages.get(element.index),
             *_read_properties(xml),
             first_step + (element.start or element).index,
+            _describe_condition(element),
         )
         database.execute(f"REPLACE INTO step_details VALUES ({', '.join('?' * len(step))})", step)
 
@@ -73,6 +74,13 @@ def _describe_job(element: Element) -> tuple[str | None, int | None, str]:
     if is_only_job and job.type.is_constant and re.fullmatch("=?[0-9]{1,9}", job.retries.text):
         return job.type.text, int(job.retries.text.lstrip("=")), job.headers.decode()
     return None, None, job.headers.decode()
+
+
+def _describe_condition(element: Element) -> str | None:
+    if (condition := element.condition) is None:
+        return None
+    events = ["create"] * condition.sees_creation + ["update"] * condition.sees_update
+    return json.dumps({"expression": condition.expression.text, "events": events})
 
 
 def _read_properties(xml: XmlElement) -> tuple[str, str | None]:

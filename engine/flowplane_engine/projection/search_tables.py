@@ -14,7 +14,7 @@ TABLES: Final = {
     # start event of an event subprocess.
     "step_details": """(id INTEGER PRIMARY KEY, element_id TEXT, name TEXT, type TEXT, job_type TEXT, retries INT,
         headers TEXT, gateway_flow TEXT, start_message TEXT, tool_properties TEXT, inbound_type TEXT,
-        event_step INT)""",
+        event_step INT, condition TEXT)""",
     "tags": "(instance INT, tag TEXT, PRIMARY KEY (instance, tag)) WITHOUT ROWID",
     "large_values": "(scope INT, name TEXT, value TEXT, PRIMARY KEY (scope, name))",
     # A job that has neither a wait nor `ended_at` has ended with its element.

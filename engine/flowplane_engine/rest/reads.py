@@ -53,6 +53,7 @@ ROUTES: Final[RestRoutes] = {
     "POST /process-instances/search": search_view,
     "GET /process-instances/{key}": RestRequest.ask_view,
     "POST /element-instances/search": search_view,
+    "POST /element-instances/wait-states/search": search_view,
     "GET /element-instances/{key}": RestRequest.ask_view,
     "GET /process-instances/{key}/sequence-flows": RestRequest.ask_view,
     "GET /process-instances/{key}/call-hierarchy": RestRequest.ask_view,

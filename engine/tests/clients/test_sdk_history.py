@@ -71,7 +71,7 @@ def test_decisions_and_their_evaluations_are_read_and_deleted(client, deploy):
     instance = begin(client, "sdk-price", total=50)
     request = {"decisionDefinitionKey": key, "variables": {"total": 200}}
     own = client.evaluate_decision(data=models.DecisionEvaluationByKey.from_dict(request))
-    assert find_evaluated() == [(instance, 0), (instance, 50), (None, 10), (None, 190)]
+    assert find_evaluated() == [(instance, 0), (instance, 50), ("-1", 10), ("-1", 190)]
     stored = client.get_decision_instance((first := own.evaluated_decisions[0]).decision_evaluation_instance_key)
     assert (stored.evaluated_inputs, stored.matched_rules) == (first.evaluated_inputs, first.matched_rules)
     assert (stored.matched_rules[0].rule_index, stored.root_decision_definition_key) == (2, key)

@@ -1,5 +1,7 @@
 """The requests of Desktop Modeler's task testing and of c8ctl 4.1, and what these tools read of the answers."""
 
+from camunda_orchestration_sdk.models import ElementInstanceWaitStateResult
+from tests.bpmn import build as b
 from tests.testing.models import VARIABLES
 
 TENANT = {"tenantId": "<default>"}
@@ -46,3 +48,30 @@ def test_c8ctl_finds_each_resource(engine):
         "variables": {"name": "total", "value": "150", "scopeKey": waiting},
     }.items():
         assert len(engine.search(resource, **TENANT, **conditions)) == 1, resource
+
+
+def test_c8ctl_lists_what_elements_wait_for(flowplane, tmp_path):
+    events = {"m": b.message("sent", '="7"'), "s": b.signal("stop"), "t": b.timer("P1D"), "c": b.condition("=x > 1")}
+    model = b.process(
+        b.start(),
+        b.parallel("both"),
+        b.user_task("approve", native=True, schedule={"dueDate": "2040-01-01T00:00:00Z"}),
+        ["both", b.service_task("pay")],
+        *([b.boundary(name, "pay", event)] for name, event in events.items()),
+    )
+    (tmp_path / "waits.bpmn").write_bytes(model)
+    flowplane.deploy(tmp_path / "waits.bpmn")
+    key = flowplane.start("process", {"x": 0}).key
+
+    found = flowplane.search("element-instances/wait-states", rootProcessInstanceKey=key)
+
+    waits = {it.details.wait_state_type: it.details for it in map(ElementInstanceWaitStateResult.from_dict, found)}
+    assert (waits["JOB"].job_type, waits["MESSAGE"].correlation_key, waits["SIGNAL"].signal_name) == (
+        "pay",
+        "7",
+        "stop",
+    )
+    assert (waits["CONDITION"].expression, waits["USER_TASK"].due_date.year) == ("=x > 1", 2040)
+    assert waits["TIMER"].due_date > flowplane.now.timestamp() * 1000
+    (task,) = flowplane.search("element-instances/wait-states", waitStateType="USER_TASK", elementType="USER_TASK")
+    assert task["elementId"] == "approve"

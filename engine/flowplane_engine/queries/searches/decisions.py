@@ -75,6 +75,11 @@ def _write_rules(stored: str) -> list[dict[str, Any]]:
     return rules
 
 
+def _or_no_key(member: ResultMember) -> ResultMember:
+    """An evaluation outside a process has -1, because the Java client 8.8 fails on a whole page with a null."""
+    return replace(member, sql=f"coalesce({member.sql}, -1)", order=member.sql)
+
+
 _NEVER: Final = dict.fromkeys(("UNKNOWN", "UNSPECIFIED"), "")
 DECISION_INSTANCES: Final = Searchable(
     "decision instance",
@@ -97,9 +102,10 @@ DECISION_INSTANCES: Final = Searchable(
             {"DECISION_TABLE": "x.is_table", "LITERAL_EXPRESSION": "NOT x.is_table", **_NEVER}
         ),
         "rootDecisionDefinitionKey": column("x.root_decision", KEY),
-        "processDefinitionKey": column("x.definition", KEY),
-        "elementInstanceKey": in_element("x.owner", "x.instance"),
         **in_instance("x.instance"),
+        "processInstanceKey": _or_no_key(column("x.instance", KEY)),
+        "processDefinitionKey": _or_no_key(column("x.definition", KEY)),
+        "elementInstanceKey": _or_no_key(in_element("x.owner", "x.instance")),
         "businessId": business_id_of("x.instance"),
     },
     filters={"decisionRequirementsKey": compare("x.file", KEY)},

@@ -13,6 +13,7 @@ from flowplane_engine.queries.searches.jobs import JOBS
 from flowplane_engine.queries.searches.pages import get, search
 from flowplane_engine.queries.searches.subscriptions import CORRELATIONS, SUBSCRIPTIONS
 from flowplane_engine.queries.searches.variables import VARIABLES, choose_variables
+from flowplane_engine.queries.searches.wait_states import WAIT_STATES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -23,6 +24,7 @@ ROUTES: Final[dict[str, Callable[[ViewRequest], object]]] = {
     "POST /process-instances/search": partial(search, INSTANCES),
     "GET /process-instances/{key}": partial(get, INSTANCES),
     "POST /element-instances/search": partial(search, ELEMENTS),
+    "POST /element-instances/wait-states/search": partial(search, WAIT_STATES),
     "GET /element-instances/{key}": partial(get, ELEMENTS),
     "GET /process-instances/{key}/sequence-flows": paths.list_flows,
     "GET /process-instances/{key}/call-hierarchy": paths.list_callers,

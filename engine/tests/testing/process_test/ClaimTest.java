@@ -45,12 +45,13 @@ public class ClaimTest {
     assertThat(DecisionSelectors.byId("discount")).isEvaluated().hasOutput(10).hasMatchedRules(2).hasNotMatchedRules(1);
     var task = UserTaskSelectors.byElementId("approve");
     assertThat(task).isCreated().hasAssignee("ada").hasCandidateGroup("finance").hasPriority(50);
+    assertThat(claim).isNotWaitingForMessage("sent");
     context.completeUserTask(task, Map.of("approved", true));
     assertThat(task).isCompleted();
     assertThat(claim).isActive().hasActiveElementsExactly("wait").isWaitingForMessage("sent", "7");
     client.newPublishMessageCommand().messageName("sent").correlationKey("7").execute();
 
-    assertThat(claim).isCompleted().hasCorrelatedMessage("sent", "7").isNotWaitingForMessage("sent")
+    assertThat(claim).isCompleted().hasCorrelatedMessage("sent", "7")
         .hasCompletedElementsInOrder("start", "rate", "pay", "approve", "wait", "end")
         .hasVariables(Map.of("approved", true, "receipt", "x".repeat(20_000)))
         .hasLocalVariable("pay", "amount", 140).hasNotActivatedElements("late").hasNoActiveIncidents();
