@@ -49,7 +49,8 @@ def describe_routes() -> Iterator[str]:
     yield (
         f"These are the operations of `{_CLIENT}` {distribution(_CLIENT).version}, below `/v2` at "
         "[a cluster's endpoint](../build/engine-rest.md). Those that are left get 501. "
-        "[Flowplane's own API](rest-api.md) manages identities and servers."
+        "[Flowplane's own API](rest-api.md) manages identities and servers. "
+        "Only [a test engine](../build/testing.md) serves the clock."
     )
     for area, rows in areas.items():
         count, total = sum(len(it[1]) for it in rows), sum(len(it[1] + it[2]) for it in rows)

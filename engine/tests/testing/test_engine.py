@@ -53,6 +53,17 @@ def test_postponed_steps_continue_while_the_clock_stands_still(flowplane, tmp_pa
     flowplane.start("process", {"items": [0] * 2100}).assert_completed()
 
 
+def test_batches_and_deletions_finish_while_the_clock_stands_still(engine):
+    engine.pin_time(PAST)
+    engine.timeout = 30
+    claim = engine.start("claim", VARIABLES)
+
+    engine.command("/v2/process-instances/cancellation", {"filter": {"processDefinitionId": "claim"}})
+    assert any(engine.search("batch-operations", state="COMPLETED") for _ in engine.attempts())
+    engine.command(f"/v2/process-instances/{claim.key}/deletion")
+    assert any(not engine.search("process-instances") for _ in engine.attempts())
+
+
 def test_a_refused_request_changes_nothing(engine):
     engine.pin_time(PAST)
 
