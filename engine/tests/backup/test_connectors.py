@@ -2,9 +2,11 @@
 
 import pytest
 from flowplane_engine.storage.versions import Origin
+from tests.backup.moves import launched, seal, unseal, wait_until_sealed
 from tests.backup.store import back_up
 from tests.bpmn.build import process, start
 from tests.cluster.client import wait_until
+from tests.formats.recorded import check_out
 from tests.node.process import NodeProcess
 from tests.view.http_connectors.parts import OPTIONS, SECRET, ConnectorClient, EchoServer, rest_task
 
@@ -36,3 +38,29 @@ def test_only_the_cluster_whose_team_has_switched_them_on_runs_connectors(tmp_pa
                 client.switch(True)
                 wait_until(lambda: server.requests)
                 assert server.requests.pop()["headers"]["key"] == SECRET
+
+
+@pytest.mark.chaos
+def test_a_job_of_the_previous_release_is_called_after_the_switch_and_again_after_a_move(tmp_path, prefix):
+    options, previous = (*OPTIONS, *prefix.options), check_out("d73873f", tmp_path)
+    with EchoServer() as server, NodeProcess(tmp_path / "source", *options, program=previous) as source:
+        source.deploy(process(start(), rest_task(f"{server.url}/slow", {"headers.key": "secrets.KEY"})))
+        key = source.create()
+        source.stop()
+        source.start("-m", "flowplane_engine")
+        assert back_up(source, 1) == "done"
+        with ConnectorClient(source.port) as client:
+            assert (client.ask("connectors")["is_enabled"], server.requests) == (False, [])
+            client.store_secret("KEY", SECRET)
+            client.switch(True)
+        wait_until(lambda: server.requests)
+        seal(source, 7)
+        server.may_respond.set()
+        assert back_up(source, 2) == "done"
+        arrival = *OPTIONS, *prefix.restoring(2, 7), "--prefetch", "1"
+        with launched(tmp_path / "target", *arrival) as target, ConnectorClient(target.port) as client:
+            wait_until_sealed(target, 7)
+            assert len(server.requests) == 1
+            unseal(target, 7)
+            wait_until(lambda: client.keys(state="completed") == [str(key)])
+    assert [it["headers"]["key"] for it in server.requests] == [SECRET] * 2
