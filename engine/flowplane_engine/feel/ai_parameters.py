@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from flowplane_engine.feel.expression import Expression
 
 _FUNCTION: Final = "fromAi"
-_DETAILS: Final = {"description": str, "type": str, "schema": dict, "options": dict}
+_DETAILS: Final[dict[str, type]] = {"description": str, "type": str, "schema": dict, "options": dict}
 
 
 def find_ai_calls(expression: Expression) -> list[syntax.Call]:

@@ -10,11 +10,9 @@ import json
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from google.protobuf.unknown_fields import UnknownFieldSet
-from google.protobuf.wrappers_pb2 import StringValue
-
 from flowplane_engine.bpmn.problems import shorten
 from flowplane_engine.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS
+from flowplane_engine.gateway.later_fields import encode_field, read_field
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
@@ -25,8 +23,6 @@ if TYPE_CHECKING:
     from flowplane_engine.core.deployments import Deployed
 
 _FIELD_NUMBER: Final = 2047
-# That number and the type "bytes", as protocol buffers write them.
-_FIELD_TAG: Final = b"\xfa\x7f"
 _HEADER: Final = "flowplane-warnings"
 # Clients fail a call whose metadata exceeds 8 KiB, and some proxies at 4 KiB.
 _MAX_HEADER_BYTES: Final = 3_000
@@ -43,13 +39,12 @@ def add_warnings(response: Message, by_resource: Iterable[tuple[str, ModelWarnin
     if warnings := list(islice(found, MAX_WARNINGS)):
         if next(found, None):
             warnings.append(_describe("", MORE_WARNINGS))
-        length_and_text = StringValue(value=json.dumps(warnings)).SerializeToString()[1:]
-        response.MergeFromString(_FIELD_TAG + length_and_text)
+        response.MergeFromString(encode_field(_FIELD_NUMBER, json.dumps(warnings)))
 
 
 def take_warnings(response: Message) -> list[dict[str, str]]:
     """Remove the warnings from a deployment's response, and return them."""
-    found = [json.loads(it.data) for it in UnknownFieldSet(response) if it.field_number == _FIELD_NUMBER]
+    found = [json.loads(it) for it in read_field(response, _FIELD_NUMBER)]
     response.DiscardUnknownFields()
     return [warning for some in reversed(found) for warning in some]
 

@@ -22,7 +22,9 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
 _RESTORED_AT_ONCE: Final = 2000
-_BEGINNINGS: Final = frozenset({e.JobCreated, e.SignalBroadcast, e.ResourceDeployed, e.ResourceDeleted})
+_BEGINNINGS: Final[frozenset[type]] = frozenset(
+    {e.JobCreated, e.SignalBroadcast, e.ResourceDeployed, e.ResourceDeleted}
+)
 
 
 class TasksAndDecisions:
@@ -47,7 +49,10 @@ class TasksAndDecisions:
     def apply(self, batches: Sequence[StoredBatch], position: int) -> None:
         """Store batches within the caller's transaction."""
         creates_tasks = False
-        for event, now in [(it, batch.time) for batch in batches for it in batch.events if type(it) in _BEGINNINGS]:
+        beginnings: list[tuple[e.Event, int]] = [
+            (it, batch.time) for batch in batches for it in batch.events if type(it) in _BEGINNINGS
+        ]
+        for event, now in beginnings:
             if type(event) is e.JobCreated:
                 creates_tasks |= event.type in TASK_TYPES
             elif isinstance(event, e.SignalBroadcast) and event.evaluation is not None:

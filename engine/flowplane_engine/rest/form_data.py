@@ -17,7 +17,7 @@ _HEADERS_END: Final = b"\r\n\r\n"
 
 def read_parts(content_type: str, content: bytes, how_to_send: str) -> list[tuple[MultipartSegment, memoryview]]:
     """Return the parts with their contents, which are no copies. Raises `RpcError`."""
-    media_type, options = parse_options_header(content_type)  # type: ignore[no-untyped-call]
+    media_type, options = parse_options_header(content_type)
     if media_type != "multipart/form-data" or not (boundary := options.get("boundary")):
         raise invalid_argument(how_to_send)
     try:

@@ -117,7 +117,8 @@ Responder: TypeAlias = Callable[[bytes], Awaitable[HttpResponse]]
 HttpService: TypeAlias = Callable[[HttpHead], Responder]
 
 
-class FileResponder(NamedTuple):
+@dataclass(frozen=True, slots=True)
+class FileResponder:
     """A responder whose requests and responses are longer than others, and may have less of the server's memory."""
 
     respond: Responder

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 
-from flowplane_engine.rest.service import check_access, describe_error
+from flowplane_engine.rest.problems import describe_error
+from flowplane_engine.rest.service import check_access
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.http import HttpError, HttpHead, HttpResponse
 from flowplane_engine.support.clock import read_wall_ms

@@ -92,7 +92,7 @@ class SearchClient:
         kind = "application/x-ndjson" if isinstance(body, bytes) else "application/json"
         content = body if isinstance(body, bytes) else b"" if body is None else msgspec.json.encode(body)
         headers = {"authorization": self._authorization, "content-type": kind, "accept": "application/json"}
-        status, _, response = await self._sender.send(target, headers, content, method)
+        status, _, response, _ = await self._sender.send(target, headers, content, method)
         if status == HTTPStatus.NOT_FOUND and if_missing is not None:
             return if_missing
         if _RULES.classify(status) is not Outcome.ACCEPTED:

@@ -99,7 +99,8 @@ class _Order:
         signature, position = parts[: len(self._signature)], parts[len(self._signature) :]
         if signature != self._signature or len(position) != len(self._terms):
             raise Refused("The page's cursor is not from a search with the same sort order.")
-        branches, start = [], "1"
+        branches: list[str] = []
+        start = "1"
         for (sql, descends, is_required), value in zip(self._terms, position, strict=True):
             bound, operator = values.add(value), "<" if descends else ">"
             if is_required and not branches:
