@@ -12,6 +12,7 @@ from flowplane_engine.app.client_port import GRACE_SECONDS, ClientPort
 from flowplane_engine.app.connector_support import warn_while_off
 from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.fence import Fence
+from flowplane_engine.app.history_deletions import serve_history_deletions
 from flowplane_engine.app.inbound_routes import InboundRoutes
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
@@ -101,7 +102,7 @@ def connect_parts(
     view_data = ViewData(node, documents, events, BackupSource(node, keeper))
     writer = BackupWriter(node, versions, settings, view_data, erasures)
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
-    handlers = view.presence.watch(handlers) if settings.has_view else handlers
+    handlers = serve_history_deletions(view.presence.watch(handlers), view.request) if settings.has_view else handlers
     handlers = warn_while_off(handlers, view.runs_connectors)
     rest = RestService(handlers, node, authorize, view.request if settings.has_view else None, is_test=settings.is_test)
     http = ViewRoutes(

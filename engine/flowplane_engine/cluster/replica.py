@@ -220,10 +220,11 @@ class ClusterReplica(Replica):
     def _apply(self, replay: Replay, messages: Iterable[bytes]) -> bool:
         """Apply those messages that continue the log, and return whether there were any."""
         before = self.log.last_position
-        for message in messages:
-            if (record := self.log.accept(message)) is not None:
-                replay.apply(record)
-                self.snapshotting.record_written(len(record))
+        with replay.catching_up():
+            for message in messages:
+                if (record := self.log.accept(message)) is not None:
+                    replay.apply(record)
+                    self.snapshotting.record_written(len(record))
         self._folder.raise_format(self.state.format)
         if replay.is_between_batches:
             self._take_snapshot_if_due(replay.position)

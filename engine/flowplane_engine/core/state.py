@@ -181,10 +181,14 @@ class State(WaitTables):
 
     # Processes and element instances --------------------------------------------------------------------------------
 
-    def _deploy_process(self, event: e.ProcessDeployed) -> None:
+    def add_process(self, event: e.ProcessDeployed) -> None:
+        """Store a version without compiling it. `make_latest` must follow, for it or a later one."""
         if partition_of_key(event.key) == self.partition:
             self.last_key = event.key
         self.processes.add(ProcessRow(*(getattr(event, name) for name in ProcessRow.__struct_fields__)))
+
+    def _deploy_process(self, event: e.ProcessDeployed) -> None:
+        self.add_process(event)
         self.make_latest(self.processes[event.key])
 
     def _raise_format(self, event: e.FormatRaised) -> None:

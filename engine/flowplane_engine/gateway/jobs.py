@@ -13,7 +13,6 @@ from flowplane_engine.gateway.arguments import (
     invalid_argument,
     limit_duration,
     read_variables,
-    refuse_later_field,
 )
 from flowplane_engine.gateway.job_fields import NO_EVENT, encode_kind, read_result
 from flowplane_engine.gateway.labels import label_job
@@ -32,8 +31,6 @@ if TYPE_CHECKING:
 DEFAULT_POLL_MS = 10_000
 # Jobs in flight to one streaming worker. Unread jobs wait in its connection.
 PUSHED_JOBS = 32
-_POLL_LEASE_FIELD = 9
-_STREAM_LEASE_FIELD = 8
 
 
 class JobCalls:
@@ -132,8 +129,6 @@ def read_request(
     request: gateway.ActivateJobsRequest | gateway.StreamActivatedJobsRequest, limit: int, wait_ms: int = 0
 ) -> JobRequest[gateway.ActivatedJob]:
     """Return what a worker asks for: jobs with all their variables, or with those named."""
-    number = _POLL_LEASE_FIELD if isinstance(request, gateway.ActivateJobsRequest) else _STREAM_LEASE_FIELD
-    refuse_later_field(request, number, "This engine has no job leases. Leave withLease out.")
     worker, names = request.worker, frozenset(request.fetchVariable)
 
     def describe(engine: Engine, job: Job) -> gateway.ActivatedJob:

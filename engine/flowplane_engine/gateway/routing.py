@@ -76,7 +76,9 @@ class Router:
 
     async def _delete_resource(self, request: Any) -> Any:
         """Ask the leaders first, because this node's replicas may lack an instance that was just acknowledged."""
-        self._require_release("Deletions of resources")
+        if self._node.replicas[FIRST_PARTITION].partition.room.find_common_format() < CONTROLS_FORMAT:
+            reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
+            raise RpcError(RpcStatus.UNAVAILABLE, reason)
         for partition in self._node.replicas.keys() - {FIRST_PARTITION}:
             await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(request.resourceKey))
         return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
@@ -86,17 +88,14 @@ class Router:
         return await self._leaders.call(partial(choose, request), name, request, max(waits_ms, 0) / 1000)
 
     def _choose_for_start(self, _: object) -> int:
-        """An idempotency key has one home for ever, like a correlation key."""
+        """An idempotency key has one home for ever, like a correlation key.
+
+        It is not refused during an upgrade: that would stop clients that have always sent one, and protect nobody,
+        because the nodes of an earlier release accept and ignore it.
+        """
         if not (key := IDEMPOTENCY_KEY.get()):
             return self._choose_next()
-        self._require_release("Idempotency keys")
         return partition_of_message(key, self._node.layout.message_partitions)
-
-    def _require_release(self, feature: str) -> None:
-        """Refuse what a leader of an earlier release would not understand, with a status that clients retry."""
-        if self._node.replicas[FIRST_PARTITION].partition.room.find_common_format() < CONTROLS_FORMAT:
-            reason = f"{feature} need release 1.7.0 on all nodes. Try again after the upgrade."
-            raise RpcError(RpcStatus.UNAVAILABLE, reason)
 
     def _choose_by_key(self, field: str, request: Any) -> int:
         partition = partition_of_key(getattr(request, field))

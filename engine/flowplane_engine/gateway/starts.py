@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -30,10 +29,9 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
 
 DEFAULT_RESULT_TIMEOUT_MS: Final = 15_000
-# The official protocol's limits.
-_MAX_TAGS: Final = 10
-_TAG: Final = re.compile(r"[A-Za-z][A-Za-z0-9_:.-]{0,99}")
-_MAX_BUSINESS_ID_LENGTH: Final = 256
+# Far beyond the official protocol's limits, because release 1.6.0 has accepted any value.
+_MAX_TAGS: Final = 100
+_MAX_LABEL_LENGTH: Final = 1000
 
 
 class StartCalls:
@@ -174,11 +172,8 @@ def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, A
 
 
 def _check_labels(tags: tuple[str, ...], business_id: str) -> None:
-    if len(business_id) > _MAX_BUSINESS_ID_LENGTH:
-        raise invalid_argument(f"A businessId can have at most {_MAX_BUSINESS_ID_LENGTH} characters.")
     if len(tags) > _MAX_TAGS:
         raise invalid_argument(f"An instance can have at most {_MAX_TAGS} tags.")
-    for tag in tags:
-        if not _TAG.fullmatch(tag):
-            rule = "must begin with a letter, and have at most 100 letters, digits and characters of _-:."
-            raise invalid_argument(f"The tag {tag[:100]!r} {rule}")
+    for label in (business_id, *tags):
+        if len(label) > _MAX_LABEL_LENGTH:
+            raise invalid_argument(f"A businessId or a tag can have at most {_MAX_LABEL_LENGTH:,} characters.")

@@ -7,6 +7,7 @@ from functools import cached_property
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, read_attribute
+from flowplane_engine.contract.business_ids import write_business_id
 from flowplane_engine.core.bindings import choose_form
 from flowplane_engine.core.documents import split
 from flowplane_engine.core.user_tasks import decode_headers
@@ -121,7 +122,7 @@ _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "processInstanceKey": lambda row: str(row.job.process_instance.key),
     "rootProcessInstanceKey": lambda row: str(row.job.owner.root.key),
     "tenantId": lambda _: DEFAULT_TENANT,
-    "businessId": lambda row: row.job.owner.root.business_id or None,
+    "businessId": lambda row: write_business_id(row.job.owner.root.business_id),
     "tags": lambda row: row.job.process_instance.tags,
 }
 _FOR_FILTERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {

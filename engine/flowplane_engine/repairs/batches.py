@@ -18,6 +18,7 @@ from flowplane_engine.repairs.actions import Cancel, Delete, DeleteEvaluation, M
 from flowplane_engine.repairs.batch_filters import select_keys
 from flowplane_engine.repairs.batch_searches import BATCH_ITEMS, BATCHES
 from flowplane_engine.repairs.routes import add_repair
+from flowplane_engine.repairs.schemas import MAX_INSTANCES
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -28,6 +29,11 @@ if TYPE_CHECKING:
 
 _RUNS: Final = "i.state = 'active'"
 _HAS_INCIDENT: Final = "i.key IN (SELECT instance FROM incidents WHERE ended_at IS NULL)"
+_ENDED_OF_PROCESS: Final = f"SELECT key FROM instances i WHERE definition = ? AND NOT {_RUNS}"
+_EVALUATIONS_OF_FILE: Final = "SELECT DISTINCT evaluation FROM decision_instances WHERE file = ?"
+_DEPLOYED: Final = """
+SELECT 1 FROM definitions LEFT JOIN definition_details USING (key) WHERE key = :key AND deleted_at IS NULL
+UNION ALL SELECT 1 FROM decision_files WHERE key = :key"""
 _Id = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 
 
@@ -88,6 +94,18 @@ def _resolve_incidents_of(request: RepairRequest) -> object:
     return _add(request, Retry(), select_keys(request.database, INSTANCES, conditions, _HAS_INCIDENT))
 
 
+def _delete_history(request: RepairRequest) -> object:
+    """Start to delete what a deleted resource has left, if anything. For a deployed one, only check the amount."""
+    database, key = request.database, request.key
+    query, action = _ENDED_OF_PROCESS, Delete()
+    if not database.execute("SELECT 1 FROM definitions WHERE key = ?", (key,)).fetchone():
+        query, action = _EVALUATIONS_OF_FILE, DeleteEvaluation()
+    keys = sorted(it for (it,) in database.execute(f"{query} LIMIT {MAX_INSTANCES + 1}", (key,)))
+    if len(keys) > MAX_INSTANCES:
+        raise Refused(f"Its history has more than {MAX_INSTANCES:,} instances. First delete some by batch operations.")
+    return _add(request, action, keys) if keys and not database.execute(_DEPLOYED, {"key": key}).fetchone() else None
+
+
 def _find_unfinished(request: RepairRequest) -> int:
     if (batch := get(BATCHES, request))["state"] not in ("ACTIVE", "SUSPENDED"):
         raise Refused(f"The batch operation is already {batch['state']}.", HTTPStatus.CONFLICT, "INVALID_STATE")
@@ -102,6 +120,7 @@ ROUTES: Final[dict[str, Callable[[RepairRequest], object]]] = {
     "POST /process-instances/{key}/incident-resolution": _resolve_incidents_of,
     "POST /process-instances/deletion": partial(_start, Delete(), f"NOT {_RUNS}"),
     "POST /decision-instances/deletion": partial(_start, DeleteEvaluation(), "1", resource=DECISION_INSTANCES),
+    "POST /resources/{key}/deletion": _delete_history,
     "POST /batch-operations/search": partial(search, BATCHES),
     "GET /batch-operations/{name}": partial(get, BATCHES),
     "POST /batch-operation-items/search": partial(search, BATCH_ITEMS),

@@ -6,13 +6,13 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
-from flowplane_engine.gateway.deletions import HISTORY_REFUSAL
+from flowplane_engine.gateway.deletions import DELETE_HISTORY_FIELD, read_deletion_batch
+from flowplane_engine.gateway.later_fields import encode_field
 from flowplane_engine.gateway.own_protocol import Found, Lookup
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.gateway.warnings import take_warnings
 from flowplane_engine.rest.bodies import Body
 from flowplane_engine.rest.form_data import read_parts
-from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.http import HttpResponse
 
 if TYPE_CHECKING:
@@ -106,10 +106,10 @@ class _DeletionBody(Body):
 
 
 async def _delete(request: RestRequest) -> dict[str, Any]:
-    if request.read(_DeletionBody).delete_history:
-        raise RpcError(RpcStatus.UNIMPLEMENTED, HISTORY_REFUSAL)
-    await request.call("DeleteResource", gateway.DeleteResourceRequest(resourceKey=request.key))
-    return {"resourceKey": str(request.key), "batchOperation": None}
+    deletion = gateway.DeleteResourceRequest(resourceKey=request.key)
+    deletion.MergeFromString(encode_field(DELETE_HISTORY_FIELD, request.read(_DeletionBody).delete_history))
+    response = await request.call("DeleteResource", deletion)
+    return {"resourceKey": str(request.key), "batchOperation": read_deletion_batch(response)}
 
 
 ROUTES: Final[RestRoutes] = {

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any, Final, Literal
 
 import msgspec
 
+from flowplane_engine.contract.business_ids import write_business_id
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.gateway.labels import add_ends, add_labels, read_labels
 from flowplane_engine.gateway.own_protocol import AdHocActivation
@@ -83,7 +84,7 @@ async def _create(request: RestRequest) -> dict[str, Any]:
         "variables": msgspec.Raw(response.variables) if body.await_completion else EMPTY,
         "tenantId": DEFAULT_TENANT,
         "tags": tags,
-        "businessId": business_id or None,
+        "businessId": write_business_id(business_id),
     }
 
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.contract.business_ids import write_business_id
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.gateway.job_fields import describe_kind, encode_subprocess_result, encode_task_result
 from flowplane_engine.gateway.labels import read_labels, read_root_key
@@ -116,7 +117,7 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
         "processInstanceKey": str(job.processInstanceKey),
         "rootProcessInstanceKey": str(read_root_key(job) or job.processInstanceKey),
         "tags": tags,
-        "businessId": business_id or None,
+        "businessId": write_business_id(business_id),
         "processDefinitionId": job.bpmnProcessId,
         "processDefinitionVersion": job.processDefinitionVersion,
         "processDefinitionKey": str(job.processDefinitionKey),

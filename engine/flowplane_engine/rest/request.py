@@ -74,12 +74,17 @@ class RestRequest:
         response = await self.view(
             ClientRequest("POST" if changes else "GET", target, self.content, None, rest_route=self.route)
         )
-        if response.detail.startswith(f"The view has no '{REST_TARGET}"):
-            raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, _EARLIER_VIEW, title="UNAVAILABLE")
-        if response.detail:
-            raise HttpError(HTTPStatus(response.status), response.detail, title=response.title)
-        body = await asyncio.to_thread(zlib.decompress, response.body) if response.is_packed else response.body
-        return HttpResponse(HTTPStatus(response.status), body)
+        return await read_view_response(response)
+
+
+async def read_view_response(response: Response) -> HttpResponse:
+    """Return what a handler in `view.rest_routes` has said. Raises `HttpError`."""
+    if response.detail.startswith(f"The view has no '{REST_TARGET}"):
+        raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, _EARLIER_VIEW, title="UNAVAILABLE")
+    if response.detail:
+        raise HttpError(HTTPStatus(response.status), response.detail, title=response.title)
+    body = await asyncio.to_thread(zlib.decompress, response.body) if response.is_packed else response.body
+    return HttpResponse(HTTPStatus(response.status), body)
 
 
 # A handler returns a response, or what is to be sent as JSON, or None for no content. It may raise `HttpError`.

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.core.snapshot import Prepare, keep_in_memory, load_state
 from flowplane_engine.core.state import State
+from flowplane_engine.core.version_runs import VersionRun
 from flowplane_engine.log.errors import LogDamaged
 from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.storage.records import RecordReader, UnknownRecord
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from flowplane_engine.log.stream import Log
     from flowplane_engine.storage.records import StoredBatch
     from flowplane_engine.storage.snapshots import Snapshot
@@ -40,6 +44,7 @@ class Replay:
         self.position = 0 if snapshot is None else snapshot.position
         self.read_bytes = self._batch_bytes = 0
         self._reader = RecordReader()
+        self._run: VersionRun | None = None
 
     @property
     def is_between_batches(self) -> bool:
@@ -62,8 +67,22 @@ class Replay:
                 f"the log holds records {log.first_position} to {log.last_position}, "
                 f"and the snapshots that can be read end at {self.position}"
             )
-        async for record in log.read(self.position, log.last_position):
-            self.apply(record)
+        with self.catching_up():
+            async for record in log.read(self.position, log.last_position):
+                self.apply(record)
+
+    @contextmanager
+    def catching_up(self) -> Iterator[None]:
+        """Apply many records, between which nobody needs the latest versions of processes."""
+        run = self._run = VersionRun(self.engine.state)
+        try:
+            yield
+        finally:
+            self._run = None
+            try:
+                run.finish()
+            except Exception as error:  # noqa: BLE001 - as in `apply_batch`
+                raise self._explain(error) from None
 
     def apply(self, record: bytes) -> None:
         """Apply the next record. Raises as `read`."""
@@ -78,15 +97,19 @@ class Replay:
     def apply_batch(self, batch: StoredBatch) -> None:
         """Apply the batch that ends at `position`. Raises `RecordNotApplied` or `UnknownRecord`."""
         try:
-            self.engine.apply_all(batch.events)
-        except (MemoryError, PagesFailed):
-            raise
+            if self._run is None or not self._run.take(batch.events):
+                self.engine.apply_all(batch.events)
         except Exception as error:  # noqa: BLE001 - whatever it is, its own message may hold workflow data
-            if (pages := self.engine.state.pages).is_from_checkpoint:
-                # The snapshot and the log may be intact.
-                raise pages.store.give_up("a record does not fit") from None
-            raise RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}") from None
+            raise self._explain(error) from None
         if self.engine.state.format > FORMAT:
             # A node that was down during an upgrade might know all events so far, and still misread a model.
             raise UnknownRecord(f"record {self.position} has the data format {self.engine.state.format}")
         self.engine.state.now = batch.time
+
+    def _explain(self, error: Exception) -> Exception:
+        if isinstance(error, MemoryError | PagesFailed):
+            return error
+        if (pages := self.engine.state.pages).is_from_checkpoint:
+            # The snapshot and the log may be intact.
+            return pages.store.give_up("a record does not fit")
+        return RecordNotApplied(f"record {self.position} cannot be applied, {describe_failure(error)}")

@@ -85,6 +85,37 @@ def test_decisions_and_their_evaluations_are_read_and_deleted(client, deploy):
     assert find_evaluated() == []
 
 
+def test_labels_beyond_the_official_rules_are_found_and_break_no_client(client, deploy):
+    deploy("sdk-odd", service_task("work", "sdk-odd"))
+    labels = {"tags": ["", "2026 Köln", *"abcdefghijk"], "businessId": f" {'x' * 300} "}
+    creation = models.ProcessCreationById("sdk-odd", tags=labels["tags"], business_id=labels["businessId"])
+    key = client.create_process_instance(data=creation).process_instance_key
+
+    (found,) = find(client.search_process_instances, models.ProcessInstanceSearchQuery, **labels)
+    poll = models.JobActivationRequest(type_="sdk-odd", timeout=1000, max_jobs_to_activate=1)
+    for it in (found, client.activate_jobs(data=poll).jobs[0]):
+        assert (it.process_instance_key, it.tags, it.business_id) == (key, labels["tags"], None)
+
+
+def test_history_is_deleted_with_its_resource_or_afterwards(client, deploy):
+    file = decisions(decision("gone", literal("1")), file_id="gone")
+    deployed = deploy("sdk-gone", decision_task("decide", "gone"), service_task("wait"), **{"gone.dmn": file})
+    key, file_key = deployed.processes[0].process_definition_key, deployed.decisions[0].decision_requirements_key
+    history = models.DeleteResourceRequest(delete_history=True)
+    ended, running = begin(client, "sdk-gone"), begin(client, "sdk-gone")
+    client.cancel_process_instance(ended, data=None)
+    with pytest.raises(errors.ApiError, match="running instances"):
+        client.delete_resource(key, data=history)
+
+    client.delete_resource(file_key, data=None)
+    assert finish(client, client.delete_resource(file_key, data=history).batch_operation) == ["COMPLETED"] * 2
+    client.cancel_process_instance(running, data=None)
+    assert finish(client, client.delete_resource(key, data=history).batch_operation) == ["COMPLETED"] * 2
+    assert find(client.search_process_instances, models.ProcessInstanceSearchQuery, processDefinitionKey=key) == []
+    with pytest.raises(errors.NotFoundError):
+        client.delete_resource(key, data=history)
+
+
 def test_an_expression_sees_its_variables_and_its_scope_and_has_a_budget(client, deploy):
     def evaluate(text, **members):
         return client.evaluate_expression(data=models.ExpressionEvaluationRequest(text, **members))

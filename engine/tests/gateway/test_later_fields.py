@@ -42,14 +42,12 @@ def test_tags_and_the_business_id_come_back(harness):
     assert b"\x92\x01\x06urgent" in harness.activate("pay")[0].SerializeToString()
 
 
-def test_a_worker_that_relies_on_leases_is_refused(harness):
+def test_a_worker_that_asks_for_leases_still_gets_jobs(harness):
     poll = pb.ActivateJobsRequest(type="pay", worker="w", timeout=1, maxJobsToActivate=1, requestTimeout=-1)
-    poll.MergeFromString(bytes([9 << 3, False]))
-    assert not list(harness.gateway.ActivateJobs(poll))
-
     poll.MergeFromString(bytes([9 << 3, True]))
-    with refused(StatusCode.UNIMPLEMENTED, "withLease"):
-        list(harness.gateway.ActivateJobs(poll))
+    harness.start()
+
+    assert [len(it.jobs) for it in harness.gateway.ActivateJobs(poll)] == [1]
 
 
 @pytest.mark.parametrize(

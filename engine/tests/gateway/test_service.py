@@ -145,13 +145,13 @@ def test_low_disk_space_rejects_a_command_that_nobody_has_classified(harness):
         harness.run(harness.partition.submit(lambda: None))
 
 
-def test_a_resource_is_deleted_but_not_its_history(harness):
+def test_a_resource_is_deleted_and_its_history_needs_a_view(harness):
     (deployed,) = harness.deploy(process(start(), end(), process_id="deleted"))
     request = pb.DeleteResourceRequest(resourceKey=deployed.processDefinitionKey)
     with refused(StatusCode.UNIMPLEMENTED, "deleteHistory"):
         harness.gateway.DeleteResource(request.FromString(request.SerializeToString() + bytes([3 << 3, True])))
 
-    harness.gateway.DeleteResource(request)
+    assert harness.gateway.DeleteResource(request).SerializeToString() == b"\n\x10%d" % request.resourceKey
     with refused(StatusCode.NOT_FOUND, "No process"):
         harness.start(process_id="deleted")
 

@@ -69,15 +69,15 @@ def test_a_repeat_awaits_the_first_instance_while_that_runs(rest, harness):
 
 def test_a_refused_start_leaves_its_key_unused(rest):
     for members, reason in (
-        ({"tags": [""]}, "begin with a letter"),
-        ({"tags": list("abcdefghijk")}, "at most 10 tags"),
-        ({"businessId": "x" * 257}, "at most 256"),
+        ({"tags": ["x" * 1001]}, "at most 1,000"),
+        ({"tags": list(map(str, range(101)))}, "at most 100 tags"),
+        ({"businessId": "x" * 1001}, "at most 1,000"),
         ({"runtimeInstructions": [{"afterElementId": "none"}]}, "no element 'none'"),
         ({"runtimeInstructions": [{"afterElementId": "pay", "type": "SUSPEND"}]}, "SUSPEND"),
     ):
         assert_refused(start(rest, **members), 400, reason)
 
-    assert result_of(start(rest, tags=["a"] * 11))["tags"] == ["a"]
+    assert result_of(start(rest, tags=["a"] * 101))["tags"] == ["a"]
     assert len(rest.take_jobs("pay")) == 1
 
 

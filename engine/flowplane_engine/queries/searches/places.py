@@ -6,11 +6,12 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.queries.searches.operators import KEY, TEXT, all_of, compare
+from flowplane_engine.contract.business_ids import write_business_id
+from flowplane_engine.queries.searches.operators import KEY, TEXT, ValueKind, all_of, compare
 from flowplane_engine.queries.searches.resource import TENANT, ResultMember, column, lookup
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.searches.operators import Bindings, ValueKind
+    from flowplane_engine.queries.searches.operators import Bindings
 
 _DEFINITIONS: Final = "definitions d JOIN definition_details dd ON dd.key = d.key"
 _STEPS: Final = f"steps s JOIN step_details sd ON sd.id = s.id JOIN {_DEFINITIONS} AND d.key = s.definition"
@@ -54,9 +55,15 @@ def in_element(element: str, instance: str) -> ResultMember:
     return column(element, KEY, equals=equals)
 
 
+def _read_business_id(value: Any) -> str:
+    """It is stored without the spaces around it. A pattern would match more without them."""
+    text: str = TEXT.read(value)
+    return text if "*" in text or "?" in text else text.strip()
+
+
 def business_id_of(instance: str) -> ResultMember:
     """Return an instance's business id."""
-    return lookup("b.id", TEXT, "business_ids b", "b.instance", instance)
+    return lookup("b.id", ValueKind(_read_business_id, write_business_id), "business_ids b", "b.instance", instance)
 
 
 def tags_of(instance: str) -> ResultMember:
