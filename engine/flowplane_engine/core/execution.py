@@ -32,7 +32,7 @@ from flowplane_engine.core.limits import (
     MAX_WRITTEN_BYTES,
     require_room,
 )
-from flowplane_engine.core.listeners import end_start_listeners, take_step
+from flowplane_engine.core.listeners import end_start_listeners, reset_start, take_step
 from flowplane_engine.core.loops import Loops
 from flowplane_engine.core.mappings import apply_mappings, read_job_type, read_retries
 from flowplane_engine.core.task_listeners import plan_creation
@@ -161,10 +161,11 @@ class Execution:
                 self._finish(instance)
             else:
                 self._continue(instance)
-        except EvaluationError as error:
-            self._tokens.raise_incident(instance, IncidentReason.EVALUATION, str(error), step)
-        except CannotContinue as error:
-            self._tokens.raise_incident(instance, error.reason, str(error), step)
+        except (EvaluationError, CannotContinue) as error:
+            reason = error.reason if isinstance(error, CannotContinue) else IncidentReason.EVALUATION
+            self._tokens.raise_incident(instance, reason, str(error), step)
+            if step is Step.BEGIN:
+                reset_start(self._tokens, instance)
         except StepHeld:
             self._postpone(instance, step)
 

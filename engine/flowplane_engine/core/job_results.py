@@ -13,11 +13,12 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class JobResult:
-    """The first three are for task listeners, and the others for ad hoc subprocesses. Other jobs ignore them.
+    """The first three are for task listeners, the next three for ad hoc subprocesses. Other jobs ignore them.
 
     Attributes:
         corrections: attributes of the user task (`bpmn.assignments`); "" removes one.
         elements: those to activate, as (id, variables).
+        problem: why it cannot be read. Only a job that would use it is refused, as earlier releases ignored any result.
     """
 
     is_denied: bool = False
@@ -26,6 +27,7 @@ class JobResult:
     elements: Sequence[tuple[str, bytes]] = ()
     is_fulfilled: bool = False
     cancels_remaining: bool = False
+    problem: str = ""
 
 
 NO_RESULT: Final = JobResult()

@@ -66,6 +66,8 @@ class Jobs:
             self._tokens.complete(job.owner, variables)
         elif job.kind is JobKind.EXECUTION_LISTENER:
             complete_listener(self._tokens, job, variables)
+        elif result.problem:
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, result.problem)
         elif job.kind is JobKind.TASK_LISTENER:
             complete_task_listener(self._tokens, job, variables, result)
         else:

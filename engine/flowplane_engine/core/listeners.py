@@ -150,6 +150,13 @@ def _map_start_event(tokens: Tokens, instance: ElementInstance) -> bool:
     return True
 
 
+def reset_start(tokens: Tokens, instance: ElementInstance) -> None:
+    """Let a failed start begin again, because the correction may only reach it by an input mapping or a listener."""
+    # A process has no input mappings, and its start event may be over.
+    if instance.listening is not None and not instance.is_process_instance:
+        tokens.emit(ListeningChanged(instance.key, None))
+
+
 def end_start_listeners(tokens: Tokens, instance: ElementInstance) -> None:
     """Let an instance do its own steps again, now that it has begun."""
     if instance.key in tokens.state.instances and instance.listening and instance.listening.event in _BEGINNINGS:

@@ -284,6 +284,9 @@ class Tokens:
                     self.end_wait(wait)
         if results != NO_VARIABLES:
             self.take_results(instance, results)
+            if instance.element.listeners and _is_collected_late(instance.element):
+                # Until then, other items may overwrite the shared variables.
+                self.write(instance.key, results)
         self.steps.append((instance, Step.FINISH))
 
     def take_results(self, instance: ElementInstance, results: bytes) -> None:
@@ -308,3 +311,9 @@ class Tokens:
         self.emit(
             IncidentRaised(self.state.next_key(), owner.key, reason, message[:MAX_MESSAGE_LENGTH], step, wait_key)
         )
+
+
+def _is_collected_late(element: Element) -> bool:
+    """Return whether end listeners run between an item's unmapped result and its loop's output element."""
+    is_item = element.scope is not None and element.scope.loop is not None
+    return is_item and not element.outputs and ListenerEvent.END in element.listeners

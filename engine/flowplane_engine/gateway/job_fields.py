@@ -14,8 +14,9 @@ from flowplane_engine.bpmn.assignments import HEADER_PREFIX, read_attribute, wri
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.job_results import NO_RESULT, JobResult
 from flowplane_engine.core.task_listeners import decode_headers
-from flowplane_engine.gateway.arguments import invalid_argument, read_variables
+from flowplane_engine.gateway.arguments import read_variables
 from flowplane_engine.gateway.later_fields import encode_field, read_field, read_message, read_number, read_text
+from flowplane_engine.rpc import RpcError
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -34,6 +35,8 @@ _PLAIN: Final = {"kind": "BPMN_ELEMENT", "listenerEventType": "UNSPECIFIED", "us
 
 _RESULT: Final = 3
 _DENIED, _CORRECTIONS, _REASON, _ELEMENTS, _FULFILLED, _CANCELS = 1, 2, 3, 5, 6, 7
+# Our own, from the node that has read a REST body.
+_PROBLEM: Final = 1001
 _CORRECTED_TEXTS: Final = {"assignee": 1, "dueDate": 2, "followUpDate": 3}
 _CORRECTED_LISTS: Final = {"candidateUsers": 4, "candidateGroups": 5}
 _CORRECTED_PRIORITY: Final = 6
@@ -81,7 +84,7 @@ def _read_user_task(document: bytes | str) -> dict[str, Any]:
 
 
 def read_result(request: gateway.CompleteJobRequest) -> JobResult:
-    """Return a completion's result. Its `type` is not needed, since the job's kind tells. Raises `RpcError`."""
+    """Return a completion's result. Its `type` is not needed, since the job's kind tells."""
     try:
         if not UnknownFieldSet(request) or (result := read_message(request, _RESULT)) is None:
             return NO_RESULT
@@ -93,9 +96,17 @@ def read_result(request: gateway.CompleteJobRequest) -> JobResult:
             elements=[(read_text(it, 1) or "", read_variables(read_text(it, 2) or "")) for it in elements],
             is_fulfilled=bool(read_number(result, _FULFILLED)),
             cancels_remaining=bool(read_number(result, _CANCELS)),
+            problem=(read_text(result, _PROBLEM) or "")[:1000],
         )
     except (DecodeError, UnicodeError):
-        raise invalid_argument("The job's result is not a valid JobResult.") from None
+        return JobResult(problem="The job's result is not a valid JobResult.")
+    except RpcError as error:
+        return JobResult(problem=error.message)
+
+
+def encode_unreadable_result(problem: str) -> bytes:
+    """Return a result that only says what is wrong with the client's."""
+    return encode_field(_RESULT, encode_field(_PROBLEM, problem))
 
 
 def _read_corrections(corrections: Message) -> dict[str, str]:

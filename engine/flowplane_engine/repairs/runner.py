@@ -12,7 +12,16 @@ import msgspec
 from flowplane_engine.core.seal import SEALED_REASON
 from flowplane_engine.projection.database import count_rebuilds, transaction
 from flowplane_engine.projection.retention import TROUBLED_MS
-from flowplane_engine.repairs.actions import Cancel, Delete, Modify, NothingToDo, RepairFailed, Retry, StoredAction
+from flowplane_engine.repairs.actions import (
+    Cancel,
+    Delete,
+    Modify,
+    Move,
+    NothingToDo,
+    RepairFailed,
+    Retry,
+    StoredAction,
+)
 from flowplane_engine.support.times import MINUTE, SECOND
 
 if TYPE_CHECKING:
@@ -83,6 +92,8 @@ class RepairRunner:
         self._delete = delete
         self.is_sending = False
         self._has_work = asyncio.Event()
+        # The sent items whose commands the engine has confirmed.
+        self._accepted: set[tuple[int, int]] = set()
 
     def make_room(self, instance_count: int) -> bool:
         """Delete the oldest repairs that have ended until a new one fits. Return whether it does."""
@@ -244,6 +255,7 @@ class RepairRunner:
                 return
         if commands:
             self._mark(repair, instance, "sent")
+            self._accepted.add((repair, instance))
 
     def _check(self, action: StoredAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
         age = self._follower.as_of - sent_at
@@ -257,7 +269,10 @@ class RepairRunner:
             return
         if not problem:
             self._mark(repair, instance, "succeeded")
+        elif age > _PATIENCE_MS and (repair, instance) in self._accepted and isinstance(action, Cancel | Move | Modify):
+            self._mark(repair, instance, "succeeded", "What it has cancelled still waits for listeners.")
         elif abs(age) > _PATIENCE_MS:
+            self._accepted.discard((repair, instance))
             self._database.execute(
                 "UPDATE repair_items SET state = 'failed', message = coalesce(message, ?) "
                 "WHERE repair = ? AND instance = ?",
@@ -265,6 +280,7 @@ class RepairRunner:
             )
 
     def _mark(self, repair: int, instance: int, state: str, message: str | None = None) -> None:
+        self._accepted.discard((repair, instance))
         # The engine has done nothing, so the instance is planned again after the move.
         if message == SEALED_REASON:
             state, message = "pending", None

@@ -9,7 +9,12 @@ import msgspec
 
 from flowplane_engine.contract.business_ids import write_business_id
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
-from flowplane_engine.gateway.job_fields import describe_kind, encode_subprocess_result, encode_task_result
+from flowplane_engine.gateway.job_fields import (
+    describe_kind,
+    encode_subprocess_result,
+    encode_task_result,
+    encode_unreadable_result,
+)
 from flowplane_engine.gateway.labels import read_labels, read_root_key
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
@@ -70,7 +75,7 @@ class _Result(Part, forbid_unknown_fields=False):
 
 
 class _JobResultBody(BodyWithVariables):
-    result: _Result | None = None
+    result: msgspec.Raw = EMPTY
 
 
 class _FailureBody(BodyWithVariables):
@@ -136,8 +141,12 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
 async def _complete(request: RestRequest) -> None:
     body = request.read(_JobResultBody)
     completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text)
-    if body.result is not None:
-        completion.MergeFromString(body.result.encode())
+    if body.result != EMPTY:
+        try:
+            result = msgspec.json.decode(body.result, type=_Result, strict=False).encode()
+        except msgspec.DecodeError as error:
+            result = encode_unreadable_result(f"The job's result is not valid: {error}.")
+        completion.MergeFromString(result)
     await request.call("CompleteJob", completion)
 
 

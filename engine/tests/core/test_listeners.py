@@ -76,6 +76,15 @@ def test_a_failed_job_is_repeated_alone_and_a_failed_expression_repeats_all():
     assert key in scenario.results
 
 
+@pytest.mark.parametrize(("job_type", "listeners"), [("=kind", "before"), ("other", "before =kind")])
+def test_a_failed_start_maps_its_inputs_again(job_type, listeners):
+    scenario, key = begin(b.service_task("x", job_type, inputs={"kind": "=given"}, listeners={"start": listeners}))
+    scenario.work("before")
+    scenario.set(key, given="work")
+    scenario.resolve()
+    scenario.work("before", "work")
+
+
 def test_a_join_starts_once_and_its_listener_chooses_the_way():
     join = b.inclusive("join", listeners={"start": "before"})
     path = b.parallel("fork"), b.service_task("slow"), join, b.when("=go"), b.service_task("chosen")
@@ -102,6 +111,15 @@ def test_each_item_has_its_listeners_and_keeps_its_own_result():
     scenario.complete("after", {"more": 10})
     scenario.complete("after", {"more": 20})
     assert scenario.results[key]["all"] == [12, 24]
+
+
+def test_an_item_keeps_what_its_worker_has_sent_while_its_end_listener_runs():
+    loop = b.loop("=[1, 2]", item="n", results="all", result="=[n, price]")
+    scenario, key = begin(b.service_task("work", loop=loop, listeners={"end": "after"}))
+    for price in (10, 20):
+        scenario.complete("work", {"price": price})
+    assert [scenario.complete("after")["price"] for _ in range(2)] == [10, 20]
+    assert scenario.results[key] == {"all": [[1, 10], [2, 20]], "price": 20}
 
 
 def test_only_the_events_of_an_outer_scope_interrupt_listeners():

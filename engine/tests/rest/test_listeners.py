@@ -94,6 +94,15 @@ def test_a_grpc_worker_runs_an_ad_hoc_subprocess(harness):
     assert harness.activate("next")
 
 
+def test_only_a_job_that_uses_its_result_needs_a_valid_one(harness, rest):
+    rest.deploy(b.process(b.start(), b.service_task("one"), b.service_task("two"), TASK))
+    rest.start()
+    complete(harness, *harness.activate("one"), b"\xff")
+    rest.post(f"jobs/{take(rest, 'two')['jobKey']}/completion", result="ok")
+    path = f"jobs/{take(rest, 'create')['jobKey']}/completion"
+    assert_refused(rest.send("POST", path, result={"denied": "never"}), 400, "denied")
+
+
 @pytest.mark.product
 def test_caller_and_worker_may_be_at_any_node(tmp_path):
     with Cluster(tmp_path) as cluster, ThreadPoolExecutor() as pool:

@@ -1,7 +1,12 @@
 """The view shows the jobs of listeners, and keeps them apart from their elements' own."""
 
+import asyncio
+
 import pytest
+from flowplane_engine.contract.protocol import Response
 from flowplane_engine.projection.projection import Projection
+from flowplane_engine.repairs.actions import Cancel, Move
+from flowplane_engine.repairs.runner import RepairRunner
 from tests.bpmn import build as b
 from tests.view.scenario import ViewScenario
 
@@ -76,3 +81,20 @@ def test_a_task_shows_its_state_and_corrections(follows):
     scenario.is_following = True
     scenario.complete("log")
     check("CANCELED", "bob")
+
+
+@pytest.mark.parametrize("action", [Cancel(), Move(source="x", target="y")], ids=["cancel", "move"])
+@pytest.mark.parametrize(("status", "state"), [(204, "succeeded"), (503, "failed")])
+def test_a_repair_does_not_fail_because_listeners_take_long(action, status, state):
+    task = b.user_task("x", native=True, listeners={"canceling": "log"})
+    scenario = ViewScenario(b.process(b.start(), task, b.service_task("y")))
+
+    async def send(command):
+        return Response(status, b'{"detail":"No leader."}')
+
+    runner, key = RepairRunner(scenario.database, scenario.view.follower, send, None), scenario.start()
+    repair = runner.add(action, [key], "ada")
+    asyncio.run(runner._carry_out(repair, key, runner._plan(action, repair, key)))
+    scenario.view.follower.as_of = scenario.now + 60_000
+    runner._check(action, repair, key, scenario.now, scenario.engine.state.last_key)
+    assert [it["state"] for it in scenario.ask(f"repairs/{repair}/instances")["items"]] == [state]
