@@ -120,7 +120,7 @@ def reference(xml: XmlElement, name: str) -> str:
 
 def text(xml: XmlElement) -> str:
     """Return the text of an element."""
-    return "".join(xml.itertext()).strip()
+    return ("".join(xml.itertext()) if len(xml) else xml.text or "").strip()
 
 
 def children(xml: XmlElement, *kinds: str) -> Iterator[XmlElement]:

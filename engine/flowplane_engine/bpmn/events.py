@@ -11,7 +11,8 @@ from flowplane_engine.bpmn.cron import is_cron
 from flowplane_engine.bpmn.graph import Behavior, EventDefinition, EventType, TimerKind
 from flowplane_engine.bpmn.problems import name_kind, shorten, with_article
 from flowplane_engine.bpmn.source import NOTHING
-from flowplane_engine.bpmn.times import is_recent_timer, read_cycle, respell
+from flowplane_engine.bpmn.times import describe_ignored_zone, is_recent_timer, read_cycle, respell
+from flowplane_engine.bpmn.warnings import WarningCode
 from flowplane_engine.feel import Expression, due_time
 
 if TYPE_CHECKING:
@@ -188,8 +189,11 @@ def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> Even
         source.problems.add(xml, "has a timer without a time")
     elif timer.is_constant and (problem := _check_timer(kind, text)):
         source.problems.add(xml, f"has the timer {shorten(text)!r}, {problem}")
-    elif timer.is_constant and is_recent_timer(text):
-        source.recent_feature = "Cycles with a time zone and further spellings of timers"
+    elif timer.is_constant:
+        if is_recent_timer(text):
+            source.recent_feature = "Cycles with a time zone and further spellings of timers"
+        if warning := describe_ignored_zone(text):
+            source.warnings.add(xml, WarningCode.IGNORED_SETTING, warning)
     return EventDefinition(EventType.TIMER, NOTHING, NOTHING, timer, kind)
 
 

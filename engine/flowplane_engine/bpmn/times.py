@@ -8,7 +8,7 @@ from typing import Final, NamedTuple
 
 from flowplane_engine.bpmn.cron import is_cron, is_extended, next_occurrence
 from flowplane_engine.feel import due_time, parse_temporal
-from flowplane_engine.feel.days import DAY, MILLISECOND, add_months
+from flowplane_engine.feel.days import DAY, MILLISECOND, add_months, day_of, offset_at
 from flowplane_engine.feel.temporal import DateTime
 
 FOREVER: Final = -1
@@ -18,6 +18,7 @@ _MAX_LENGTH: Final = 200
 _CYCLE: Final = re.compile(r"R(?P<times>\d{0,18})/(?:(?P<start>.+)/)?(?P<interval>P[^/]+)")
 _ZONE_NAME: Final = re.compile(r"(\[.*\]|@.*(?=/[Pp][\dTt])|@.*)")
 _SHORT_OFFSET: Final = re.compile(r"(T[\d:.]+[-+]\d\d)(\d\d)?(?![\d:])")
+_WITHOUT_OFFSET: Final = re.compile(r"(T[\d:.]+)\[(.+)\]")
 _CLOCK_PART: Final = re.compile(r"([-+]?\d+(?:\.\d+)?)([HMS])")
 # A duration whose hours or minutes have a fraction, or whose parts have signs.
 _UNUSUAL_DURATION: Final = re.compile(rf"(?<!-)PT(?=.*(?:[-+]|\.\d+[HM]))(?:{_CLOCK_PART.pattern})+$")
@@ -59,9 +60,10 @@ def read_cycle(text: str, now: int) -> Schedule:
     start, interval = found["start"], found["interval"]
     first = next_due(interval, now, now)
     if start:
-        first = max(due_time(start, now), now)
         if "/" in start:
+            start = _WITHOUT_OFFSET.sub(r"\1@\2", start)
             interval = f"{start}/{interval}"
+        first = max(due_time(start, now), now)
     return Schedule(first, interval, int(found["times"]) - 1 if found["times"] else FOREVER)
 
 
@@ -94,6 +96,20 @@ def _next_in_zone(cycle: str, after: int) -> int:
         local = start if day == start.day else DateTime(day, start.nanosecond, start.zone)
         due = local.position // MILLISECOND + count * clock_ms
     return due
+
+
+def describe_ignored_zone(text: str) -> str:
+    """Return how a valid timer disregards its zone, or "". Earlier releases ran these, so their times must stay."""
+    cycle = _CYCLE.fullmatch(respell(text))
+    start = cycle["start"] or "" if cycle else respell(text)
+    if is_cron(text) or not (named := _ZONE_NAME.search(start)) or (cycle and "/" in start):
+        return ""
+    offsets = {offset_at(named[0].strip("@[]"), day_of(2030, month, 1), 0) for month in (1, 7)}
+    if _WITHOUT_OFFSET.search(start) and offsets != {0}:
+        return "has a time without an offset before its zone, which is read as UTC: write 10:00:00@Europe/Berlin"
+    if cycle and len(offsets) > 1 and not cycle["interval"].startswith("PT"):
+        return "has a cycle that ignores summer time: name its zone by area and city, such as Europe/Berlin"
+    return ""
 
 
 def is_recent_interval(interval: str) -> bool:

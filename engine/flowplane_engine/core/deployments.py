@@ -24,6 +24,7 @@ from flowplane_engine.core.requests import AddDecisions, AddForm, AddPackedProce
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.dmn.model import DecisionFile
+from flowplane_engine.dmn.reader import prepare_file
 from flowplane_engine.feel import Context, EvaluationError
 
 if TYPE_CHECKING:
@@ -32,11 +33,13 @@ if TYPE_CHECKING:
     from flowplane_engine.bpmn.warnings import ModelWarning
     from flowplane_engine.core.catching import EventCatcher, PlannedWait
     from flowplane_engine.core.requests import AddResource
+    from flowplane_engine.core.state import State
     from flowplane_engine.core.tokens import Tokens
     from flowplane_engine.dmn.model import Decision
 
 
 Model: TypeAlias = Process | DecisionFile | Form
+CheckedFiles: TypeAlias = dict[bytes, list[DecisionFile]]
 # An id from an expression binds a process to all others of its kind.
 _MAX_BOUND_VERSIONS = 100_000
 _KINDS = {Process: "processes", DecisionFile: "DMN files", Form: "forms"}
@@ -59,21 +62,17 @@ class Deployments:
         self._state = tokens.state
         self._catcher = catcher
 
-    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int) -> list[Deployed]:
+    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int, checked: CheckedFiles) -> list[Deployed]:
         """Deploy files atomically. `max_format` is the highest data format that all nodes read.
 
         Raises:
             CommandRejected: one of them cannot be deployed.
         """
         read: list[tuple[str, Model]] = []
-        # Programs deploy at every start, and checking a large table takes a while.
-        checked = {file.xml: [file] for file in self._state.resources.latest_files.values()}
+        checked = list_checked(self._state) | checked
         forms = [form.content for form in self._state.resources.forms.values()]
         for name, content in resources:
-            try:
-                read += [(name, model) for model in checked.get(content) or read_models(name, content, forms)]
-            except ModelError as error:
-                raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
+            read += [(name, model) for model in checked.get(content) or _read_new(name, content, forms)]
         changed = self._find_changed(read)
         _check_deployment([model for _, model in read], [model for _, model in changed])
         waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
@@ -255,6 +254,26 @@ class Deployments:
         if process is None:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {description} is deployed.")
         return process
+
+
+def list_checked(state: State) -> CheckedFiles:
+    """Return the DMN files that need no check. Programs deploy at every start, and a large table takes a while."""
+    return {file.xml: [file] for file in state.resources.latest_files.values()}
+
+
+def check_decisions(resources: Sequence[tuple[str, bytes]]) -> CheckedFiles:
+    """Check DMN files ahead of their deployment, in any thread. Raises `CommandRejected`."""
+    checked = {xml: [it for it in _read_new(name, xml) if isinstance(it, DecisionFile)] for name, xml in resources}
+    for xml in filter(checked.get, checked):
+        prepare_file(xml)
+    return checked
+
+
+def _read_new(name: str, content: bytes, deployed_forms: Sequence[bytes] = ()) -> Sequence[Model]:
+    try:
+        return read_models(name, content, deployed_forms)
+    except ModelError as error:
+        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
 
 
 def _list_callable(model: Model) -> list[tuple[ResourceKind, str]]:

@@ -15,7 +15,7 @@ from flowplane_engine.core import attachments, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.controls import change_controls, purge_log
 from flowplane_engine.core.deletions import delete_resource
-from flowplane_engine.core.deployments import Deployed
+from flowplane_engine.core.deployments import CheckedFiles, Deployed
 from flowplane_engine.core.documents import NO_VARIABLES, join, merge
 from flowplane_engine.core.due_items import DueItemFailed
 from flowplane_engine.core.engine_base import EngineBase, ReceiptFailed
@@ -68,9 +68,14 @@ class Engine(EngineBase):
 
     # Processes ------------------------------------------------------------------------------------------------------
 
-    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int = LATEST_FORMAT) -> list[Deployed]:
+    def deploy(
+        self,
+        resources: Sequence[tuple[str, bytes]],
+        max_format: int = LATEST_FORMAT,
+        checked: CheckedFiles | None = None,
+    ) -> list[Deployed]:
         """Deploy files atomically. What has not changed keeps its version."""
-        deployed = self._deployments.deploy(resources, max_format)
+        deployed = self._deployments.deploy(resources, max_format, checked or {})
         self._execution.run()
         return deployed
 

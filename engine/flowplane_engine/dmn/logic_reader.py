@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
@@ -25,6 +24,7 @@ from flowplane_engine.dmn.model import (
     Table,
 )
 from flowplane_engine.feel import Expression, UnaryTests
+from flowplane_engine.feel.plain_cells import PLAIN_RESULT, PLAIN_TEST
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -34,11 +34,6 @@ if TYPE_CHECKING:
 RECENT_LOGIC: Final = "Knowledge models, boxed expressions, PRIORITY and OUTPUT ORDER"
 RANKING_POLICIES: Final = (HitPolicy.PRIORITY, HitPolicy.OUTPUT_ORDER)
 _MAX_DEPTH: Final = 30
-_NUMBER: Final = r"-?[0-9]{1,20}(?:\.[0-9]{1,20})?"
-_VALUE: Final = rf'{_NUMBER}|"[^"\\]{{0,200}}"|true|false|null'
-# Most cells of large tables look like these, and need no compiler to be known as valid.
-PLAIN_RESULT: Final = re.compile(f"=?(?:{_VALUE})?")
-PLAIN_TEST: Final = re.compile(rf"-?|{_VALUE}|[<>]=? ?{_NUMBER}|[\[(\]]{_NUMBER} ?\.\. ?{_NUMBER}[\[)\]]")
 # Each one's FEEL, and its parts. "match", "return" and "satisfies" get the item.
 _CONTROLS: Final = {
     "conditional": ("=if `if`() then `then`() else `else`()", ("if", "then", "else")),
@@ -200,10 +195,12 @@ class LogicReader:
 
     def _read_rule(self, row: XmlElement, number: int) -> Rule:
         purpose = f"a cell in rule {number}"
-        conditions = [
-            UnaryTests(self._read_text(cell, purpose), self.functions) for cell in children_of(row, "inputEntry")
-        ]
-        results = [self._read_formula(cell, purpose) for cell in children_of(row, "outputEntry")]
+        conditions, results, namespace = [], [], row.tag.removesuffix("rule")
+        for cell in row:
+            if cell.tag == f"{namespace}inputEntry":
+                conditions.append(UnaryTests(self._read_text(cell, purpose), self.functions))
+            elif cell.tag == f"{namespace}outputEntry":
+                results.append(self._read_formula(cell, purpose))
         rule = Rule(document.attribute(row, "id"), number, conditions, results, self.functions)
         if self.is_new:
             self._check_cells(rule, purpose)
@@ -236,7 +233,11 @@ class LogicReader:
             self.file.recent_feature = RECENT_FEEL
 
     def _read_text(self, element: XmlElement, purpose: str) -> str:
-        text = "".join(map(document.text, children_of(element, "text")))
+        # A search among the children takes longer than all else that a cell needs.
+        if len(element) == 1 and (only := element[0]).tag == f"{element.tag.rpartition('}')[0]}}}text":
+            text = document.text(only)
+        else:
+            text = "".join(map(document.text, children_of(element, "text")))
         language = document.attribute(element, "expressionLanguage")
         if text and language and "feel" not in language.lower():
             self.report(f"has {purpose} in the language {shorten(language)!r}; only FEEL is supported")

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections import Counter
+from copy import copy
+from functools import lru_cache
 from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Final
 
@@ -11,8 +13,6 @@ from flowplane_engine.bpmn.problems import Problems, name_kind, shorten
 from flowplane_engine.bpmn.warnings import ModelWarning, WarningCode, Warnings
 from flowplane_engine.dmn.logic_reader import (
     BOXES,
-    PLAIN_RESULT,
-    PLAIN_TEST,
     RANKING_POLICIES,
     RECENT_LOGIC,
     LogicReader,
@@ -25,17 +25,19 @@ from flowplane_engine.dmn.model import (
     DecisionFile,
     KnowledgeModel,
 )
+from flowplane_engine.feel.plain_cells import PLAIN_RESULT, PLAIN_TEST
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
 
 MAX_DECISIONS: Final = 500
-# The node serves nothing while it checks a new file, and these limits keep that to a second or two.
-MAX_CELLS: Final = 40_000
+# A node serves nothing while it reads a stored file or first evaluates it. That must stay well below `DEAD_TICKS`.
+MAX_CELLS: Final = 20_000
 # Cells with a single number, text or range of numbers count for neither of these two.
 MAX_COMPUTED_CELLS: Final = 10_000
 MAX_CHARACTERS: Final = 100_000
 MAX_BOXES: Final = 5_000
+_LARGE_BYTES: Final = 200_000
 
 
 def read_file(root: XmlElement, xml: bytes) -> DecisionFile:
@@ -48,8 +50,29 @@ def read_file(root: XmlElement, xml: bytes) -> DecisionFile:
 
 
 def restore_file(xml: bytes) -> DecisionFile:
-    """Return the decisions of a file that was deployed before."""
+    """Return the decisions of a file that was deployed before. Their keys and versions are the caller's to set."""
+    if len(xml) < _LARGE_BYTES:
+        return _read_stored(xml)
+    file = copy(_read_large(xml))
+    copies = {it: copy(it) for it in file.decisions}
+    file.decisions = list(copies.values())
+    for decision in file.decisions:
+        decision.file, decision.required = file, [copies[it] for it in decision.required]
+    return file
+
+
+def prepare_file(xml: bytes) -> None:
+    """Make `restore_file` quick for a file that is about to be stored."""
+    if len(xml) >= _LARGE_BYTES:
+        _read_large(xml)
+
+
+def _read_stored(xml: bytes) -> DecisionFile:
     return _Reader(document.parse_xml(xml), xml, Problems(), is_new=False).read()
+
+
+# A node's partitions share the tables, so that it reads and compiles them once.
+_read_large = lru_cache(maxsize=4)(_read_stored)
 
 
 def _check_size(root: XmlElement, problems: Problems) -> None:

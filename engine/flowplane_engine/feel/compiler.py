@@ -147,7 +147,7 @@ class Compiler:
         make = Range if node.is_bare else make_range  # a loop may go backwards
 
         def evaluate(frame: Frame) -> Any:
-            ends = arithmetic.drop_scale(low(frame)), arithmetic.drop_scale(high(frame))
+            ends = low(frame), high(frame)
             try:
                 return make(*ends, low_included=low_included, high_included=high_included)
             except ValueError as error:

@@ -9,6 +9,7 @@ from flowplane_engine.feel.compiler import Compiler
 from flowplane_engine.feel.context import Context, Evaluate, Frame
 from flowplane_engine.feel.errors import EvaluationError, FeelSyntaxError
 from flowplane_engine.feel.parser import Parser
+from flowplane_engine.feel.plain_cells import PLAIN_RESULT, read_plain_cell
 from flowplane_engine.feel.tokens import shorten
 from flowplane_engine.feel.values import type_name
 
@@ -20,6 +21,9 @@ def compile_text(text: str, functions: frozenset[str] = frozenset()) -> tuple[Ev
     Raises:
         FeelSyntaxError: It cannot be read.
     """
+    if text and (plain := PLAIN_RESULT.fullmatch(f"={text}")):
+        value = read_plain_cell(plain)
+        return (lambda _: value), False
     parser, compiler = Parser(text), Compiler(text, set(functions))
     return compiler.compile_whole(parser.parse()), parser.is_recent or compiler.is_recent
 

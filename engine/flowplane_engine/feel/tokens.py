@@ -17,7 +17,7 @@ NAME, KEYWORD, NUMBER, STRING, SIGN, END = "name", "keyword", "number", "string"
 # Names may hold symbols and emojis besides letters, and several words: `Monthly Salary` is one name.
 _SYMBOLS = "$\u2190-\u2bff\U0001f000-\U0001faff"
 _INVISIBLE = "\u200b\u2060\ufeff"  # copied text often holds some
-_NO_KEYWORD = rf"(?!(?:{'|'.join(KEYWORDS)}|instance\s+of)\b)"
+_NO_KEYWORD = rf"(?!(?:{'|'.join(KEYWORDS)}|instance\s+of)\b(?!\$))"
 _TOKEN_PATTERN = re.compile(
     rf"""
       (?P<name>

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from contextlib import suppress
 from enum import Enum, auto
 from typing import Any, Final, NamedTuple
 
@@ -11,6 +12,7 @@ from flowplane_engine.feel.compiler import Compiler
 from flowplane_engine.feel.context import Context, Evaluate, Scope
 from flowplane_engine.feel.errors import EvaluationError, FeelSyntaxError
 from flowplane_engine.feel.parser import Parser
+from flowplane_engine.feel.plain_cells import PLAIN_TEST, read_plain_cell
 from flowplane_engine.feel.tokens import read_tokens, shorten
 from flowplane_engine.feel.values import Range, UnaryTest, describe_type, is_in
 
@@ -82,6 +84,11 @@ class UnaryTests:
         return next((advice for pattern, advice in _MISTAKES.items() if pattern.fullmatch(self.text)), "")
 
     def _compile(self) -> None:
+        if plain := PLAIN_TEST.fullmatch(self.text):
+            with suppress(ValueError):
+                value = read_plain_cell(plain)
+                self._tests.append(_Test(lambda _: value, is_literal=True, is_condition=False))
+                return
         parser = Parser(self.text)
         self._is_negated = _is_one_negation(self.text)
         if self._is_negated:

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from decimal import Decimal
 from typing import Any, Final
 
-from flowplane_engine.feel.arithmetic import PaddedNumber
+from flowplane_engine.feel.arithmetic import PaddedNumber, drop_scale
 from flowplane_engine.feel.context import Context, Evaluate, Frame, Scope
 from flowplane_engine.feel.errors import EvaluationError
 from flowplane_engine.feel.temporal import Date, DateTime, MonthsDuration, Time, TimeDuration
@@ -28,8 +28,8 @@ class Range:
     __slots__ = ("high", "high_included", "low", "low_included")
 
     def __init__(self, low: Any, high: Any, *, low_included: bool = True, high_included: bool = True) -> None:
-        self.low = low
-        self.high = high
+        self.low = drop_scale(low)
+        self.high = drop_scale(high)
         self.low_included = low_included
         self.high_included = high_included
 

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Process
+from flowplane_engine.core.deployments import CheckedFiles, check_decisions, list_checked
 from flowplane_engine.core.requests import AddForm
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
 from flowplane_engine.gateway.protocol import gateway
@@ -23,6 +25,7 @@ class DeploymentCalls:
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
+        self._checking = asyncio.Lock()
 
     async def deploy_resources(self, request: gateway.DeployResourceRequest) -> gateway.DeployResourceResponse:
         """Deploy files atomically."""
@@ -50,8 +53,17 @@ class DeploymentCalls:
         for name, _ in files:
             if name.lower().endswith(".rpa"):
                 raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
-        partition = self._partition
-        return await partition.submit(partition.engine.deploy, files, partition.room.find_common_format())
+        partition, checked = self._partition, await self._check_tables(files)
+        return await partition.submit(partition.engine.deploy, files, partition.room.find_common_format(), checked)
+
+    async def _check_tables(self, files: Sequence[tuple[str, bytes]]) -> CheckedFiles:
+        """Use a thread, because a node that is silent for over a second loses its partitions."""
+        known = list_checked(self._partition.engine.state)
+        tables = [(name, xml) for name, xml in files if b"decisionTable>" in xml and xml not in known]
+        if not tables:
+            return {}
+        async with self._checking:
+            return await asyncio.to_thread(check_decisions, tables)
 
 
 def _key_of(deployed: Sequence[Deployed]) -> int:

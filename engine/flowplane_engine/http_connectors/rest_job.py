@@ -13,6 +13,7 @@ import msgspec
 from flowplane_engine.bpmn.connector_expressions import compile_expression, evaluate
 from flowplane_engine.core.mappings import MAX_RETRIES
 from flowplane_engine.feel import EvaluationError, decode_json, encode_json
+from flowplane_engine.feel.arithmetic import drop_scale
 from flowplane_engine.http_connectors import content
 from flowplane_engine.http_connectors.content import read_context, to_text
 from flowplane_engine.http_connectors.errors import Unusable
@@ -148,7 +149,10 @@ class RestJob:
         if not (result := read_context(self._evaluate("errorExpression", visible), "errorExpression")):
             return None
         message = to_text(result.get("errorMessage", result.get("message")))[:_MAX_MESSAGE_LENGTH]
-        given, retries = read_context(result.get("variables"), "an error's variables"), result.get("retries") or 0
+        given, retries = (
+            read_context(result.get("variables"), "an error's variables"),
+            drop_scale(result.get("retries") or 0),
+        )
         match result.get("errorType", "bpmnError"):
             case "bpmnError" if code := to_text(result.get("errorCode", result.get("code"))):
                 return JobReport("error", {"errorCode": code, "errorMessage": message, "variables": given})

@@ -52,6 +52,8 @@ def test_another_products_settings_are_named(product):
         ([b.start(), b.service_task("it", kind="task")], "IGNORED_SETTING", "zeebe:taskDefinition"),
         ([b.start(), b.service_task("it", kind="endEvent")], "IGNORED_SETTING", "creates no job"),
         ([b.start(), b.user_task("it", content='<potentialOwner name="a"/>')], "IGNORED_SETTING", "potential owner"),
+        ([b.start("it", b.timer(cycle="R/2030-01-01T10:00:00+01:00[CET]/P1D"))], "IGNORED_SETTING", "summer time"),
+        ([b.start("it", b.timer(date="2030-01-01T10:00:00[Europe/Berlin]"))], "IGNORED_SETTING", "read as UTC"),
         ([b.start(), b.parallel("fork"), b.when("=a", "it"), b.end()], "IGNORED_SETTING", "has a condition"),
     ],
 )
@@ -67,6 +69,8 @@ def test_a_process_that_is_left_out_is_named():
 
 
 def test_supported_settings_pass_silently():
+    for cycle in ("@daily", "R/P1D", "R/2030-01-01T10:00:00[UTC]/P1D", "R/2030-01-01T10:00:00[Europe/Berlin]/P1D"):
+        assert not warnings_of(b.process(b.start("it", b.timer(cycle=cycle))))
     pay = b.service_task("pay", loop=b.loop("=bills", item="bill"), **{"zeebe:modelerTemplate": "pay"})
     check = b.user_task("check", native=True, assignment={"assignee": "ada"}, priority="1")
     assert not warnings_of(b.process(b.start(), pay, check, b.catch("paid", b.message("m", "=id")), b.call("c", "p")))

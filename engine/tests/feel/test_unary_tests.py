@@ -62,3 +62,17 @@ def test_a_comparison_by_order_with_another_type_is_an_error(text):
 @pytest.mark.parametrize("text", ["<", '"a" "b"', "not(1", "[1..", "'a'", "(" * 500, "nothing(1)"])
 def test_a_cell_that_cannot_be_read_says_so(text):
     assert UnaryTests(text).error
+
+
+@pytest.mark.parametrize(
+    "text", ["1", "-1.50", '"a"', '""', "true", "null", "<1", ">= 2", "[1..2)", "]1..2]", "[2..1]"]
+)
+def test_a_plain_cell_matches_as_a_compiled_one(text):
+    def outcome(cell, value):
+        try:
+            return matches(cell, value)
+        except EvaluationError:
+            return "error"
+
+    for value in ("1", "2", "-1.5", '"a"', '""', "true", "false", "null", "[1]"):
+        assert outcome(text, value) == outcome(f"{text} // compiled", value), value

@@ -51,10 +51,13 @@ def append(items: list[Any], *more: Any) -> list[Any]:
     return [*items, *more]
 
 
-@builtin("concatenate(...lists: list|null)", is_recent=True)
-@builtin("concatenate(...list: list|null)")
-def concatenate(*lists: list[Any] | None) -> list[Any]:
-    """Join lists; null counts as an item."""
+@builtin("concatenate(...lists: list|null)", takes_context=True, is_recent=True)
+@builtin("concatenate(...list: list|null)", takes_context=True)
+def concatenate(context: Context, *lists: list[Any] | None) -> list[Any]:
+    """Join lists; null counts as an item. A single argument holds the lists."""
+    if len(lists) == 1 and lists[0]:
+        context.spend(sum(len(it) for it in lists[0] if type(it) is list))
+        return [item for it in lists[0] for item in (it if type(it) is list else [it])]
     return [item for items in lists for item in ([None] if items is None else items)]
 
 
@@ -156,7 +159,7 @@ def duplicates(context: Context, items: list[Any]) -> list[Any]:
 @builtin("union(...list: list|null)", takes_context=True)
 def union(context: Context, *lists: list[Any] | None) -> list[Any]:
     """Concatenate lists and remove duplicates."""
-    return distinct(context, concatenate(*lists))
+    return distinct(context, concatenate(context, *lists))
 
 
 @builtin("partition(list: list, size: number)")

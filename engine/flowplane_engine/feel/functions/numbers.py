@@ -45,7 +45,7 @@ for _mode in ("UP", "DOWN", "HALF_UP", "HALF_DOWN"):
     _register_rounding(f"{_name}(n: number)", _mode, is_recent=True)
 
 
-@builtin("abs(number: number)", is_recent=True)
+@builtin("abs(number: number|duration)", is_recent=True)
 @builtin("abs(n: number|duration)")
 def absolute(value: Any) -> Any:
     """Return a number or a duration without its sign."""

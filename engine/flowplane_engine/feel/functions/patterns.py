@@ -21,7 +21,8 @@ _FLAGS = {"s": regex.DOTALL, "m": regex.MULTILINE, "i": regex.IGNORECASE, "x": r
 _MAX_LENGTH = 10_000
 _PART = re.compile(r"\\[pP]\{[^}]*\}|\\k<\w+>|\(\?[a-z]*(?:-[a-z]+)?[:)]|[()]|\\.|-?\[|\]|[.$]", re.DOTALL)
 _QUOTED = re.compile(r"\\Q(.*?)(?:\\E|\Z)|\\.", re.DOTALL)
-_REFERENCE = re.compile(r"\$(?P<number>\d\d?)|\$\{(?P<name>\w+)\}|\\(?P<escaped>\W)")
+# A backslash before a quotation mark stays, as in Camunda 8: models escape texts for JSON that way.
+_REFERENCE = re.compile(r'\$(?P<number>\d\d?)|\$\{(?P<name>\w+)\}|\\(?P<escaped>[^\w"])')
 
 
 @functools.lru_cache(maxsize=500)
