@@ -33,6 +33,7 @@ TABLES: Final = {
 _OF_INSTANCES: Final = ("tags", "jobs", "incident_jobs", "subscriptions", "correlations")
 # The triggers are stored, so that they also work after a rollback.
 STATEMENTS: Final = (
+    "CREATE INDEX IF NOT EXISTS instances_by_end ON instances (state, ended_at) WHERE ended_at NOT NULL",
     "CREATE INDEX instances_by_tag ON tags (tag)",
     "CREATE INDEX message_starts ON step_details (start_message) WHERE start_message IS NOT NULL",
     "CREATE INDEX jobs_by_owner ON jobs (owner)",

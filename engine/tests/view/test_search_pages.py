@@ -47,6 +47,7 @@ def many():
     ("resource", "fields"),
     [
         *(("process-instances", it) for it in ("", "-startDate", "endDate -businessId", "-state -endDate tenantId")),
+        ("process-instances", "-endDate"),
         *(("jobs", ""), ("jobs", "-deadline state"), ("variables", "-value")),
     ],
 )
@@ -108,7 +109,14 @@ def list_common_searches(many):
     own = {"processInstanceKey": many.last}
     cursor = many.read(INSTANCES, sort=NEWEST, page={"from": 500, "limit": 1})["page"]["endCursor"]
     yield "process-instances", {"sort": NEWEST, "page": {"after": cursor, "limit": 5}}
+    for order in "ASC", "DESC":
+        sort = [{"field": "endDate", "order": order}]
+        cursor = many.read(INSTANCES, sort=sort, page={"from": 500, "limit": 1})["page"]["endCursor"]
+        for conditions in {}, {"state": "COMPLETED"}, {"businessId": "b7"}:
+            for page in {}, {"after": cursor}, {"before": cursor}:
+                yield "process-instances", {"filter": conditions, "sort": sort, "page": {"limit": 5, **page}}
     for conditions in (
+        {"elementId": "pay", "elementInstanceState": "ACTIVE"},
         *({}, own, {"state": "COMPLETED"}, {"state": {"$neq": "ACTIVE"}}, {"businessId": "b1"}, {"tags": ["t1"]}),
         *({"processDefinitionId": "process"}, {"processDefinitionId": "other"}, {"hasIncident": True}),
         *({"processDefinitionKey": many.job.process.key}, {"parentProcessInstanceKey": many.last}),
@@ -126,6 +134,7 @@ def list_common_searches(many):
         ],
         "variables": [{**own, "name": "n"}, {"scopeKey": many.last}, {"name": "n", "value": "7"}, {"variableKey": 1}],
         "jobs": [
+            *({"state": "ERROR_THROWN"}, {"kind": "TASK_LISTENER"}, {"elementId": "pay"}),
             {"state": "CREATED"},
             {"state": "CREATED", "type": "pay"},
             {"jobKey": many.job.key},
@@ -133,6 +142,7 @@ def list_common_searches(many):
         ],
         "message-subscriptions": [{"correlationKey": "7"}, {"messageSubscriptionState": "CREATED"}],
         "correlated-message-subscriptions": [{"correlationKey": "8"}],
+        "element-instances/wait-states": [{"elementId": "pay"}],
         "incidents": [{"state": "ACTIVE"}],
     }
     yield from ((name, {"filter": it}) for name, filters in others.items() for it in ({}, own, *filters))

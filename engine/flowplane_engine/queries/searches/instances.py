@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from flowplane_engine.projection.details import ELEMENT_TYPES
-from flowplane_engine.queries.searches.operators import KEY, NUMBER, TIME, compare, refuse, whether
+from flowplane_engine.queries.searches.operators import KEY, NUMBER, TIME, choose_words, compare, refuse, whether
 from flowplane_engine.queries.searches.places import (
     business_id_of,
     in_instance,
@@ -14,7 +15,7 @@ from flowplane_engine.queries.searches.places import (
     of_step,
     tags_of,
 )
-from flowplane_engine.queries.searches.resource import Searchable, choice, column, flag, lookup, word
+from flowplane_engine.queries.searches.resource import Searchable, choice, column, flag, lookup
 from flowplane_engine.queries.searches.variables import by_variables
 
 # An incident also marks the call activities and instances above it. A filter goes up from all open incidents, and a
@@ -37,6 +38,8 @@ ELEMENT_STATES: Final = {
     "COMPLETED": "e.state IN ('completed', 'compensating') OR e.completed_at NOT NULL",
     "TERMINATED": "e.state = 'terminated' AND e.completed_at IS NULL",
 }
+_TYPE: Final = of_step("sd.type", "e.step")
+_HAS_TYPE: Final = compare("type", within="+e.step IN (SELECT id FROM step_details WHERE {})")
 
 ELEMENTS: Final = Searchable(
     "element instance",
@@ -46,7 +49,7 @@ ELEMENTS: Final = Searchable(
         "elementInstanceKey": column("e.key", KEY),
         **in_model("e.step"),
         "elementName": of_step("coalesce(sd.name, sd.element_id)", "e.step"),
-        "type": word(of_step("sd.type", "e.step").sql, ELEMENT_TYPES),
+        "type": replace(_TYPE, filter=lambda it, values: _HAS_TYPE(choose_words(it, ELEMENT_TYPES), values)),
         "state": choice(ELEMENT_STATES),
         "startDate": column("e.started_at", TIME, is_required=True),
         "endDate": column("coalesce(e.completed_at, e.ended_at)", TIME),
@@ -72,6 +75,7 @@ _OF_ELEMENTS: Final = {
 }
 _WITH_ELEMENT: Final = f"""EXISTS (
     SELECT 1 FROM elements e INDEXED BY elements_by_instance WHERE e.instance = i.key AND {ELEMENTS.where} AND {{}})"""
+_RUNS: Final = "likelihood(i.state = 'active', 0.1)"
 _RETRYING: Final = """i.key IN (
     SELECT j.instance FROM jobs j CROSS JOIN waits w ON w.key = j.key WHERE j.state = 'FAILED' AND j.retries > 0)"""
 
@@ -87,11 +91,11 @@ INSTANCES: Final = Searchable(
         "processDefinitionVersion": of_definition("d.version", "i.definition", NUMBER),
         "processDefinitionVersionTag": of_definition("dd.version_tag", "i.definition"),
         "startDate": column("i.started_at", TIME, is_required=True),
-        "endDate": column("i.ended_at", TIME),
+        "endDate": replace(column("i.ended_at", TIME), if_missing=_RUNS),
         "suspendedDate": column("NULL", TIME),
         "state": choice(
             {
-                "ACTIVE": "likelihood(i.state = 'active', 0.1)",
+                "ACTIVE": _RUNS,
                 "COMPLETED": "likelihood(i.state = 'completed', 0.1)",
                 "TERMINATED": "likelihood(i.state = 'canceled', 0.1)",
                 "SUSPENDED": "",
@@ -120,6 +124,10 @@ INSTANCES: Final = Searchable(
         ),
     },
     joint_filters={_WITH_ELEMENT: tuple(_OF_ELEMENTS)},
+    implied={
+        "elementInstanceState": lambda it, _: _RUNS if choose_words(it, ELEMENT_STATES) == ["ACTIVE"] else "1",
+        "hasElementInstanceIncident": whether(_RUNS, otherwise="1"),
+    },
     # Each index has the state before the start, so a page takes only the first rows of each state.
     where="likelihood(i.state IN ('active', 'completed', 'canceled'), 0.2)",
     order=("startDate",),

@@ -11,22 +11,26 @@ from flowplane_engine.queries.searches.places import business_id_of, in_instance
 from flowplane_engine.queries.searches.resource import ResultMember, Searchable, column, document, flag, word
 
 if TYPE_CHECKING:
-    from flowplane_engine.queries.searches.operators import Bindings
+    from collections.abc import Iterable
 
-_COMMON: Final = """e.instance, e.step, coalesce(j.created_at, e.started_at) AS created_at, j.changed_at, j.headers,
+    from flowplane_engine.queries.searches.operators import Bindings, FieldFilter
+
+_COMMON: Final = """coalesce(j.created_at, e.started_at) AS created_at, j.changed_at, j.headers,
     coalesce(j.kind, 'BPMN_ELEMENT') AS kind, coalesce(j.listener_event, 'UNSPECIFIED') AS listener_event,
     coalesce(iif(j.key, j.worker, e.worker), '') AS worker, j.message, j.error_code, j.denied_reason"""
-_OPEN: Final = f"""(SELECT 1 AS is_open, w.key, w.owner, w.name AS type, w.retries, NULL AS ended_at,
-    coalesce(j.state, 'CREATED') AS state, iif(w.state = 'activated', w.due, NULL) AS deadline, {_COMMON}
+_OPEN: Final = f"""(SELECT 1 AS is_open, 0 AS is_plain, w.key, w.owner, e.instance, w.step, w.name AS type,
+    w.retries, NULL AS ended_at, coalesce(j.state, 'CREATED') AS state,
+    iif(w.state = 'activated', w.due, NULL) AS deadline, {_COMMON}
 FROM waits w JOIN elements e ON e.key = w.owner LEFT JOIN jobs j ON j.key = w.key
 WHERE likelihood(w.kind = 'job', 0.9) AND (e.job OR j.key)) x"""
 _ENDED: Final = f"""0 AS is_open, coalesce(j.ended_at, e.completed_at, e.ended_at) AS ended_at, NULL AS deadline,
     CASE WHEN j.ended_at THEN j.state WHEN e.state = 'terminated' AND e.completed_at IS NULL THEN 'CANCELED'
-        WHEN j.kind != 'BPMN_ELEMENT' THEN 'CANCELED' ELSE 'COMPLETED' END AS state, {_COMMON}"""
-_WITH_ROW: Final = f"""(SELECT j.key, j.owner, j.type, j.retries, {_ENDED}
-FROM jobs j JOIN elements e ON e.key = j.owner
+        WHEN j.kind != 'BPMN_ELEMENT' THEN 'CANCELED' ELSE 'COMPLETED' END AS state, e.step, {_COMMON}"""
+_WITH_ROW: Final = f"""(SELECT 0 AS is_plain, j.key, j.owner, j.instance, j.type, j.retries, {_ENDED}
+FROM jobs j CROSS JOIN elements e ON e.key = j.owner
 WHERE (j.ended_at OR e.state != 'unknown') AND NOT EXISTS (SELECT 1 FROM waits WHERE key = j.key)) x"""
-_PLAIN: Final = f"""(SELECT e.key + e.job AS key, e.key AS owner, p.job_type AS type, p.retries, {_ENDED}
+_PLAIN: Final = f"""(SELECT 1 AS is_plain, e.key + e.job AS key, e.key AS owner, e.instance,
+    p.job_type AS type, p.retries, {_ENDED}
 FROM elements e CROSS JOIN step_details p ON p.id = e.step LEFT JOIN jobs j ON j.key = e.key + e.job
 WHERE e.job AND j.key IS NULL AND e.state != 'unknown'
     AND (e.ended_at OR NOT EXISTS (SELECT 1 FROM waits WHERE key = e.key + e.job))) x"""
@@ -56,6 +60,11 @@ def _has_state(condition: object, values: Bindings) -> str:
     return f"x.state IN {values.add_all(states)}" + (" AND x.is_open" if set(states) <= set(_OPEN_STATES) else "")
 
 
+def _skip_plain(words: Iterable[str], *plain: str) -> FieldFilter:
+    """The plain jobs are nearly all of the history, and only have these values."""
+    return lambda condition, _: "NOT x.is_plain" if set(plain).isdisjoint(choose_words(condition, words)) else "1"
+
+
 JOBS: Final = Searchable(
     "job",
     (_OPEN, _WITH_ROW, _PLAIN),
@@ -83,5 +92,10 @@ JOBS: Final = Searchable(
         **in_model("x.step"),
         **in_instance("x.instance"),
         "businessId": business_id_of("x.instance"),
+    },
+    implied={
+        "state": _skip_plain((*_OPEN_STATES, *_ENDED_STATES), "COMPLETED", "CANCELED"),
+        "kind": _skip_plain(JobKind.__members__, "BPMN_ELEMENT"),
+        "listenerEventType": _skip_plain(_LISTENER_EVENTS, "UNSPECIFIED"),
     },
 )

@@ -54,6 +54,7 @@ class _Term(NamedTuple):
     sql: str
     descends: bool
     is_required: bool
+    if_missing: str = ""
 
 
 class _Order:
@@ -67,7 +68,7 @@ class _Order:
                 names = ", ".join(name for name, it in resource.members.items() if it.filter)
                 raise Refused(f"Results cannot be sorted by {option.field[:100]!r}, only by: {names}.")
             sql, descends = member.order or member.sql, option.order in ("DESC", "desc")
-            terms.setdefault(sql, _Term(sql, descends, member.is_required or sql in resource.key))
+            terms.setdefault(sql, _Term(sql, descends, member.is_required or sql in resource.key, member.if_missing))
         for sql in resource.key:
             terms.setdefault(sql, _Term(sql, descends and not resource.ties_ascend, is_required=True))
         self.key_places = [list(terms).index(sql) for sql in resource.key]
@@ -77,11 +78,11 @@ class _Order:
         shape = resource.noun, [it.field for it in sort], [it.descends for it in terms.values()]
         self._signature = [] if resource.shares_cursors else [zlib.crc32(msgspec.json.encode(shape))]
 
-    @property
-    def sql(self) -> str:
+    def write(self, *, is_part: bool = False) -> str:
         nulls = " NULLS FIRST" if self._is_backward else " NULLS LAST"
         return ", ".join(
-            f"{number} {'DESC' if it.descends else 'ASC'}{'' if it.is_required else nulls}"
+            f"{number} {'DESC' if it.descends else 'ASC'}"
+            + ("" if it.is_required or (is_part and number == 1 and it.if_missing) else nulls)
             for number, it in enumerate(self._terms, 1)
         )
 
@@ -90,8 +91,16 @@ class _Order:
             row = [str(it) if place in self.key_places else it for place, it in enumerate(row)]
         return base64.b64encode(msgspec.json.encode([*self._signature, *row])).decode()
 
-    def follow(self, cursor: str, values: Bindings) -> str:
-        """Return the condition for the rows that are read after a cursor's."""
+    def list_parts(self, cursor: str | None, values: Bindings) -> list[str]:
+        """Return conditions that divide the rows after a cursor's, so that an index can give each part's order."""
+        first = self._terms[0]
+        start, beyond = self._follow(cursor, values) if cursor else ("1", "1")
+        if first.if_missing:
+            return [f"{first.sql} NOT NULL AND {start} AND {beyond}", f"{first.if_missing} AND {beyond}"]
+        return [f"{start} AND {beyond}" if first.is_required else beyond]
+
+    def _follow(self, cursor: str, values: Bindings) -> tuple[str, str]:
+        """Return the bound of the first term where it has a value, and the exact condition."""
         try:
             parts = _decode_cursor(base64.b64decode(cursor, validate=True))
         except (ValueError, msgspec.DecodeError):
@@ -101,13 +110,13 @@ class _Order:
             raise Refused("The page's cursor is not from a search with the same sort order.")
         branches: list[str] = []
         start = "1"
-        for (sql, descends, is_required), value in zip(self._terms, position, strict=True):
+        for (sql, descends, *_), value in zip(self._terms, position, strict=True):
             bound, operator = values.add(value), "<" if descends else ">"
-            if is_required and not branches:
-                start = f"{sql} {operator}= {bound}"
+            if not branches:
+                start = str(int(self._is_backward)) if value is None else f"{sql} {operator}= {bound}"
             with_null = int(self._is_backward == (value is None))
             branches.append(f"WHEN ({sql}) IS NOT {bound} THEN coalesce(({sql}) {operator} {bound}, {with_null})")
-        return f"{start} AND CASE {' '.join(branches)} END"
+        return start, f"CASE {' '.join(branches)} END"
 
 
 def read_query(request: ViewRequest) -> SearchQuery:
@@ -126,13 +135,14 @@ def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound
         raise Refused("A page is either after or before a cursor.")
     order = _Order(resource, query.sort or (), is_backward=bool(page.before))
     where = all_of([scope, resource.compile_filter(query.filter or {}, values)])
-    beyond = order.follow(cursor, values) if (cursor := page.after or page.before) else "1"
+    cursor = page.after or page.before
     candidates = " UNION ALL ".join(
-        f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {beyond} AND {where} "
-        f"ORDER BY {order.sql} LIMIT {offset + limit})"
+        f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {part} AND {where} "
+        f"ORDER BY {order.write(is_part=True)} LIMIT {offset + limit})"
+        for part in order.list_parts(cursor, values)
         for source in resource.sources
     )
-    rows = database.execute(f"{candidates} ORDER BY {order.sql} LIMIT {limit} OFFSET {offset}", values).fetchall()
+    rows = database.execute(f"{candidates} ORDER BY {order.write()} LIMIT {limit} OFFSET {offset}", values).fetchall()
     if page.before:
         rows.reverse()
     total, max_total = len(rows), 2**62 if resource.counts_all or resource.total else MAX_ROWS

@@ -29,6 +29,7 @@ class ResultMember:
         write: makes JSON of a value that is not null.
         is_required: it is never null, so an index can give its order.
         order: what to sort by, if that is not `sql`.
+        if_missing: finds the rows in which it is null, if an index has all others in its order.
     """
 
     sql: str
@@ -36,6 +37,7 @@ class ResultMember:
     filter: FieldFilter | None = None
     is_required: bool = False
     order: str = ""
+    if_missing: str = ""
 
 
 def column(sql: str, kind: ValueKind = TEXT, *, is_required: bool = False, **options: Any) -> ResultMember:
@@ -87,6 +89,7 @@ class Searchable:
         members: those of a result, by their names. The first is the key that a get asks for.
         filters: those that are no members.
         joint_filters: those that must hold for the same row of another table, by the SQL around them, which has `{}`.
+        implied: what follows from a filter, and lets an index find its candidates.
         where: holds for every row.
         order: the members that a search without a `sort` ascends by, before the key.
         ties_ascend: the key ascends even after a member that descends. It needs an index in that order.
@@ -101,6 +104,7 @@ class Searchable:
     members: Mapping[str, ResultMember]
     filters: Mapping[str, FieldFilter] = field(default_factory=dict)
     joint_filters: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    implied: Mapping[str, FieldFilter] = field(default_factory=dict)
     where: str = "1"
     order: tuple[str, ...] = ()
     ties_ascend: bool = False
@@ -151,4 +155,5 @@ class Searchable:
         for within, names in self.joint_filters.items():
             if joint := [tests.pop(name) for name in names if name in tests]:
                 tests[within] = within.format(all_of(joint))
-        return all_of(tests.values())
+        implied = (self.implied[name](it, values) for name, it in conditions.items() if name in self.implied)
+        return all_of([*tests.values(), *implied])

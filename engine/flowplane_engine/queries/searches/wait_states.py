@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from flowplane_engine.queries.searches.instances import ELEMENTS
-from flowplane_engine.queries.searches.operators import choose_words
+from flowplane_engine.queries.searches.operators import KEY, choose_words, compare
 from flowplane_engine.queries.searches.places import in_instance
 from flowplane_engine.queries.searches.resource import Searchable, document
 
@@ -24,7 +24,7 @@ _CASES: Final = " ".join(f"WHEN '{name}' THEN {sql}" for name, sql in _DETAILS.i
 WAIT_STATES: Final = Searchable(
     "wait state",
     (
-        """waits w JOIN elements e ON e.key = w.owner
+        """waits w CROSS JOIN elements e ON e.key = w.owner
         LEFT JOIN user_tasks t ON t.key = w.key LEFT JOIN jobs j ON j.key = w.key""",
     ),
     ("w.owner", "w.key"),
@@ -37,4 +37,7 @@ WAIT_STATES: Final = Searchable(
         "details": document(f"json_set(CASE {_TYPE} {_CASES} END, '$.waitStateType', {_TYPE})"),
     },
     filters={"waitStateType": lambda words, values: f"{_TYPE} IN {values.add_all(choose_words(words, _DETAILS))}"},
+    implied={
+        "processInstanceKey": compare("o.instance", KEY, within="w.owner IN (SELECT key FROM elements o WHERE {})")
+    },
 )
