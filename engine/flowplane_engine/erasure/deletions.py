@@ -64,7 +64,10 @@ class DeletionCollector:
         for (is_clean, *_), group in groupby(kept, _find_kind):
             erasures = list(group)
             if is_clean:
-                _merge(entries, sorted(erasures, key=lambda it: it.clean_at), MAX_REMEMBERED)
+                # After a restore, earlier deletions are cleaned again, and so later than the latest.
+                *earlier, latest = sorted(erasures, key=lambda it: (it.created_at, it.clean_at))
+                clean_at = max(it.clean_at for it in erasures)
+                _merge(entries, [*earlier, replace(latest, clean_at=clean_at)], MAX_REMEMBERED)
             elif len(erasures) > _MAX_UNFINISHED_ERASURES:
                 _merge(entries, [*erasures, replace(erasures[-1], id=make_id(), erased_at=0, counts={})])
 

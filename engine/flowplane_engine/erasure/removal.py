@@ -16,6 +16,7 @@ from flowplane_engine.monitors.cases import Cases, StepId
 from flowplane_engine.monitors.names import delete_unused_names
 from flowplane_engine.projection.database import measure_bytes, transaction
 from flowplane_engine.projection.retention import delete_instances
+from flowplane_engine.repairs.runner import STOPPED
 from flowplane_engine.stalls.stall import Reason
 
 if TYPE_CHECKING:
@@ -41,7 +42,9 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
         FROM incidents CROSS JOIN steps ON id = step WHERE message != '' AND instance {_LISTED}"""
     if incidents := set(database.execute(query, listed)):
         redact_alerts(database, lambda stall, _: any(_quotes_incident(stall, *it) for it in incidents))
-    database.execute(f"UPDATE repair_items SET message = NULL WHERE message NOT NULL AND instance {_LISTED}", listed)
+    # That message quotes nothing, and without it a batch operation would count the instance as done.
+    query = f"UPDATE repair_items SET message = NULL WHERE message != ? AND instance {_LISTED}"
+    database.execute(query, (STOPPED, *listed))
     delete_instances(database, list(zip(keys)))
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.queries.searches.operators import Bindings, read_tests
@@ -12,6 +12,9 @@ if TYPE_CHECKING:
     import sqlite3
 
     from flowplane_engine.queries.searches.resource import Searchable
+
+# Applications list single instances by these.
+_SELECTIONS: Final = ("processInstanceKey", "businessId", "decisionEvaluationKey", "decisionEvaluationInstanceKey")
 
 
 def select_keys(
@@ -41,3 +44,12 @@ def _check_group(resource: Searchable, group: dict[str, Any]) -> None:
             parts = condition if name == "tags" and isinstance(condition, list) else [condition]
         if name != "$or" and not all(read_tests(it, str) for it in parts):
             raise Refused(f"The filter {name} has no condition. Nothing was changed.")
+        if name in _SELECTIONS and _hides_empty_selection(condition):
+            raise Refused(f"The filter {name} has an empty $in beside another operator. Nothing was changed.")
+
+
+def _hides_empty_selection(condition: Any) -> bool:
+    """Such as "none of these, except those". Two empty lists are how the Java client says that neither is set."""
+    if not isinstance(condition, dict) or condition.get("$in") != [] or condition.get("$notIn") == []:
+        return False
+    return all(it.is_negated or it.operator != "IN" for it in read_tests(condition, str))

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from flowplane_engine.queries.searches.operators import KEY, TIME
-from flowplane_engine.queries.searches.resource import ResultMember, Searchable, choice, column, document
+from flowplane_engine.queries.searches.resource import ResultMember, Searchable, choice, column, document, word
 from flowplane_engine.repairs.runner import STOPPED, UNFINISHED
 
 _TYPE: Final = choice(
@@ -36,7 +36,9 @@ BATCHES: Final = Searchable(
     {
         # Clients take any text for this key.
         "batchOperationKey": column("r.id"),
-        "state": column(_STATE),
+        "state": word(
+            _STATE, ("CREATED", "ACTIVE", "SUSPENDED", "COMPLETED", "PARTIALLY_COMPLETED", "CANCELED", "FAILED")
+        ),
         "batchOperationType": _TYPE,
         # Filters and orders use this name.
         "operationType": _TYPE,

@@ -12,7 +12,7 @@ import msgspec
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.types import Key
 from flowplane_engine.queries.searches.decisions import DECISION_INSTANCES
-from flowplane_engine.queries.searches.instances import INSTANCES
+from flowplane_engine.queries.searches.instances import INSTANCES, WITH_CALLED
 from flowplane_engine.queries.searches.pages import get, search
 from flowplane_engine.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
 from flowplane_engine.repairs.batch_filters import select_keys
@@ -90,8 +90,10 @@ def _read_pairs(pairs: list[_ElementPair]) -> dict[str, str]:
 
 
 def _resolve_incidents_of(request: RepairRequest) -> object:
-    conditions = {"processInstanceKey": get(INSTANCES, request)["processInstanceKey"]}
-    return _add(request, Retry(), select_keys(request.database, INSTANCES, conditions, _HAS_INCIDENT))
+    """These are the incidents that a search in the instance shows, so also those of the instances that it calls."""
+    get(INSTANCES, request)
+    query = f"SELECT i.key FROM {WITH_CALLED.format('SELECT ?')} i WHERE {_HAS_INCIDENT}"
+    return _add(request, Retry(), [key for (key,) in request.database.execute(query, (request.key,))])
 
 
 def _delete_history(request: RepairRequest) -> object:

@@ -24,6 +24,8 @@ def scenario():
         '{"processDefinitionId": null, "tags": [], "$or": []}',
         '{"state": "ACTIVE", "processInstanceKeys": []}',
         '{"state": "ACTIVE", "processInstanceKey": {"$eq": null}}',
+        '{"state": "ACTIVE", "processInstanceKey": {"$in": [], "$notIn": ["1"]}}',
+        '{"$or": [{"processInstanceKey": {"$in": [], "$exists": true}}]}',
         '{"state": "ACTIVE", "tags": [null]}',
         '{"$or": [{"processDefinitionId": "other"}, {}]}',
         '{"variables": [{"name": "total", "value": null}]}',
@@ -41,6 +43,9 @@ def test_a_filter_that_would_lose_a_condition_is_refused(scenario, conditions):
         (CANCEL, {"state": "ACTIVE"}, 1),
         (CANCEL, {"state": "COMPLETED"}, 0),
         (CANCEL, {"processInstanceKey": {"$in": []}}, 0),
+        (CANCEL, {"processDefinitionId": "process", "processInstanceKey": {"$in": [], "$notIn": []}}, 0),
+        (CANCEL, {"processInstanceKey": {"$neq": "1", "$in": [], "$notIn": []}}, 1),
+        (CANCEL, {"state": {"$neq": "COMPLETED", "$in": []}}, 1),
         (CANCEL, {"parentProcessInstanceKey": {"$exists": True}}, 0),
         ("POST /process-instances/deletion", {"processDefinitionId": "process"}, 0),
     ],
@@ -60,3 +65,12 @@ def test_a_suspended_batch_keeps_its_action_and_shows_as_a_repair_that_can_be_st
     assert scenario.ask(f"repairs/{key}/instances", state="pending")["total"] == 1
     assert scenario.ask(f"repairs/{key}/stop", method="POST")["state"] == "stopped"
     assert scenario.call("POST /batch-operations/{name}/resumption", key).status == 409
+    assert scenario.call("POST /batch-operations/search", filter={"state": "CANCELLED"}).status == 400
+
+
+def test_an_instance_resolves_the_incidents_that_it_shows(scenario):
+    scenario.do(scenario.engine.fail_job, scenario.take("pay")[0].key, 0)
+    (incident,) = scenario.find("incidents")
+    batch = scenario.read("POST /process-instances/{key}/incident-resolution", incident["rootProcessInstanceKey"])
+    (item,) = scenario.find("batch-operation-items", batchOperationKey=batch["batchOperationKey"])
+    assert item["processInstanceKey"] == incident["processInstanceKey"]

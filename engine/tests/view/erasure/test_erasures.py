@@ -299,3 +299,23 @@ def test_deletions_wait_only_for_the_cleaning_and_leave_the_room_for_erasures(sc
         entries.put_all([replace(it, clean_at=number) for it in entries.values() if it.erased_at and not it.clean_at])
     assert sorted((it.counts["instance_count"], len(it.roots)) for it in entries.values()) == [(1, 1), (4, 2)]
     erase(scenario, instances=[waiting])
+
+
+def test_the_latest_deletions_are_remembered_although_earlier_ones_were_cleaned_again(scenario, monkeypatch):
+    monkeypatch.setattr(deletions, "COLLECTING_SECONDS", 0)
+    monkeypatch.setattr(deletions, "MAX_REMEMBERED", 1)
+    erasures = scenario.view.erasures
+    for name, created_at, clean_at in ("earlier", 1, 9), ("latest", 2, 3):
+        draft = erasures.draft(created_at, ("",))
+        erasures.add(replace(draft, roots={name: 1}, is_deletion=True, erased_at=clean_at, clean_at=clean_at))
+    delete(scenario, run(scenario))
+    apply(scenario)
+    assert [(it.roots, it.clean_at) for it in erasures.entries.values() if it.clean_at] == [({"latest": 1}, 9)]
+
+
+def test_a_deletion_does_not_make_a_cancelled_batch_look_done(scenario):
+    key = run(scenario)
+    batch = scenario.read("POST /process-instances/deletion", filter={"processInstanceKey": key})
+    scenario.call("POST /batch-operations/{name}/cancellation", batch["batchOperationKey"])
+    assert delete(scenario, key) == 204
+    assert [it["state"] for it in scenario.find("batch-operation-items")] == ["CANCELED"]
