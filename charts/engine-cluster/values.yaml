@@ -72,6 +72,8 @@ restoreFrom: ""
 requireData: false
 # With replication and requireData: engine-0 turns a single node's data into the cluster's. Needs release 1.7.
 fromSingleNode: false
+# Even new data leaves the jobs of connectors to workers, until a person switches the connectors on.
+keepConnectorJobs: false
 # For moves between regions. The number is the engine's option --placement, without which the others have no effect.
 # They are the options of those names. Needs release 1.7.
 placement: {number: null, ownerUrl: "", earlierAudiences: [], sealedFor: 0, prefetch: 0}

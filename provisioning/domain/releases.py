@@ -36,6 +36,7 @@ class Feature(Enum):
     STORE_KEY_FILE = auto()  # the key for the store is in a file, and may be temporary and scoped
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
     MOVES = auto()  # it can be sealed and continued elsewhere, and stops when it has been replaced
+    CONNECTORS = auto()
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +91,7 @@ TABLE = (
             Feature.STORE_KEY_FILE,
             Feature.GROWTH,
             Feature.MOVES,
+            Feature.CONNECTORS,
         ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),

@@ -146,6 +146,7 @@ class DesiredCluster:
         archives_log: the engine copies its log to the backup store, for a restore to a point in time.
         requested_restarts: raising it restarts the nodes, and changes nothing else.
         message_partitions: the partitions with which the data was first created, if there are more now; otherwise 0.
+        keeps_connector_jobs: the engine must be told that its connectors are off until a person chooses.
     """
 
     cluster_id: UUID
@@ -164,6 +165,7 @@ class DesiredCluster:
     requested_restarts: int = 0
     message_partitions: int = 0
     placement: DesiredPlacement = DesiredPlacement()
+    keeps_connector_jobs: bool = False
 
     @property
     def digest(self) -> str:

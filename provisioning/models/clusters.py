@@ -185,6 +185,8 @@ class Cluster(OwnedByOrganization):
     )
     # A single node's data may have been converted for replicas, and the engine has not served since.
     is_converting = models.BooleanField(default=False, db_default=False, editable=False)
+    # Its connectors are off by default, even on empty data. The database's default marks the rows of earlier releases.
+    keeps_connector_jobs = models.BooleanField(default=False, db_default=True, editable=False)
     # The release before an upgrade or downgrade; set only while that is in progress.
     previous_release = models.ForeignKey(
         Release,

@@ -77,6 +77,7 @@ def desired_of(
         archives_log=row.archive_days > 0 and supports(release.version, Feature.LOG_ARCHIVE),
         message_partitions=row.message_partitions if _has_grown(row) else 0,
         placement=_placement_of(row),
+        keeps_connector_jobs=row.keeps_connector_jobs and supports(release.version, Feature.CONNECTORS),
     )
 
 

@@ -168,12 +168,12 @@ def test_a_single_node_grows_only_by_the_documented_steps(installation: Installa
     installation.apply(**converted)
     installation.apply(size=single, replicas=0)
     installation.apply(**converted)
-    larger = merged(converted, {"size": {"partitions": 6, "diskMiB": 2048}})
+    larger = merged(converted, {"size": {"partitions": 6, "diskMiB": 2048}, "keepConnectorJobs": True})
     with pytest.raises(KubectlError, match="under Growing"):
         installation.apply(**larger)
     namespace.kubectl("delete", "statefulset/engine", "--cascade=orphan")
     installation.apply(**larger)
 
     env = variables(container_of([namespace.get("statefulset/engine")]))
-    names = "PARTITIONS", "MESSAGE_PARTITIONS", "FROM_SINGLE_NODE"
-    assert [env[name] for name in names] == ["6", "1", "yes"]
+    names = "PARTITIONS", "MESSAGE_PARTITIONS", "FROM_SINGLE_NODE", "CONNECTORS"
+    assert [env[name] for name in names] == ["6", "1", "yes", "no"]

@@ -162,6 +162,8 @@ def test_existing_env_file_works_on_the_new_engine(stack: Stack, ada: Customer, 
     assert waiting.returncode == 0, waiting.stdout + waiting.stderr
     assert f"Folder {old.folder}<" in ada.page(address)
     assert old.files() == files
+    view = f"{address}/view/connectors"
+    assert wait_for(lambda: ada.request("GET", view).json().get("is_enabled"), seconds=60, what="The view") is False
 
     assert ada.wait_for_operation(ada.api("POST", f"{address}/delete-former-data"))["state"] == "succeeded"
     assert not old.folder.exists()

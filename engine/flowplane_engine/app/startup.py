@@ -44,7 +44,9 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
             raise CannotRun(Problem.DATA_DAMAGED, message)
         if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
             _forget_unreadable_origin(folder, versions)
-        if not versions.is_empty and versions.current.is_before("1.7.0"):
+        # The option may be lost later, as when a cluster is adopted.
+        begins_off = not settings.runs_connectors and not settings.is_test
+        if begins_off if versions.is_empty else versions.current.is_before("1.7.0"):
             write_durably(folder.path / OFF_BY_DEFAULT, b"")
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)

@@ -86,11 +86,11 @@ class _Backup(NamedTuple):
     def is_sealed_for(self, number: int) -> bool:
         return all(it.engine.state.seal.sealed_for == number for it in self.replays.values())
 
-    @property
-    def keeps_connector_jobs(self) -> bool:
-        """Settings that cannot be opened may have switched the connectors off."""
+    def keeps_connector_jobs(self, data: Path) -> bool:
+        """Settings that cannot be opened may have switched the connectors off, unless the folder keeps its own."""
+        is_unknown = not has_settings(data) and any(it.content is None for it in self.documents)
         is_earlier = Origin(release=self.manifest.release).is_before("1.7.0")
-        return is_earlier or self.manifest.keeps_connector_jobs or any(it.content is None for it in self.documents)
+        return is_earlier or self.manifest.keeps_connector_jobs or is_unknown
 
     @property
     def is_used(self) -> bool:
@@ -172,7 +172,7 @@ async def restore(
     if backup is not None:
         write_inherited(folder.path, requested.timeline, count_started(it.engine.state for it in replays.values()))
         is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
-        if is_copy or backup.keeps_connector_jobs:
+        if is_copy or backup.keeps_connector_jobs(settings.data):
             write_durably(settings.data / OFF_BY_DEFAULT, b"")
         # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
         if backup.documents and not has_settings(settings.data):

@@ -3,11 +3,12 @@
 import pytest
 from flowplane_engine.storage.versions import Origin
 from tests.backup.moves import launched, seal, unseal, wait_until_sealed
-from tests.backup.store import back_up
+from tests.backup.store import back_up, restart
 from tests.bpmn.build import process, start
 from tests.cluster.client import wait_until
 from tests.formats.recorded import check_out
 from tests.node.process import NodeProcess
+from tests.view.client import find_view, has_ended
 from tests.view.http_connectors.parts import OPTIONS, SECRET, ConnectorClient, EchoServer, rest_task
 
 
@@ -64,3 +65,29 @@ def test_a_job_of_the_previous_release_is_called_after_the_switch_and_again_afte
             unseal(target, 7)
             wait_until(lambda: client.keys(state="completed") == [str(key)])
     assert [it["headers"]["key"] for it in server.requests] == [SECRET] * 2
+
+
+@pytest.mark.chaos
+def test_calls_go_on_after_a_restore_in_place_and_a_lifted_seal_but_not_after_a_fence(tmp_path, prefix, monkeypatch):
+    monkeypatch.setenv("FLOWPLANE_ENGINE_SEALING_KEYS", "a" * 64)
+    options = *OPTIONS, *prefix.options, "--placement=0"
+    with EchoServer() as server, NodeProcess(tmp_path / "data", *options) as node, ConnectorClient(node.port) as client:
+        node.deploy(process(start(), rest_task(f"{server.url}/slow", {"readTimeoutInSeconds": "0"})))
+        client.ask("connectors")
+        client.store_secret("KEY", SECRET)
+        assert back_up(node, 1) == "done"
+        # No key opens the backup's settings any more.
+        monkeypatch.setenv("FLOWPLANE_ENGINE_SEALING_KEYS", "b" * 64)
+        restart(node, *options, *prefix.restoring(1))
+        assert client.ask("connectors")["is_enabled"]
+        node.create()
+        wait_until(lambda: server.requests)
+        seal(node, 7)
+        assert len(server.requests) == 1
+        unseal(node, 7)
+        wait_until(lambda: len(server.requests) == 2)
+        view = find_view(node)
+        prefix.write("owner", b"1")
+        assert node.wait() == 15
+        wait_until(lambda: has_ended(view))
+        assert (len(server.requests), "Traceback" in node.errors) == (2, False)

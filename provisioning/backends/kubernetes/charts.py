@@ -166,6 +166,8 @@ class Charts:
         is_replicated = desired.size.replication_factor > 1
         if inputs.requires_data and is_replicated and supports(desired.release.version, Feature.GROWTH):
             fixed["fromSingleNode"] = True
+        if desired.keeps_connector_jobs:
+            fixed["keepConnectorJobs"] = True
         if derive_sealing_keys(desired, self._settings.store):
             fixed["sealingKeys"] = {"value": SEALING_KEYS}
         # The region's values may still describe the shared store.

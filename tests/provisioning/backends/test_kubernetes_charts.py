@@ -53,6 +53,11 @@ def test_defaults_in_a_regions_values_change_neither_layout_nor_secret() -> None
     assert spelled_out.values(inputs) == charts().values(inputs)
 
 
+def test_a_region_cannot_switch_an_earlier_clusters_connectors_on() -> None:
+    inputs = RenderInput(replace(DESIRED, keeps_connector_jobs=True))
+    assert charts(keepConnectorJobs=False).values(inputs)["keepConnectorJobs"]
+
+
 def test_a_region_cannot_let_kubernetes_restart_engines() -> None:
     assert charts(updateStrategy="RollingUpdate").values(RenderInput(DESIRED))["updateStrategy"] == "OnDelete"
 
