@@ -234,3 +234,10 @@ def view_engine(tmp_path_factory):
     """One engine for the tests of a file."""
     with ViewEngine(tmp_path_factory.mktemp("engine")).running() as engine:
         yield engine
+
+
+def make_webhook_model(process_id, settings):
+    settings = {"type": "io.camunda:webhook:1", **settings}
+    properties = "".join(f'<zeebe:property name="inbound.{name}" value="{it}"/>' for name, it in settings.items())
+    start = f'"start"><extensionElements><zeebe:properties>{properties}</zeebe:properties></extensionElements>'
+    return MODEL.format(process_id=process_id, revision=1).replace('"start"/>', f"{start}</startEvent>")

@@ -41,6 +41,7 @@ from tests.e2e.clusters import mark_time
 from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.stack import Stack
 from tests.e2e.view_requests import ViewRequests
+from tests.views import make_webhook_model
 from tools.screenshots.sample_orders import SampleShop
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -121,6 +122,17 @@ def first_job(stub: Any, call: dict[str, Any], canaries: Mapping[str, str]) -> A
     return wait_for(check, seconds=120, what="The first job")
 
 
+def call_webhook(variables: Mapping[str, str], text: str) -> None:
+    """Be refused by a webhook, and let it respond. An instance would change what the test counts."""
+    guard = {"auth.type": "BASIC", "auth.username": text, "auth.password": text}
+    settings = {"context": text, "verificationExpression": "={body: request}", **guard}
+    SampleShop(variables).deploy(make_webhook_model("hooked", settings).encode())
+    url = f"{variables['ZEEBE_REST_ADDRESS'].rstrip('/')}/inbound/{text}?{text}"
+    for password, status in (("wrong", 401), (text, 200)):
+        response = requests.post(url, text, auth=(text, password), verify=variables["REQUESTS_CA_BUNDLE"], timeout=60)
+        assert response.status_code == status
+
+
 def kill_engine(stack: Stack, cluster_id: str) -> None:
     for pid in stack.engines(cluster_id):
         with suppress(ProcessLookupError):  # the view ends with its node
@@ -183,6 +195,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         assert [name for name in shown if canaries[name] not in answers] == []
         operator = stack.operator()
         view.ask_as_support(operator)
+        call_webhook(variables, canaries["request text"])
         view.export()
         view.read_kafka()
         view.repair()

@@ -50,7 +50,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         lists = "attention", "instances", "jobs", "subscriptions", "messages", "timers", "repairs"
         for path in (*lists, "connectors", "secrets/new"):
             ada.open(f"{cluster}/view/{path}")
-            expect(page.locator("tbody tr").first).to_be_visible()
+            expect(page.locator("tbody tr" if path in lists else "h1").first).to_be_visible()
             checker.check()
         assert_list_reports_changes_without_moving(ada, checker, shop, cluster)
         delete_a_document(ada, checker, shop, cluster)

@@ -19,14 +19,7 @@ REST_AUTHENTICATIONS: Final = ("noAuth", "basic", "bearer", "apiKey", "oauth-cli
 DOCUMENT_FUNCTION: Final = "camunda.function.type"
 HMAC_ALGORITHMS: Final = ("sha1", "sha256", "sha512")
 
-_EARLIER_NAMES: Final = {
-    "variableMapping": "resultExpression",
-    "authorizationType": "auth.type",
-    "jwt.jwkUrl": "auth.jwt.jwkUrl",
-    "jwt.jwtRoleExpression": "auth.jwt.permissionsExpression",
-    "jwt.requiredPermissions": "auth.jwt.requiredPermissions",
-    "hmacTimestampTolerance": "hmacTolerance",
-}
+_EARLIER_NAMES: Final = {"variableMapping": "resultExpression", "authorizationType": "auth.type"}
 _REQUIRED: Final = {
     "NONE": (),
     "BASIC": ("auth.username", "auth.password"),
@@ -36,7 +29,7 @@ _REQUIRED: Final = {
 _GUARDS: Final = {
     *("auth.type", "shouldValidateHmac", *(name for names in _REQUIRED.values() for name in names)),
     *(f"auth.jwt.{it}" for it in ("issuer", "audience", "permissionsExpression", "requiredPermissions")),
-    *(f"hmac{it}" for it in ("Secret", "Header", "Algorithm", "Scopes", "TimestampHeader", "Tolerance")),
+    *(f"hmac{it}" for it in ("Secret", "Header", "Algorithm", "Scopes")),
 }
 _EXPRESSIONS: Final = (
     *("activationCondition", "auth.apiKeyLocator", "auth.jwt.permissionsExpression"),
@@ -87,7 +80,7 @@ def read_hmac_algorithm(settings: Mapping[str, str]) -> str:
 def list_webhook_faults(xml: XmlElement, settings: Mapping[str, str]) -> Iterator[str]:
     """Yield why a webhook has to refuse all requests. Each text follows "it"."""
     kind, hmac = settings.get("auth.type", "NONE").upper(), settings.get("shouldValidateHmac", "disabled")
-    guards = {name for name in settings if any(word in name.lower() for word in ("auth", "hmac", "jwt"))}
+    guards = {name for name in settings if any(word in name.lower() for word in ("auth", "hmac", "jwt", "secret"))}
     required = ["context", *_REQUIRED.get(kind, ())]
     required += ["auth.type"] if any(it.startswith("auth.") for it in guards) else []
     required += ["shouldValidateHmac"] if "hmacSecret" in guards else []
@@ -99,6 +92,8 @@ def list_webhook_faults(xml: XmlElement, settings: Mapping[str, str]) -> Iterato
         yield f"has the unknown authentication {kind[:100]!r}"
     if hmac != "disabled" and (hmac != "enabled" or read_hmac_algorithm(settings) not in HMAC_ALGORITHMS):
         yield "has an unknown kind of HMAC"
+    if hmac == "enabled" and "TIMESTAMP" in settings.get("hmacScopes", "").upper():
+        yield "has the HMAC scope TIMESTAMP, which this engine lacks"
     if not starts_process(xml) and not find_message_reference(xml):
         yield "waits for no message"
     yield from _list_unreadable(settings, _EXPRESSIONS)

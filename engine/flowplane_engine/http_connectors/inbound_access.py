@@ -21,7 +21,7 @@ from joserfc.errors import JoseError
 from flowplane_engine.bpmn.http_settings import read_hmac_algorithm
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.feel import decode_json, encode_json
-from flowplane_engine.http_connectors.content import read_duration, to_text
+from flowplane_engine.http_connectors.content import to_text
 from flowplane_engine.http_connectors.errors import Unusable
 from flowplane_engine.http_connectors.rest_request import read_target
 from flowplane_engine.outbound.errors import RemoteFailed
@@ -111,17 +111,8 @@ def authenticate(call: HookCall, keys: list[Any]) -> None:
 
 def _check_signature(call: HookCall) -> None:
     headers, scopes = call.request.headers, {it.upper() for it in _read_list(call.read("hmacScopes"))}
-    prefix = b""
-    if "TIMESTAMP" in scopes:
-        stamp = headers.get(_require(call, "hmacTimestampHeader").lower(), "")
-        tolerance_ms = read_duration(call.read("hmacTolerance") or "PT5M", "hmacTolerance")
-        if not re.fullmatch("[0-9]{1,12}", stamp) or abs(time.time() - int(stamp)) * 1000 > tolerance_ms:
-            raise _refuse()
-        prefix = f"{stamp}:".encode()
     key, algorithm = _require(call, "hmacSecret").encode(), read_hmac_algorithm(call.hook.settings)
-    digests = [
-        hmac.digest(key, prefix + it, algorithm) for it in _list_signed(call, scopes - {"TIMESTAMP"} or {"BODY"})
-    ]
+    digests = [hmac.digest(key, it, algorithm) for it in _list_signed(call, scopes or {"BODY"})]
     given = headers.get(_require(call, "hmacHeader").lower(), "").removeprefix(f"{algorithm}=")
     _compare(given, [text for it in digests for text in (it.hex(), it.hex().upper(), base64.b64encode(it).decode())])
 

@@ -22,8 +22,20 @@ if TYPE_CHECKING:
 
 URL_CHARACTERS: Final = "%/:?@!$&'()*+,;=[]"
 _MASK: Final = "***"
-# A shorter value also appears by chance, so it is masked only as a whole word, and only where it was used.
+# A shorter value also appears by chance, so it is masked only as a whole word, and only where it was a credential.
 _DISTINCT_LENGTH: Final = 8
+# Teams also keep settings as secrets. These words in a secret's name or place say that it is none.
+_CREDENTIAL: Final = re.compile(
+    r"(?i)(key|token|secret|pass(word|phrase)?|pwd|pin|credential|hook|authorization|authentication\.value)s?(?![a-z])"
+)
+# Masking these would protect nothing.
+_TRIVIAL: Final = re.compile(r"(?is).{0,3}|true|false|null")
+# Links in responses begin with it. Any other path or a query may be a credential.
+_BASE_URL: Final = re.compile(
+    r"(https?://[\w.-]+|([a-z0-9-]+\.)+[a-z]{2,8})(:\d+)?([/-]([a-z]{1,12}|v?\d[\d.]{0,3})){0,4}/?"
+)
+# A word, a number or a mail address, which unrelated responses have too.
+_EVERYDAY: Final = re.compile(r"[A-Z]?[a-z]{1,15}|\d{1,12}|[\w.+-]+@[\w.-]+\.[a-z]+")
 _MAX_FILLED_CHARACTERS: Final = 1024 * 1024
 
 
@@ -59,21 +71,22 @@ class Vault:
         self._uses[path[: len(start)], name] += 1
         if self._uses[path[: len(start)], name] > places[start, name]:
             raise Unusable(f"The instance's data repeats the placeholder of the secret {name} in {path[0]}. Remove it.")
-        return self.take(name)
+        return self.take(name, ".".join(map(str, path)))
 
-    def take(self, name: str) -> str:
-        """Return a secret, which is masked from now on. Raises `Unusable`."""
+    def take(self, name: str, place: str = "") -> str:
+        """Return a secret, which is masked from now on unless it is a setting. Raises `Unusable`."""
         if (value := self._values.get(name)) is None:
             raise Unusable(f"The cluster has no secret {name}. Add it on the page Connectors.")
         self._filled_characters += len(value)
         if self._filled_characters > _MAX_FILLED_CHARACTERS:
             raise Unusable("The secrets would add more than 1 MB to the request.")
-        self.hide(value)
+        if _CREDENTIAL.search(f"{name} {place}") or not (len(value) < _DISTINCT_LENGTH or _BASE_URL.fullmatch(value)):
+            self.hide(value)
         return value
 
     def hide(self, value: str) -> None:
         """Mask a value from now on, also in the encodings in which servers repeat one."""
-        if value in self._hidden:
+        if value in self._hidden or _TRIVIAL.fullmatch(value.strip()):
             return
         # A header's value may be stored with its scheme.
         for text in {value, value.strip(), re.sub(r"(?i)^(bearer|basic|token) +", "", value.strip())} - {""}:
@@ -84,8 +97,9 @@ class Vault:
 
     def hide_all(self) -> None:
         """Also mask what a server may remember from other calls."""
-        for value in self._values.values():
-            if len(value) >= _DISTINCT_LENGTH:
+        for name, value in self._values.items():
+            is_setting = not _CREDENTIAL.search(name) and (_BASE_URL.fullmatch(value) or _EVERYDAY.fullmatch(value))
+            if len(value) >= _DISTINCT_LENGTH and not is_setting:
                 self.hide(value)
 
     def mask(self, value: Any) -> Any:

@@ -13,7 +13,15 @@ from flowplane_engine.rpc.call import Call
 from flowplane_engine.rpc.dispatch import dispatch_call, explain_error
 from flowplane_engine.rpc.frames import ConnectionFault, ErrorCode, StreamFault
 from flowplane_engine.rpc.headers import HeaderReader, MalformedHeadersError
-from flowplane_engine.rpc.http import FileResponder, HttpError, HttpHead, HttpService, check_body_length, reserve_body
+from flowplane_engine.rpc.http import (
+    FileResponder,
+    HttpError,
+    HttpHead,
+    HttpService,
+    check_body_length,
+    choose_budget,
+    reserve_body,
+)
 from flowplane_engine.rpc.limits import ByteBudget, Limits
 from flowplane_engine.rpc.messages import check_length
 from flowplane_engine.rpc.method import Method
@@ -205,7 +213,7 @@ class Calls:
         del self._open[call.stream_id]
         self._remember_end(call.stream_id, call.has_request)
         if call.reserved_bytes:
-            self._budget.release(call.reserved_bytes)
+            choose_budget(call.responder, self._budget).release(call.reserved_bytes)
         call.body = b""
         call.unsent = None
         if call.deadline is not None:
@@ -269,10 +277,10 @@ class Calls:
         if call.refusal is None:
             try:
                 check_body_length(call.responder, call.received_bytes, self._limits.message_bytes)
-                reserve_body(call.responder, self._budget, size)
+                reserve_body(call.responder, choose_budget(call.responder, self._budget), size)
                 call.reserved_bytes += size
             except HttpError as error:
-                self._budget.release(call.reserved_bytes)
+                choose_budget(call.responder, self._budget).release(call.reserved_bytes)
                 call.refusal, call.body, call.reserved_bytes = error, b"", 0
         return call.refusal is None
 

@@ -119,10 +119,14 @@ HttpService: TypeAlias = Callable[[HttpHead], Responder]
 
 @dataclass(frozen=True, slots=True)
 class FileResponder:
-    """A responder whose requests and responses are longer than others, and may have less of the server's memory."""
+    """A responder whose requests and responses are longer than others, and may have less of the server's memory.
+
+    With a `budget`, its requests count against that instead of the server's.
+    """
 
     respond: Responder
     max_body_bytes: int
+    budget: ByteBudget | None = None
 
     def __call__(self, body: bytes) -> Awaitable[HttpResponse]:
         """Respond."""
@@ -139,6 +143,11 @@ def check_body_length(responder: Responder | None, length: int, usual_bytes: int
     if length > (limit_bytes := responder.max_body_bytes if type(responder) is FileResponder else usual_bytes):
         detail = f"The request is too long. The limit is {limit_bytes} bytes."
         raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, detail)
+
+
+def choose_budget(responder: Responder | None, usual: ByteBudget) -> ByteBudget:
+    """Return what a request counts against."""
+    return (responder.budget if type(responder) is FileResponder else None) or usual
 
 
 def reserve_body(responder: Responder | None, budget: ByteBudget, size: int) -> None:

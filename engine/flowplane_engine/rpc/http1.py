@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 import h11
 
-from flowplane_engine.rpc.http import HttpError, HttpHead, check_body_length, fit_response, reserve_body
+from flowplane_engine.rpc.http import HttpError, HttpHead, check_body_length, choose_budget, fit_response, reserve_body
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -30,7 +30,7 @@ class Http1Connection(asyncio.Protocol):
         self._loop = asyncio.get_running_loop()
         self._service = service
         self._limits = limits
-        self._budget = budget
+        self._budget = self._server_budget = budget
         self._on_lost = on_lost
         self._parser = h11.Connection(h11.SERVER, max_incomplete_event_size=limits.header_bytes)
         self._timer: asyncio.TimerHandle | None = None
@@ -166,7 +166,7 @@ class Http1Connection(asyncio.Protocol):
         self._head = HttpHead.read(request.method, request.target, fields)
         responder = self._service(self._head)
         check_body_length(responder, int(fields.get(b"content-length", 0)), self._limits.message_bytes)
-        self._responder = responder
+        self._responder, self._budget = responder, choose_budget(responder, self._server_budget)
         if self._parser.they_are_waiting_for_100_continue:
             self._transport.write(self._parser.send(h11.InformationalResponse(status_code=100, headers=[])))
 

@@ -6,8 +6,12 @@ import socket
 from contextlib import closing
 
 import pytest
+from flowplane_engine.app import inbound_routes
+from flowplane_engine.contract.http_connectors import InboundResponse
 from flowplane_engine.rpc import Limits, frames
 from flowplane_engine.rpc.frames import encode_frame
+from flowplane_engine.rpc.http import HttpHead
+from tests.cluster.client import wait_until
 from tests.rpc.service import Service
 from tests.rpc.wire import Wire
 
@@ -191,3 +195,25 @@ def test_a_request_that_the_server_gives_up_is_reset_and_does_not_look_successfu
 
         assert wire.read_response(1) == {"reset": frames.ErrorCode.CANCEL}
         stopping.result(20)
+
+
+def test_slow_uploads_to_webhooks_take_no_memory_from_other_requests(monkeypatch):
+    async def ask(_):
+        return InboundResponse(200)
+
+    def upload(stream_id):
+        send_request(wire, stream_id, "/inbound/a", bytes(500), bytes(15_000))
+        return wire.read_response(stream_id)[":status"]
+
+    monkeypatch.setattr(inbound_routes, "BUFFERED_BYTES", 20_000)
+    monkeypatch.setattr(Service, "_route", (routes := inbound_routes.InboundRoutes(ask, None)).route)
+    budget = routes.route(HttpHead("POST", "/inbound/a")).budget
+    with Service() as service, Wire(service.port) as wire:
+        with connect(service) as slow, connect(service) as short:
+            slow.sendall(post("/inbound/a", bytes(19_000), length=20_000))
+            wait_until(lambda: budget.used == 19_000)
+            assert (service.buffered_bytes, upload(1)) == (0, "503")
+            short.sendall(post("/inbound/a", bytes(5000), "Connection: close"))
+            assert read_all(short).startswith(b"HTTP/1.1 200")
+        wait_until(lambda: budget.used == 0)
+        assert (upload(3), upload(5), service.buffered_bytes) == ("200", "200", 0)

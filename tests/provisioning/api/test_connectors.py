@@ -5,14 +5,13 @@ import pytest
 from tenants.models import AuditEvent
 from tests.conftest import set_role
 from tests.console.pages import text_of
-from tests.views import MODEL, view_engine
+from tests.views import make_webhook_model, view_engine
 
 __all__ = ["view_engine"]
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.django_db]
 
 SETTINGS = {
-    "type": "io.camunda:webhook:1",
     "context": "orders",
     "auth.type": "APIKEY",
     "auth.apiKey": "secrets.SHOP_KEY",
@@ -26,9 +25,7 @@ def test_a_team_gives_a_webhook_its_secret_and_closes_it_again(view_engine, clus
 
     view_engine.serve(cluster)
     view, client, pages = f"/clusters/{cluster.pk}/view", api(alice), browser(alice)
-    properties = "".join(f'<zeebe:property name="inbound.{name}" value="{it}"/>' for name, it in SETTINGS.items())
-    start = f'"start"><extensionElements><zeebe:properties>{properties}</zeebe:properties></extensionElements>'
-    model = MODEL.format(process_id="orders", revision=1).replace('"start"/>', f"{start}</startEvent>")
+    model = make_webhook_model("orders", SETTINGS)
     view_engine.command("deployments", files={"resources": ("model.bpmn", model)})
     assert "The secret SHOP_KEY is missing" in text_of(pages, f"{view}/connectors")
 

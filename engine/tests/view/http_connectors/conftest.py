@@ -1,11 +1,19 @@
 import pytest
 from tests.node.process import NodeProcess
 from tests.view.http_connectors.parts import OPTIONS, SECRET, ConnectorClient, EchoServer
+from tests.view.receiver import Receiver
 
 
 @pytest.fixture(scope="module")
-def node(tmp_path_factory):
+def tls_server(tmp_path_factory):
+    with Receiver(tmp_path_factory.mktemp("tls")) as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory, tls_server):
     folder, environment = tmp_path_factory.mktemp("node") / "data", {"FLOWPLANE_ENGINE_SECRET_USER": "ann"}
+    environment["SSL_CERT_FILE"] = str(tls_server.certificate)
     with NodeProcess(folder, *OPTIONS, "--partitions", "2", environment=environment) as node:
         yield node
         assert " ERROR " not in node.errors

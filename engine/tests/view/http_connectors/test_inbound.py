@@ -1,7 +1,6 @@
 """A node serves the webhooks of its models, straight after their deployment."""
 
 import hmac
-import time
 
 import pytest
 from flowplane_engine.app.inbound_routes import MAX_BODY_BYTES
@@ -49,11 +48,13 @@ def test_bodies_of_each_kind_become_variables(client):
 
 
 def test_verification_and_activation_come_before_any_instance(client):
-    answer = '{statusCode: 202, body: request.params.challenge, headers: {"X-A": "b"}}'
+    answer = '{statusCode: 202, body: request.params.challenge, headers: {"X-A": "b", "Set-Cookie": "a=b"}}'
     inbound = {"verificationExpression": f'=if request.params.token = "{KEY}" then {answer} else null'}
     client.deploy(echo(inbound, activationCondition="=request.body.go", consumeUnmatchedEvents="false"))
     response = client.hook("echo", "GET", params={"token": SECRET, "challenge": "17"})
     assert (response.status_code, response.text, response.headers["x-a"]) == (202, "17", "b")
+    assert "set-cookie" not in response.headers
+    assert response.headers["content-security-policy"].startswith("sandbox")
     assert [client.hook("echo", json={"go": it}, params={"token": KEY}).status_code for it in (False, True)] == [
         422,
         200,
@@ -78,14 +79,14 @@ def test_only_the_right_secret_opens_a_webhook(client, inbound, prove):
     assert responses[-1].json()["headers"].get("authorization", "Basic ***") == "Basic ***"
 
 
-def test_a_signature_can_cover_the_url_and_the_time(client, node):
-    def send(seconds):
-        signed = f"{seconds}:http://127.0.0.1:{node.port}/inbound/echoa1b2".encode()
-        headers = {"x-time": str(seconds), "x-sign": hmac.digest(SECRET.encode(), signed, "sha256").hex()}
+def test_a_signature_can_cover_the_url(client, node):
+    def send(context):
+        signed = f"http://127.0.0.1:{node.port}/inbound/{context}a1b2".encode()
+        headers = {"x-sign": hmac.digest(SECRET.encode(), signed, "sha256").hex()}
         return client.hook("echo", data={"b": "2", "a": "1"}, headers=headers).status_code
 
-    client.deploy(echo(HMAC | {"hmacScopes": '=["URL", "BODY", "TIMESTAMP"]', "hmacTimestampHeader": "X-Time"}))
-    assert [send(int(time.time()) - age) for age in (0, 3600)] == [200, 401]
+    client.deploy(echo(HMAC | {"hmacScopes": '=["URL", "BODY"]'}))
+    assert [send("echo"), send("other")] == [200, 401]
 
 
 def test_a_token_needs_its_issuers_key_its_claims_and_its_roles(client, server):
@@ -107,12 +108,14 @@ def test_a_token_needs_its_issuers_key_its_claims_and_its_roles(client, server):
     [
         {"auth.type": "MTLS"},
         {"auth.password": "a"},
+        {"secret": KEY},
+        HMAC | {"hmacScopes": '=["TIMESTAMP"]'},
         {"auth.type": "NONE", "auth.ips": "a"},
         HMAC | {"hmacSecret": "secrets.NO"},
     ],
 )
 def test_unknown_authentication_and_missing_secrets_refuse_all(client, inbound):
-    assert ("refuses all" in str(client.list_warnings(echo(inbound)))) is ("hmacSecret" not in inbound)
+    assert ("refuses all" in str(client.list_warnings(echo(inbound)))) is ("secrets.NO" not in inbound.values())
     assert client.hook("echo").status_code == 503
     assert all(it["problem"] for it in client.ask("connectors")["webhooks"] if it["path"] == "/inbound/echo")
 

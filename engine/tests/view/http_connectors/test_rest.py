@@ -11,6 +11,7 @@ from flowplane_engine.http_connectors.worker import CALLS_PER_HOST
 from tests.bpmn.build import boundary, end, error, process, start
 from tests.cluster.client import wait_until
 from tests.view.http_connectors.parts import REST, SECRET, EchoServer, rest_task, webhook
+from tests.view.receiver import Receiver
 
 pytestmark = pytest.mark.product
 
@@ -53,6 +54,14 @@ def test_each_kind_of_credential_is_sent_and_masked(client, server, inputs, sent
     result = client.finish(rest_task(server.url, {"method": "POST", **inputs}, resultVariable="all"))
     assert sent in str(server.requests)
     assert sent not in str(result)
+
+
+def test_a_call_over_tls_needs_a_trusted_certificate(client, tls_server, tmp_path):
+    tls_server.page = json.dumps(list(range(50_000))).encode()
+    assert client.finish(rest_task(tls_server.url("/"), resultExpression="={n: count(body)}")) == {"n": 50_000}
+    with Receiver(tmp_path) as unknown:
+        assert "certificate" in client.fail(rest_task(unknown.url("/"), {"method": "POST", "body": KEY}))
+    assert not unknown.requests
 
 
 def test_a_token_is_kept_until_the_server_refuses_it(client, server):

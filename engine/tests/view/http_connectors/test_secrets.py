@@ -62,6 +62,33 @@ def test_secrets_are_masked_in_their_usual_encodings_and_short_ones_as_words():
     assert vault.mask({'pass "word"': echoes, "eu": "147110"}) == {"***": ["***"] * 6, "eu": "147110"}
 
 
+def test_settings_that_are_kept_as_secrets_leave_results_alone():
+    used = {"KEY": "1", "USE_TOKEN": "true", "PORT": "8080", "STAGE": "prod", "HOST": "api.example.org"}
+    used["KEYCLOAK_URL"] = "https://example.org/api/v2"
+    values = used | {"MODE": "production", "SENDER": "ann@example.org", "ACCOUNT": "20261229"}
+    vault = Vault(values)
+    for name in used:
+        vault.take(name)
+    vault.hide_all()
+    result = [1, 8080, "1.5", "https://example.org/api/v2/orders?page=1", *values.values()]
+    assert (vault.mask(result), vault.mask_file(str(result).encode())) == (result, str(result).encode())
+
+
+@pytest.mark.parametrize(
+    ("name", "place", "value"),
+    [
+        ("A", "password", "prod"),
+        ("A", "body", "production"),
+        ("A", "url", "https://example.org/services/T01/x8Kq2"),
+        ("A", "url", "https://example.org/?code=a"),
+        ("WEBHOOK_URL", "url", "https://example.org/orders"),
+    ],
+)
+def test_credentials_that_resemble_settings_are_masked(name, place, value):
+    vault = Vault({name: value})
+    assert vault.mask(vault.fill({place: f"secrets.{name}"}, {((place,), name): 1})) == {place: "***"}
+
+
 def test_secrets_are_write_only_bounded_and_deletable(tmp_path, monkeypatch):
     def store(name, value="hidden", scopes=None):
         return view.request(f"secrets/{name}", scopes, "PUT", {"value": value}).status
