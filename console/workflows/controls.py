@@ -65,7 +65,7 @@ class LimitsForm(forms.Form):
         "Beyond this, a message that nobody waits for is rejected. None is deleted.",
     )
     document_megabytes = _make_limit(
-        "document_megabytes", "Documents, in MB", "Beyond this, an upload is rejected. Allow six times as much disk."
+        "document_megabytes", "Documents, in MB", "Beyond this, an upload is rejected. Allow eight times as much disk."
     )
     document_count = _make_limit("document_count", "Number of documents", "Beyond this, an upload is rejected.")
 

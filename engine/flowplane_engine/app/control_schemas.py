@@ -21,7 +21,7 @@ class EngineLimits(Input, kw_only=True):
     message_megabytes: Annotated[_Megabytes, about("The memory of all buffered messages that nobody has received.")] = (
         UNSET
     )
-    document_megabytes: Annotated[_Megabytes, about("All documents. Allow six times as much disk.")] = UNSET
+    document_megabytes: Annotated[_Megabytes, about("All documents. Allow eight times as much disk.")] = UNSET
     document_count: Annotated[_Count, about("The number of documents.")] = UNSET
 
 

@@ -23,6 +23,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
         roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
             same keys for other instances.
         attachments: the digests of their ids, each in a list of its own.
+        shared_attachments: the same for those that stay. An older backup may lack the instances that share them.
         key_sources: `ViewSettings.own_sources`, when it was requested.
         has_key_conflict: restored data had one of those keys for what may be another instance. This cluster's later
             backups have that instance too.
@@ -38,6 +39,7 @@ class Erasure(msgspec.Struct, frozen=True, kw_only=True):
     business_key: str = ""
     roots: dict[str, int] = {}
     attachments: tuple[str, ...] = ()
+    shared_attachments: tuple[str, ...] = ()
     key_sources: tuple[str, ...] = ("",)
     has_key_conflict: bool = False
     event_keys: tuple[str, ...] = ()

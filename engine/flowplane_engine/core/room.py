@@ -32,8 +32,8 @@ class Limits(NamedTuple):
     instance_megabytes: int
     chain_steps: int
     message_megabytes: int
-    # Page file, snapshots and log take up to six times as much, which fits the smallest size's disk.
-    document_megabytes: int = 100
+    # Page file, snapshots and log take up to eight times as much. That fits a disk of 1 GB beside a full view.
+    document_megabytes: int = 50
     document_count: int = 20_000
 
 

@@ -39,6 +39,8 @@ _CLEANING_MS: Final = 5 * MINUTE
 # Replicated log servers also have the records in their Raft logs, which they compact every two to three minutes.
 _COMPACTION_MS: Final = 4 * MINUTE
 _SAMPLES: Final = 5
+_SHOWN_SHARED: Final = 1000
+_SHARED: Final = "This leaves {} that other instances use. Those can be erased by their ids."
 _ELSEWHERE: Final = "The destinations of exports and webhooks, Kafka topics and existing copies are not erased."
 _KEY_CONFLICT: Final = (
     "A restored instance has the key of an erased one, but may come from another cluster, so it was kept. "
@@ -100,11 +102,13 @@ def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.Erasur
     if not follower.is_complete or follower.progress.now - follower.as_of >= _MAX_LAG_MS:
         detail = "The view does not show the present, so it cannot erase. Nothing was changed. Try again soon."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
-    erasure, roots = _draft(request, business_key, body.instances, body.documents)
+    erasure, roots, shared = _draft(request, business_key, body.instances, body.documents)
     counts = msgspec.convert(erasure.counts, schemas.ErasedCounts)
     if body.dry_run:
         known = (str(root) for root in sorted(roots) if list_tree(request.database, root))
-        return schemas.ErasurePreview(**counts, samples=list(islice(known, _SAMPLES)))
+        return schemas.ErasurePreview(
+            **counts, samples=list(islice(known, _SAMPLES)), shared_documents=shared[:_SHOWN_SHARED]
+        )
     if problem := _find_problem(request, body, erasure):
         raise Refused(f"{problem} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("erasure"):
@@ -114,8 +118,8 @@ def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.Erasur
 
 def _draft(
     request: _Request, business_key: str, instances: list[int], attachments: list[str]
-) -> tuple[Erasure, set[int]]:
-    """Return an erasure with its counts, and the keys of its top-level instances."""
+) -> tuple[Erasure, set[int], list[str]]:
+    """Return an erasure with its counts, the keys of its top-level instances, and the ids of shared attachments."""
     view, database = request.view, request.database
     events = None if view.events.is_unused else view.events.database
     # Nobody could narrow this search down, so it has no time limit.
@@ -135,7 +139,8 @@ def _draft(
     search = Search([erasure], frozenset(own), business_key)
     roots.update(*search.find_roots(database))
     running = {key: is_running for root in roots for key, is_running in list_tree(database, root)}
-    ids = {*map(str.strip, attachments), *list_attachment_ids(database, [*roots, *running])}
+    attached, shared = list_attachment_ids(database, [*roots, *running])
+    ids = {*map(str.strip, attachments), *attached}
     stored = "SELECT count(*) FROM attachments WHERE id = ?"
     counts = {
         "instance_count": len(running),
@@ -147,8 +152,8 @@ def _draft(
     }
     # In an older backup, an instance may not have its business key yet.
     starts = {make_digest(secret, root): find_start(database, root) for root in roots}
-    digests = tuple(make_digest(secret, [it]) for it in ids)
-    return replace(erasure, roots=starts, attachments=digests, counts=counts), roots
+    digests, kept = (tuple(make_digest(secret, [it]) for it in group) for group in (ids, shared))
+    return replace(erasure, roots=starts, attachments=digests, shared_attachments=kept, counts=counts), roots, shared
 
 
 def _find_root(request: _Request, key: int) -> int:
@@ -172,7 +177,8 @@ def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure)
     if running and not body.cancel_running:
         return f"This would erase {count_of(running, 'running instance')}. Wait, or confirm with cancel_running."
     kept = [*(it for it in request.view.erasures.entries.values() if not it.is_deletion), erasure]
-    if len(kept) > MAX_ERASURES or sum(len(it.roots) + len(it.attachments) for it in kept) > _MAX_ROOTS:
+    digests = sum(len(it.roots) + len(it.attachments) + len(it.shared_attachments) for it in kept)
+    if len(kept) > MAX_ERASURES or digests > _MAX_ROOTS:
         return (
             f"A cluster keeps at most {MAX_ERASURES:,} erasures with {_MAX_ROOTS:,} top-level instances and documents. "
             "Delete the reports of those whose data is in no backup any more."
@@ -184,6 +190,7 @@ def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
     expected_at = max((erasure.erased_at or erasure.created_at) + _CLEANING_MS, read_wall_ms() + MINUTE)
     obstacles = [] if erasure.clean_at else request.view.erasures.list_obstacles(erasure)
     clean_at = (erasure.clean_at or expected_at) + (_COMPACTION_MS if request.view.settings.generation else 0)
+    shared = [_SHARED.format(count_of(count, "document"))] if (count := len(erasure.shared_attachments)) else []
     report = {
         **erasure.counts,
         "id": erasure.id,
@@ -192,7 +199,7 @@ def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
         "created_at": to_datetime(erasure.created_at),
         "erased_at": to_datetime(erasure.erased_at) if erasure.erased_at else None,
         "log_clean_at": to_datetime(clean_at),
-        "notes": [*obstacles, *([_KEY_CONFLICT] if erasure.has_key_conflict else []), _ELSEWHERE],
+        "notes": [*obstacles, *shared, *([_KEY_CONFLICT] if erasure.has_key_conflict else []), _ELSEWHERE],
     }
     return msgspec.convert(report, schemas.ErasureReport)
 

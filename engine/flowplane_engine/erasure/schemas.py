@@ -51,6 +51,9 @@ class ErasurePreview(ErasedCounts):
     """What an erasure would delete."""
 
     samples: Annotated[list[str], about("The keys of some top-level instances.")]
+    shared_documents: Annotated[
+        list[str], about("Up to 1,000 ids of those that stay, because other instances use them.")
+    ]
 
 
 class RemainingBackups(TypedDict):

@@ -22,7 +22,11 @@ _AT_ONCE: Final = 1000
 _EVENTS_AT_ONCE: Final = 50
 # An instance from a snapshot has the snapshot's time instead of its start.
 _START: Final = "coalesce((SELECT started_at FROM instances WHERE key = {} AND NOT is_partial), 0)"
-_ATTACHED: Final = select_ids("SELECT value FROM json_each(?1)")
+_ATTACHED: Final = f"""WITH erased AS (SELECT value FROM json_each(?1))
+SELECT id, coalesce(
+    (SELECT instance NOT IN erased FROM attachments WHERE id = used.id),
+    EXISTS (SELECT 1 FROM attachment_references WHERE id = used.id AND instance NOT IN erased)
+) FROM ({select_ids("SELECT * FROM erased")}) used"""
 # What a client can delete: its key, and the query for its start. A restore may make an instance run again.
 _DELETABLE: Final = {
     "key": "CASE WHEN is_partial THEN 0 ELSE started_at END FROM instances WHERE state != 'active'",
@@ -50,6 +54,7 @@ class Search:
         self._has_deletions = any(it.is_deletion for it in erasures)
         self._event_keys = {path for it in erasures for path in it.event_keys}
         self._variable_keys = {place for it in erasures for place in it.variable_keys}
+        self._shared = {digest for it in erasures for digest in it.shared_attachments}
         self._by_digest: dict[str, list[Erasure]] = {}
         for erasure in erasures:
             for digest in (erasure.business_key, *erasure.roots, *erasure.attachments):
@@ -125,8 +130,13 @@ class Search:
 
     def list_attachments(self, database: sqlite3.Connection, instances: list[int]) -> list[int]:
         """Return the keys of the attachments of erased instances."""
-        query = f"SELECT key FROM attachments WHERE id IN ({_ATTACHED}) AND created_at <= ?2"
-        return [key for (key,) in database.execute(query, (json.dumps(instances), self._until))]
+        query = "SELECT key FROM attachments WHERE id = ? AND created_at <= ?"
+        return [
+            key
+            for it in list_attachment_ids(database, instances)[0]
+            if self._shared.isdisjoint(make_digest(secret, [it]) for secret in self._secrets)
+            for (key,) in database.execute(query, (it, self._until))
+        ]
 
     def find_topics(self, database: sqlite3.Connection) -> Iterator[list[tuple[str, str]]]:
         """Yield names with correlation keys."""
@@ -184,9 +194,13 @@ def has_cases(database: sqlite3.Connection) -> bool:
     return bool(has_table and database.execute("SELECT 1 FROM monitor_cases").fetchone())
 
 
-def list_attachment_ids(database: sqlite3.Connection, instances: list[int]) -> list[str]:
-    """Return the ids of the attachments of instances. Those that are deleted may still be in a backup."""
-    return [it for (it,) in database.execute(_ATTACHED, (json.dumps(instances),))]
+def list_attachment_ids(database: sqlite3.Connection, instances: list[int]) -> tuple[list[str], list[str]]:
+    """Return the ids of the attachments that are these instances' own, and of those that they share with others.
+
+    The instance in the metadata decides, or else the references do. Deleted ones count, because backups have them.
+    """
+    rows = database.execute(_ATTACHED, (json.dumps(instances),)).fetchall()
+    return [it for it, is_shared in rows if not is_shared], [it for it, is_shared in rows if is_shared]
 
 
 def name_deletion(key: int) -> int:

@@ -91,6 +91,7 @@ MIGRATIONS: Final = {
         },
         statements=(
             *(f"CREATE INDEX attachments_by_{it} ON attachments ({it})" for it in ("id", "size", "instance")),
+            "CREATE INDEX attachment_references_by_id ON attachment_references (id)",
             """CREATE TRIGGER IF NOT EXISTS delete_attachment_references AFTER DELETE ON instances
                 BEGIN DELETE FROM attachment_references WHERE instance = old.key; END""",
         ),

@@ -65,3 +65,26 @@ def test_deleted_ones_are_erased_from_a_restore_also_without_the_history_of_thei
     scenario.engine = Engine.restore(backup)
     scenario.rebuild_from_snapshot()
     assert apply(scenario) == {"kept"}
+
+
+def test_what_other_instances_use_stays_also_in_a_restore_from_before_their_start(scenario):
+    files = [{"camunda.document.type": "camunda", "documentId": it} for it in ("template", "mine", "theirs")]
+    owner, first = scenario.start(), scenario.start({"files": files})
+    for name, instance in (("template", 0), ("mine", first), ("theirs", owner)):
+        upload(scenario, name, instance_key=instance)
+    backup = scenario.engine.snapshot()
+    second = scenario.start({"files": files[:2]})
+    scenario.do(scenario.engine.cancel_instance, first)
+    assert erase(scenario, instances=[first, second], dry_run=True) == 2
+    assert scenario.change(path="erasures", instances=[first], dry_run=True)["shared_documents"] == [
+        "template",
+        "theirs",
+    ]
+    assert erase(scenario, instances=[first]) == 1
+    assert apply(scenario) == {"template", "theirs"}
+    assert "leaves 2 documents" in scenario.ask("erasures")["items"][0]["notes"][0]
+
+    scenario.engine = Engine.restore(backup)
+    scenario.rebuild_from_snapshot()
+    scenario.do(scenario.engine.cancel_instance, first)
+    assert apply(scenario) == {"template", "theirs"}
