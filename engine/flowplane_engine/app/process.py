@@ -16,6 +16,7 @@ from flowplane_engine.app.history_deletions import serve_history_deletions
 from flowplane_engine.app.inbound_routes import InboundRoutes
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
+from flowplane_engine.app.restored_attachments import hold_downloads
 from flowplane_engine.app.seal_keeper import SealKeeper
 from flowplane_engine.app.start_throttle import StartThrottle
 from flowplane_engine.app.status import NodeStatus
@@ -102,7 +103,9 @@ def connect_parts(
     view_data = ViewData(node, documents, events, BackupSource(node, keeper))
     writer = BackupWriter(node, versions, settings, view_data, erasures)
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
-    handlers = serve_history_deletions(view.presence.watch(handlers), view.request) if settings.has_view else handlers
+    if settings.has_view:
+        handlers = serve_history_deletions(view.presence.watch(handlers), view.request)
+        handlers = hold_downloads(handlers, view.request, erasures.may_be_undone)
     handlers = warn_while_off(handlers, view.runs_connectors)
     rest = RestService(handlers, node, authorize, view.request if settings.has_view else None, is_test=settings.is_test)
     http = ViewRoutes(

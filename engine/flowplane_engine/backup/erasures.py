@@ -51,6 +51,11 @@ class ErasureCopy:
         """Return when the last erasure has finished, or 0."""
         return max((it.clean_at for it in _read(self._file)), default=0)
 
+    def may_be_undone(self) -> bool:
+        """Return whether the data comes from a restore, and has erasures."""
+        files = self._settings.data / RESTORED_ERASURES, self._file
+        return bool(self._versions.current.timeline) and any(it.exists() for it in files)
+
     def ends(self, chain: Chain | None, *, counts_unfinished: bool) -> bool:
         """Return whether a chain may have erased data. A standby's file lags, so an unfinished one may be clean."""
         clean_at = chain.clean_at if chain else 0
