@@ -118,6 +118,7 @@ def test_another_organizations_objects_return_404(
         "erasure_id": "er_1",
         "export_id": "ex_1",
         "source_id": "so_1",
+        "secret_name": "TOKEN",
         "name": "no-such-page",
     }
     visited = set()

@@ -253,7 +253,7 @@ def test_any_node_repeats_a_start_and_deletes_its_process_once_it_has_ended(clus
     deploy(cluster, "once")
 
     def send_everywhere(path, **members):
-        for node in cluster.nodes.values():
+        for node in cluster.running.values():
             with Rest(node.port, retries=True) as rest:
                 rest.http.headers["Idempotency-Key"] = key_at(3)
                 yield rest.send("POST", path, **members)
