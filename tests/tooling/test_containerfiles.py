@@ -24,6 +24,8 @@ OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/
 OPTIONAL[CHECKOUT / "console/sample_files"] = {"pyzeebe"}
 # An extra, which a build argument adds.
 OPTIONAL[CHECKOUT / "engine/flowplane_engine/monitors/comparison"] = {"r4pm"}
+# Only pytest itself loads its plugin.
+OPTIONAL[CHECKOUT / "engine/flowplane_engine/pytest_plugin"] = {"pytest"}
 
 both = pytest.mark.parametrize(
     "containerfile", [product.CONTAINERFILE, engine_image.CONTAINERFILE], ids=["flowplane", "engine"]

@@ -59,6 +59,7 @@ class Follower:
     Attributes:
         progress: the node's latest report.
         as_of: the file has everything up to this time of the engine; 0 until it has caught up for the first time.
+        steady_as_of: the same on this machine's monotonic clock.
         rebuilt_at: when a person last asked this process for a rebuild.
         needs_copy: it lacks records that the logs no longer have.
         others: each follows a further log as far as a report says, and returns whether it has got there.
@@ -67,6 +68,7 @@ class Follower:
     def __init__(self, database: sqlite3.Connection, progress: Progress) -> None:
         self.progress = progress
         self.as_of = 0
+        self.steady_as_of = 0.0
         self.rebuilt_at = 0
         self.needs_copy = self._is_rebuild_wanted = False
         self.others: list[Callable[[Progress], Awaitable[bool]]] = []
@@ -166,7 +168,7 @@ class Follower:
     async def _try_to_reach(self, progress: Progress) -> None:
         # A standby may have become active since it has asked.
         self.needs_copy &= not progress.is_active
-        reports = self._reports
+        reports, reported_at = self._reports, self._reported_at
         try:
             reached = [await self._read(partition, log) for partition, log in progress.logs.items()]
             reached += [await follow(progress) for follow in self.others]
@@ -182,7 +184,7 @@ class Follower:
         else:
             if all(reached) and not self._should_clear:
                 self.as_of, self._is_rebuild_wanted = progress.now, False
-                self._reached_reports = reports
+                self._reached_reports, self.steady_as_of = reports, reported_at
                 self._has_read.set()
 
     def _load(self) -> None:

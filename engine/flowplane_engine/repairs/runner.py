@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import asyncio
+import math
+import time
 from contextlib import closing, suppress
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
@@ -88,6 +90,7 @@ class RepairRunner:
         database.executescript(_TABLES)
         self._database = database
         self._follower = follower
+        self._last_sent_at = math.inf
         self._send = send
         self._delete = delete
         self.is_sending = False
@@ -259,6 +262,9 @@ class RepairRunner:
 
     def _check(self, action: StoredAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
         age = self._follower.as_of - sent_at
+        # A test engine's clock may stand still.
+        if age > -MINUTE and (seconds := self._follower.steady_as_of - self._last_sent_at) > 0:
+            age = max(age, int(seconds * SECOND))
         # Far below zero, the clock has moved backwards.
         if -MINUTE < age <= (_RETRY_SETTLES_MS if isinstance(action, Retry) else 0):
             return
@@ -284,5 +290,7 @@ class RepairRunner:
         # The engine has done nothing, so the instance is planned again after the move.
         if message == SEALED_REASON:
             state, message = "pending", None
+        if state == "sent":
+            self._last_sent_at = time.monotonic()
         query = "UPDATE repair_items SET state = ?, message = ?, changed_at = ? WHERE repair = ? AND instance = ?"
         self._database.execute(query, (state, message, self._follower.progress.now, repair, instance))

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import shutil
 from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.app.process import connect_parts, run_parts
@@ -12,6 +14,7 @@ from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.settings import Address
 from flowplane_engine.rpc import RpcServer
+from flowplane_engine.rpc.http import HttpError, HttpHead, HttpResponse, Responder
 from flowplane_engine.storage.folder import DataFolder, explaining_errors
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.testing.clock import MovableClock
@@ -61,6 +64,22 @@ class TemporaryNode:
                 raise CannotRun(Problem.LOG_SERVER_FAILED, f"The log in {self._path} cannot be used: {node.problem}.")
             await asyncio.sleep(_POLL_SECONDS)
         self.parts.keeper.wake()
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a request by its head, or raise `HttpError`."""
+        return partial(self._respond, head, self.parts.server.service(head))
+
+    async def _respond(self, head: HttpHead, responder: Responder, body: bytes) -> HttpResponse:
+        """A search must not wait for a view that a purge has removed."""
+        response = asyncio.ensure_future(responder(body))
+        try:
+            await asyncio.wait([response, self.running], return_when=asyncio.FIRST_COMPLETED)
+            if response.done():
+                return response.result()
+        finally:
+            response.cancel()
+        detail = "The engine was purged during this request."
+        return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE").describe(head.target)
 
     async def process_due(self) -> None:
         """Return when all that is due now has happened. Raises `Unavailable`."""

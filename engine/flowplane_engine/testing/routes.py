@@ -60,7 +60,7 @@ class RoutesForTests:
         if (route := f"{head.method} {path}") not in self._routes:
             if path.startswith(("/actuator", "/v2/clock")):
                 raise HttpError(HTTPStatus.NOT_FOUND, f"A test engine has {', '.join(self._routes)}.")
-            return self._engine.node.parts.server.service(head)
+            return self._engine.node.route(head)
         check_access(head, None)
         if query not in ("", "dryRun=false"):
             raise HttpError(HTTPStatus.BAD_REQUEST, "This route takes no query parameters.", title="INVALID_ARGUMENT")

@@ -16,10 +16,10 @@ FILES = Path(__file__).parent / "process_test"
 SHA256 = "8523472c9a35d53812c664abfcc2a4a337e3f8ff5824854c655e7e8f35e55151"
 
 
-def test_junit_tests_pass(flowplane_url, tmp_path):
+def test_junit_tests_pass(flowplane, tmp_path):
     program = provide_program("process-test", FILES / "pom.xml", SHA256, FILES / "ClaimTest.java")
     (settings,) = re.findall(r"```properties\n(.*?)```", (ROOT.parent / "docs/build/testing.md").read_text(), re.S)
-    settings = settings.replace("http://127.0.0.1:26500", flowplane_url)
+    settings = settings.replace("http://127.0.0.1:26500", flowplane.url)
     (tmp_path / "camunda-container-runtime.properties").write_text(settings)
     write_models(tmp_path)
     *command, class_path = java(program, 256)
