@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
 import hmac
+import time
 from contextlib import contextmanager
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
@@ -24,6 +26,9 @@ if TYPE_CHECKING:
     )
     from flowplane_engine.node.partition import Partition
 
+# A log server keeps what the view has read in memory for ten seconds. At this pace, that is half of the node's limit.
+_SECONDS_FOR_MEMORY_LIMIT: Final = 20
+
 
 def sign_link(attachment: Attachment, expires_at: int) -> str:
     """Return the part of a link that nobody can guess."""
@@ -41,11 +46,26 @@ def invalid_link() -> CommandRejected:
     return CommandRejected(RejectionCode.NOT_FOUND, "This link is not valid, has expired, or its document is deleted.")
 
 
+class UploadPace:
+    """Spaces the pieces of all uploads out, so that the kernel does not kill a small node for its log server."""
+
+    def __init__(self, memory_bytes: int) -> None:
+        self._seconds_a_byte = _SECONDS_FOR_MEMORY_LIMIT / memory_bytes if memory_bytes else 0
+        self._free_at = 0.0
+
+    def reserve(self, size: int, now: float) -> float:
+        """Return how many seconds a piece waits."""
+        start = max(self._free_at, now)
+        self._free_at = start + size * self._seconds_a_byte
+        return start - now
+
+
 class AttachmentCalls:
     """Content travels a piece at a time."""
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
+        self._pace = UploadPace(partition.room.memory_bytes)
 
     @property
     def handlers(self) -> dict[str, Callable[[Any], Any]]:
@@ -65,6 +85,8 @@ class AttachmentCalls:
 
     async def _continue(self, request: PieceTransfer) -> Done:
         partition = self._partition
+        await asyncio.sleep(self._pace.reserve(len(request.content), time.monotonic()))
+        partition.check_leading()
         await partition.submit(partition.engine.continue_attachment, request.key, request.piece_key, request.content)
         return Done()
 

@@ -6,6 +6,7 @@ import subprocess
 from contextlib import ExitStack
 
 import pytest
+from flowplane_engine.gateway.attachments import UploadPace
 from tests.cluster.client import wait_until
 from tests.rest.client import SCAN, assert_refused, result_of
 
@@ -102,3 +103,9 @@ def test_http_2_gives_a_file_the_window_that_it_needs(rest, harness):
         f"{rest.http.base_url}documents",
     ]
     assert rest.download(json.loads(subprocess.check_output(curl, input=SCAN * 10, timeout=100))) == SCAN * 10
+
+
+@pytest.mark.parametrize(("memory", "waits"), [(128, [0, 10, 15, 0, 10]), (0, [0] * 5)])
+def test_uploads_bring_half_of_the_memory_limit_in_ten_seconds_also_after_a_pause(memory, waits):
+    pace = UploadPace(memory)
+    assert [pace.reserve(64, now) for now in (0, 0, 5, 100, 100)] == waits
