@@ -45,12 +45,10 @@ class InstanceProbe:
         return self._search("incidents", state="ACTIVE")
 
     def complete_user_task(self, element_id: str, variables: Variables = None) -> Json:
-        """Complete an open user task, and return it as it was."""
-        task, *_ = self._expect(
-            f"an open user task at {element_id!r}",
-            lambda: self._search("user-tasks", elementId=element_id, state="CREATED"),
-        )
-        self._client.command(f"/v2/user-tasks/{task['userTaskKey']}/completion", {"variables": variables or {}})
+        """Complete an open user task, and return it as it was. For a job-based one, that is its job."""
+        task, *_ = self._expect(f"an open user task at {element_id!r}", lambda: self._find_user_tasks(element_id))
+        path = f"jobs/{task['jobKey']}" if "jobKey" in task else f"user-tasks/{task['userTaskKey']}"
+        self._client.command(f"/v2/{path}/completion", {"variables": variables or {}})
         return task
 
     def assert_completed(self) -> None:
@@ -100,6 +98,12 @@ class InstanceProbe:
     def _search(self, resource: str, **filters: object) -> list[Json]:
         self._client.run_mocks()
         return self._client.search(resource, processInstanceKey=self.key, **filters)
+
+    def _find_user_tasks(self, element_id: str) -> list[Json]:
+        if tasks := self._search("user-tasks", elementId=element_id, state="CREATED"):
+            return tasks
+        jobs = self._search("jobs", elementId=element_id, type="io.camunda.zeebe:userTask")
+        return [it for it in jobs if it["state"] not in ("COMPLETED", "CANCELED", "ERROR_THROWN")]
 
     def _list_elements(self, **filters: object) -> list[str]:
         found = sorted(self._search("element-instances", **filters), key=lambda it: int(it["elementInstanceKey"]))

@@ -55,7 +55,6 @@ def test_postponed_steps_continue_while_the_clock_stands_still(flowplane, tmp_pa
 
 def test_batches_and_deletions_finish_while_the_clock_stands_still(engine):
     engine.pin_time(PAST)
-    engine.timeout = 30
     claim = engine.start("claim", VARIABLES)
 
     engine.command("/v2/process-instances/cancellation", {"filter": {"processDefinitionId": "claim"}})

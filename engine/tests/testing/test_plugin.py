@@ -4,8 +4,10 @@ import re
 import runpy
 import subprocess
 import sys
+from unittest.mock import patch
 
 import pytest
+from tests.bpmn import build as b
 from tests.node.process import ROOT
 from tests.testing.models import VARIABLES, write_models
 
@@ -17,20 +19,38 @@ def test_a_claim_from_start_to_end(engine):
     claim = engine.start("claim", VARIABLES)
 
     assert claim.complete_user_task("approve", {"note": "ü" * 9000})["assignee"] == "ada"
-    with pytest.raises(AssertionError, match="messages: sent with key '7'"):
+    claim.assert_waiting_at("wait")
+    with patch.object(engine, "timeout", 0), pytest.raises(AssertionError, match="messages: sent with key '7'"):
         claim.assert_completed()
     engine.publish("sent", "7")
+    claim.assert_completed()
 
     assert (len(failures.calls), len(payments.calls)) == (2, 1)
     assert claim.path == ["start", "rate", "pay", "approve", "wait", "end"]
     claim.assert_variables(paid=140, note="ü" * 9000)
     claim.assert_no_incidents()
-    claim.assert_completed()
+
+
+@pytest.mark.parametrize("native", [True, False])
+def test_both_kinds_of_user_task_are_completed(flowplane, tmp_path, native):
+    (tmp_path / "a.bpmn").write_bytes(b.process(b.start(), b.user_task("sign", native=native, loop=b.loop("=[1, 2]"))))
+    flowplane.deploy(tmp_path / "a.bpmn")
+    other, instance = flowplane.start("process"), flowplane.start("process")
+
+    instance.complete_user_task("sign")
+    instance.complete_user_task("sign", {"signed": True})
+
+    instance.assert_completed()
+    instance.assert_variables(signed=True)
+    other.assert_waiting_at("sign")
 
 
 def test_each_assertion_can_fail(engine):
     engine.fail_jobs("pay", "No money")
     claim = engine.start("claim", VARIABLES)
+    claim.assert_incident("pay", "No money")
+    # Nothing changes from here on, so a failure need not wait.
+    engine.timeout = 0
 
     for check in (
         claim.assert_completed,
