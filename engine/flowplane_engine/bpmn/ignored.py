@@ -107,11 +107,18 @@ def _check_connectors(warnings: Warnings, owner: XmlElement) -> None:
     for definition in document.extensions(owner, "taskDefinition"):
         job_type = document.attribute(definition, "type")
         if needs_connector_worker(job_type):
-            text = f"uses the connector {shorten(job_type)!r}, which is not built in: run a worker for this job type"
+            text = (
+                f"uses the connector {shorten(job_type)!r}, which is not built in: run a worker for this job type. "
+                "It gets {{secrets.NAME}} as text, and must fill in its own secrets"
+            )
             warnings.add(owner, WarningCode.NEEDS_WORKER, text)
     inbound = _read_property(owner, "inbound.type")
     if inbound and inbound not in _BUILT_IN_CONNECTORS:
-        text = f"uses the inbound connector {shorten(inbound)!r}, which is not built in: it needs its own runtime"
+        instead = "publish the message" if _has_message(owner) else "start the instance"
+        text = (
+            f"uses the inbound connector {shorten(inbound)!r}, which is not built in: "
+            f"run its own runtime, or {instead} from your application"
+        )
         warnings.add(owner, WarningCode.NEEDS_RUNTIME, text)
     for text in list_unsupported(owner):
         warnings.add(owner, WarningCode.CONNECTOR_SETTING, text)
@@ -211,3 +218,9 @@ def _is_empty(xml: XmlElement) -> bool:
 def _split(name: str) -> tuple[str, str]:
     namespace, _, local = name.rpartition("}")
     return namespace[1:], local
+
+
+def _has_message(owner: XmlElement) -> bool:
+    return any(
+        document.attribute(it, "messageRef") for it in (owner, *document.children(owner, "messageEventDefinition"))
+    )

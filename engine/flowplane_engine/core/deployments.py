@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import zlib
-from collections import Counter
 from dataclasses import dataclass
 from itertools import compress
 from typing import TYPE_CHECKING, TypeAlias
@@ -74,7 +73,7 @@ class Deployments:
         for name, content in resources:
             read += [(name, model) for model in checked.get(content) or _read_new(name, content, forms)]
         changed = self._find_changed(read)
-        _check_deployment([model for _, model in read], [model for _, model in changed])
+        _check_deployment(read, [model for _, model in changed])
         waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
         if any(isinstance(it, Process) and has_bound_calls(it) for _, it in changed):
             require_format(self._tokens, CONTROLS_FORMAT, max_format, "Bindings of processes and decisions")
@@ -301,20 +300,23 @@ def _format_of_element(element: Element) -> int:
     return DECISIONS_FORMAT if has_cron or element.decision is not None else 1
 
 
-def _check_deployment(models: list[Model], changed: list[Model]) -> None:
+def _check_deployment(read: list[tuple[str, Model]], changed: list[Model]) -> None:
     """Validate the files of a deployment against each other.
 
     Raises:
         CommandRejected: they cannot be deployed together.
     """
     problem = ""
-    counts = Counter((_KINDS[type(model)], model.id) for model in models)
-    counts.update(("decisions", it.id) for file in models if isinstance(file, DecisionFile) for it in file.decisions)
-    if not models:
+    files: dict[tuple[str, str], list[str]] = {}
+    for name, model in read:
+        files.setdefault((_KINDS[type(model)], model.id), []).append(name)
+        for decision in model.decisions if isinstance(model, DecisionFile) else ():
+            files.setdefault(("decisions", decision.id), []).append(name)
+    if not read:
         problem = "The deployment has no files."
-    elif repeated := [name for name, count in counts.items() if count > 1]:
+    elif repeated := [(*key, names) for key, names in files.items() if len(names) > 1]:
         kind = repeated[0][0]
-        ids = ", ".join(model_id for other, model_id in repeated if other == kind)
+        ids = ", ".join(f"{it} (in {names[0]} and {names[1]})" for other, it, names in repeated if other == kind)
         problem = f"Two {kind} of the deployment have the same id: {ids}."
     elif sum(len(_content_of(model)) for model in changed) > MAX_DEPLOYED_BYTES:
         problem = (

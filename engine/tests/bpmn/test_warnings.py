@@ -19,8 +19,8 @@ def warnings_of(file):
     return process.warnings
 
 
-def start_with(name, value):
-    return b.start("it", extensions=b.tag("zeebe:properties", b.tag("zeebe:property", name=name, value=value)))
+def start_with(name, value, event=None):
+    return b.start("it", event, extensions=b.tag("zeebe:properties", b.tag("zeebe:property", name=name, value=value)))
 
 
 def foreign(product, content):
@@ -44,6 +44,9 @@ def test_another_products_settings_are_named(product):
     [
         ([b.start(), b.service_task("it", "io.camunda:slack:1")], "NEEDS_WORKER", "io.camunda:slack:1"),
         ([start_with("inbound.type", "io.camunda:connector-kafka-inbound:1")], "NEEDS_RUNTIME", "kafka"),
+        ([b.start(), b.service_task("it", "io.camunda:slack:1")], "NEEDS_WORKER", "its own secrets"),
+        ([start_with("inbound.type", "other")], "NEEDS_RUNTIME", "or start the instance"),
+        ([start_with("inbound.type", "other", b.message("m"))], "NEEDS_RUNTIME", "or publish the message"),
         ([start_with("publicAccess", "true")], "IGNORED_SETTING", "public form"),
         ([b.start("it", extensions='<zeebe:formDefinition formKey="k"/>')], "IGNORED_SETTING", "embedded form"),
         ([b.start("it", extensions="<zeebe:novel><zeebe:part/></zeebe:novel>")], "UNKNOWN_SETTING", "zeebe:novel"),

@@ -78,8 +78,12 @@ def test_only_a_changed_file_gets_a_new_version():
 @pytest.mark.parametrize(
     ("files", "problem"),
     [
-        ([DISCOUNT, decisions(decision("discount", literal("1")), file_id="other")], "Two decisions .* id: discount"),
-        ([DISCOUNT, FORM, FORM], "Two forms"),
+        (
+            [DISCOUNT, decisions(decision("discount", literal("1")), file_id="other")],
+            "Two decisions .* id: discount .in .+ and ",
+        ),
+        ([DISCOUNT, FORM, FORM], "Two forms .*form and .*form"),
+        ([("a.dmn", DISCOUNT), ("b.dmn", DISCOUNT)], "Two DMN files .*in a.dmn and b.dmn"),
         ([DISCOUNT, ("a.form", b"{\n,")], r"a.form cannot be deployed:\nThe form is not valid JSON in UTF-8 \(line 2"),
         ([DISCOUNT, ("a.FORM", b"[]")], "The form has no id"),
     ],

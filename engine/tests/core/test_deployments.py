@@ -48,7 +48,7 @@ def test_one_bad_file_refuses_the_whole_deployment():
     scenario = Scenario()
     with pytest.raises(CommandRejected, match=r"1\.bpmn cannot be deployed"):
         deploy(scenario, FIRST, b"<broken")
-    with pytest.raises(CommandRejected, match="same id: process"):
+    with pytest.raises(CommandRejected, match=r"same id: process \(in 0.bpmn and 1.bpmn\)"):
         deploy(scenario, FIRST, SECOND)
     with pytest.raises(CommandRejected, match="no files"):
         deploy(scenario)

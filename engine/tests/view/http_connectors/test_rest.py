@@ -8,6 +8,7 @@ from urllib.parse import parse_qs, quote
 import pytest
 from flowplane_engine.http_connectors.rest_client import MAX_RESPONSE_BYTES
 from flowplane_engine.http_connectors.worker import CALLS_PER_HOST
+from flowplane_engine.stalls.incident_advice import advise
 from tests.bpmn.build import boundary, end, error, process, start
 from tests.cluster.client import wait_until
 from tests.view.http_connectors.parts import REST, SECRET, EchoServer, rest_task, webhook
@@ -96,7 +97,9 @@ def test_a_failed_call_waits_for_its_back_off(client, server):
 
 
 def test_what_cannot_work_is_an_incident_without_a_further_call(client, server):
-    assert "no secret OTHER" in client.fail(rest_task(server.url, {"headers.a": "secrets.OTHER"}, 3))
+    message = client.fail(rest_task(server.url, {"headers.a": "secrets.OTHER"}, 3))
+    assert "no secret OTHER" in message
+    assert advise("no_retries", message).startswith("Add the secret")
     assert ("OTHER", True) in [(it["name"], it["is_missing"]) for it in client.ask("secrets")["items"]]
     assert "of one line" in client.fail(rest_task(server.url, {"headers.a": "=text"}, 3), text="1\r\nb: 2")
     unknown = rest_task(server.url, authentication("ntlm"), 3)
