@@ -69,6 +69,8 @@ def test_pyproject_lists_what_is_locked(project: str) -> None:
 def test_every_imported_package_is_declared(project: str) -> None:
     packages, declared = PROJECTS[project][1], read_declared(project).keys()
     sources = {path for package in packages for path in (CHECKOUT / project / package).rglob("*.py")}
+    # Only pytest loads its plugin.
+    sources -= {CHECKOUT / "engine/flowplane_engine/pytest_plugin/__init__.py"}
     imported = set().union(*map(list_imports, sources)) - {*sys.stdlib_module_names, *packages}
     wheels = packages_distributions()
     assert {name for name in imported if not declared & {*map(canonicalize_name, wheels.get(name, ()))}} == set()
