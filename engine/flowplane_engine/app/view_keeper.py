@@ -50,6 +50,7 @@ class ViewKeeper:
     """Each node with a log server has a view. A cluster that nobody has used has nothing to show, and starts none."""
 
     def __init__(self, node: Node, settings: Settings, versions: DataVersions, services: Services) -> None:
+        self.log_poll_seconds = TICK_SECONDS
         self.child = ViewChild(node, settings, versions.current, services)
         self.checkpoints = Checkpoints(node, settings.data, versions, self.child)
         self.is_here = settings.has_view and node.layout.has_log_server
@@ -221,7 +222,7 @@ class ViewKeeper:
                 # This node may have lost its folder.
                 heads = await self._services.documents.read_head(), await self._services.events.refresh()
             except RequestFailed:
-                await asyncio.sleep(TICK_SECONDS)
+                await asyncio.sleep(self.log_poll_seconds)
             else:
                 self._is_needed |= any(head.id for head in heads)
                 self._is_idle = True
@@ -295,4 +296,4 @@ class ViewKeeper:
                 if is_due:
                     checked_at = time.monotonic()
                     await events.truncate([it.stored_events for it in self.look_around().views.values()])
-            await asyncio.sleep(TICK_SECONDS if is_cluster or events.head is None else _TRUNCATION_SECONDS)
+            await asyncio.sleep(self.log_poll_seconds if is_cluster or events.head is None else _TRUNCATION_SECONDS)

@@ -90,7 +90,7 @@ def read_retries(expression: Expression, context: Context) -> int:
     """
     value = expression.evaluate(context)
     try:
-        retries = int(as_text(value)) if isinstance(value, str | int | Decimal) else -1
+        retries = int(value if type(value) is int else as_text(value)) if isinstance(value, str | int | Decimal) else -1
     except ValueError:
         retries = -1
     if not 0 <= retries <= MAX_RETRIES:

@@ -17,7 +17,7 @@ from flowplane_engine.feel.values import Function, Range, UnaryTest
 
 def as_text(value: Any) -> str:
     """Write a value for a header, a key or a message."""
-    return write_text(value, Context({}, 0))
+    return value if type(value) is str else write_text(value, Context({}, 0))
 
 
 def write_text(value: Any, context: Context, *, is_inner: bool = False) -> str:

@@ -50,6 +50,8 @@ class TemporaryNode:
         self.partition = self.parts.node.replicas[FIRST_PARTITION].partition
         self.partition.room.pause_ms = 0
         self.parts.keeper.child.start_process = views.start
+        # Otherwise the view notices its log server late, which takes most of a purge.
+        self.parts.keeper.log_poll_seconds = _POLL_SECONDS
         self.stopped = asyncio.Event()
         self.running = asyncio.create_task(run_parts(self.parts, settings, lambda: self.stopped))
         self._path = path
