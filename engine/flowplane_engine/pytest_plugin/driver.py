@@ -27,10 +27,11 @@ class EngineDriver(EngineClient):
         self._mocks.clear()
         self.request("POST", "/actuator/cluster/purge")
 
-    def deploy(self, *files: str | Path) -> None:
-        """Deploy processes, decisions and forms together."""
+    def deploy(self, *files: str | Path) -> list[Json]:
+        """Deploy processes, decisions and forms together, and return the warnings."""
         parts = [("resources", (file.name, file.read_bytes())) for file in map(Path, files)]
-        self.request("POST", "/v2/deployments", *urllib3.encode_multipart_formdata(parts))
+        deployed = self.request("POST", "/v2/deployments", *urllib3.encode_multipart_formdata(parts))
+        return list(deployed.get("warnings", ()))
 
     def start(self, process_id: str, variables: Variables = None) -> InstanceProbe:
         """Start an instance of a process's latest version."""

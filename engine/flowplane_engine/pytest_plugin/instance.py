@@ -107,7 +107,16 @@ class InstanceProbe:
 
     def _list_elements(self, **filters: object) -> list[str]:
         found = sorted(self._search("element-instances", **filters), key=lambda it: int(it["elementInstanceKey"]))
-        return [it["elementId"] for it in found if it["type"] not in ("PROCESS", "MULTI_INSTANCE_BODY")]
+        # A multi-instance activity counts once for each item, or once if it has begun none.
+        entered: dict[int, str] = {}
+        bodies: dict[str, int] = {}
+        for position, element in enumerate(it for it in found if it["type"] != "PROCESS"):
+            entered[position] = element_id = element["elementId"]
+            if element["type"] == "MULTI_INSTANCE_BODY":
+                bodies[element_id] = position
+            elif element_id in bodies:
+                del entered[bodies.pop(element_id)]
+        return list(entered.values())
 
     def _expect(self, expected: str, find: Callable[[], _T]) -> _T:
         for _ in self._client.attempts():

@@ -4,6 +4,8 @@ import re
 import runpy
 import subprocess
 import sys
+import tomllib
+from importlib import import_module
 from unittest.mock import patch
 
 import pytest
@@ -42,7 +44,33 @@ def test_both_kinds_of_user_task_are_completed(flowplane, tmp_path, native):
 
     instance.assert_completed()
     instance.assert_variables(signed=True)
+    assert instance.path.count("sign") == 2
     other.assert_waiting_at("sign")
+
+
+@pytest.mark.parametrize("items", [[], "no list"])
+def test_a_multi_instance_activity_without_items_is_reached(flowplane, tmp_path, items):
+    (tmp_path / "a.bpmn").write_bytes(b.process(b.start(), b.user_task("sign", loop=b.loop("=items"))))
+    flowplane.deploy(tmp_path / "a.bpmn")
+    instance = flowplane.start("process", {"items": items})
+
+    with pytest.raises(AssertionError, match="not to reach sign"):
+        instance.assert_not_reached("sign")
+    if items:
+        instance.assert_waiting_at("sign")
+
+
+def test_a_deployment_returns_its_warnings(flowplane, tmp_path):
+    for job_type, warned in (("post", []), ("io.camunda:slack:1", ["post"])):
+        (tmp_path / "a.bpmn").write_bytes(b.process(b.start(), b.service_task("post", job_type)))
+
+        assert [it["elementId"] for it in flowplane.deploy(tmp_path / "a.bpmn")] == warned
+
+
+def test_the_entry_point_names_the_module_with_the_fixtures():
+    (module,) = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["entry-points"]["pytest11"].values()
+
+    assert {"flowplane", "flowplane_url"} <= set(vars(import_module(module)))
 
 
 def test_each_assertion_can_fail(engine):
