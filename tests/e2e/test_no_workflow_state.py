@@ -198,7 +198,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         call_webhook(variables, canaries["request text"])
         view.export()
         view.read_kafka()
-        view.repair()
+        view.repair(SampleShop(variables))
         view.alert()
         as_of = mark_time()
         with stack.without("worker", "clock", "watch"):

@@ -9,6 +9,7 @@ from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from tests.closing.steps import unzip
 from tests.e2e import monitor_requests
+from tests.e2e.connector_call import call_with_secret
 from tools.scratch import free_port
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
@@ -148,7 +149,7 @@ class ViewRequests:
         self._customer.request("DELETE", grant)
         assert operator.request("GET", instance).status_code == 403
 
-    def repair(self):
+    def repair(self, shop):
         """Run repairs that leave the incident open."""
         text, selected = self._names["request_text"], {"instances": [self.instance_key]}
         wanted = {"process": self._names["process_id"], "variable": [f"order.customer = {self._names['variable']}"]}
@@ -164,7 +165,7 @@ class ViewRequests:
         self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
         self._use_controls(text)
-        self._use_connectors(text)
+        self._use_connectors(shop, text)
         self._erase(text)
         self.expect(200, "POST", "rebuild")
 
@@ -205,7 +206,7 @@ class ViewRequests:
                 raise
             return None
 
-    def _use_connectors(self, text):
+    def _use_connectors(self, shop, text):
         secret = self._names["export_credentials"]
         self.expect(400, "PATCH", "connectors", {"is_enabled": text})
         assert self.submit("connectors/off")
@@ -214,8 +215,18 @@ class ViewRequests:
         self.expect(204, "PUT", "secrets/{request_text}", {"value": secret})
         assert self.submit("secrets/new", name=text, value=secret)
         assert text in self._customer.page(self._address("connectors"))
+        # A running instance would change what the test counts.
+        self._wait_for_completion(call_with_secret(shop, text, secret))
         assert self.submit("secrets/{request_text}/delete")
         self.expect(404, "DELETE", "secrets/{request_text}")
+
+    def _wait_for_completion(self, key):
+        address = self._address("instances?state=completed")
+
+        def is_listed():
+            return f'"{key}"' in self._customer.request("GET", address).text or None
+
+        wait_for(is_listed, seconds=60, what="The instance's end")
 
     def _use_controls(self, text):
         self.expect(200, "POST", "processes/{process_id}/pause")

@@ -1,0 +1,38 @@
+"""Sends canaries through a REST connector, to a receiver that sends them back."""
+
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+_MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+  xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"><process id="calling" isExecutable="true">
+  <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="call"/>
+  <serviceTask id="call"><extensionElements>
+    <zeebe:taskDefinition type="io.camunda:http-json:1"/>
+    <zeebe:ioMapping>
+      <zeebe:input target="method" source="POST"/>
+      <zeebe:input target="url" source="http://127.0.0.1:{port}/{text}"/>
+      <zeebe:input target="body" source="{text}"/>
+    </zeebe:ioMapping>
+    <zeebe:taskHeaders><zeebe:header key="resultVariable" value="result"/></zeebe:taskHeaders>
+  </extensionElements></serviceTask>
+</process></definitions>"""
+
+
+class _Echo(BaseHTTPRequestHandler):
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["content-length"]))
+        self.server.received = (self.path, body.decode())
+        self.send_response(200)
+        self.send_header("content-length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def call_with_secret(shop, name, value):
+    """Send a stored secret's name and value in a URL and a body. Return the key of the instance, which then ends."""
+    with HTTPServer(("127.0.0.1", 0), _Echo) as server:
+        server.timeout, server.received = 120, ()
+        shop.deploy(_MODEL.format(port=server.server_port, text=name + "/{{secrets." + name + "}}").encode())
+        key = shop.start("calling")
+        server.handle_request()
+    assert [f"{name}/{value}" in it for it in server.received] == [True, True]
+    return key
