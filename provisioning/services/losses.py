@@ -24,6 +24,8 @@ _SETTINGS_STAY = (
     "were deleted. Sources do not read their records again."
 )
 _PAUSED = "A copy’s webhooks, exports and Kafka sources are paused until you resume them."
+_SECRETS_STAY = "The cluster keeps its current secrets. Changed or deleted ones do not come back."
+_SECRETS_COPIED = "The copy gets the backup’s secrets. Its connectors are off until you switch them on."
 _CONVERSION_PAUSE = (
     "Commands, jobs, timers and the view pause while the data is copied to the new nodes, which takes longer with "
     "more data."
@@ -55,10 +57,11 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
         case OperationKind.DELETE if supports(row.release_id, Feature.VIEW):
             return Losses(_describe_deletion(row, steps))
         case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
-            return Losses(_describe_restore(row))
+            secrets = (_SECRETS_STAY,) if supports(row.release_id, Feature.CONNECTORS) else ()
+            return Losses((*_describe_restore(row), *secrets))
         case OperationKind.CREATE if row.data_source_id is not None:
             lost = (
-                (_PAUSED,)
+                (_PAUSED, _SECRETS_COPIED)
                 if _restores_history(row)
                 else (f"The copy lacks the original’s {_VIEW_DATA}.", _RUNNING_INSTANCES)
             )

@@ -26,7 +26,7 @@ _SETTINGS_LOST: Final = (
 )
 _NOT_OPENED: Final = (
     "The backup's settings cannot be opened",
-    "Another key has sealed its monitors, webhooks, exports or sources. The instances were restored.",
+    "Another key has sealed its monitors, webhooks, exports, sources or secrets. The instances were restored.",
     "Create them again, or ask an operator to add the earlier sealing key, and restore into a new cluster.",
 )
 _NOT_COPIED: Final = (

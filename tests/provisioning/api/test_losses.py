@@ -78,6 +78,8 @@ def test_previews_announce_no_loss_of_what_the_backup_has(api, alice, cluster):
     restore = client.post(f"{CLUSTERS}/{cluster.pk}/restore-backup?dry_run=true", {"backup": backup}, format="json")
     copy = client.post(f"{CLUSTERS}?dry_run=true", cluster_body(name="copy", from_backup=backup), format="json")
     assert "history goes back to the restored time" in restore.json()["warnings"][0]
+    assert "keeps its current secrets" in restore.text
+    assert "secrets. Its connectors are off" in copy.text
     assert "paused until you resume" in copy.json()["warnings"][0]
     assert client.delete(f"{CLUSTERS}/{cluster.pk}?dry_run=true").json()["warnings"] == []
 
