@@ -140,6 +140,11 @@ def extensions(xml: XmlElement, *path: str) -> Iterator[XmlElement]:
     return found
 
 
+def read_properties(xml: XmlElement) -> dict[str, str]:
+    """Return an element's `zeebe:properties`. Of two with one name, the last counts."""
+    return {attribute(it, "name"): attribute(it, "value") for it in extensions(xml, "properties", "property")}
+
+
 def extension(xml: XmlElement, *path: str) -> XmlElement | None:
     """Return the first of the extension elements that `extensions` returns."""
     return next(extensions(xml, *path), None)

@@ -46,19 +46,13 @@ _KNOWN: Final = {
 
 def read_webhook(xml: XmlElement) -> dict[str, str] | None:
     """Return an element's settings that are not empty, by today's names without "inbound.", if it is a webhook."""
-    properties = _read_properties(xml)
+    properties = {name: it for name, it in document.read_properties(xml).items() if it not in ("", "=")}
     if properties.get("inbound.type") != WEBHOOK_TYPE:
         return None
     # A team's own properties have no prefix either.
     names = {it: it.removeprefix("inbound.") for it in properties if it.startswith(("inbound.", "auth."))}
     names = {it: it for it in properties if it in _KNOWN} | names
     return {_EARLIER_NAMES.get(name, name): properties[it] for it, name in names.items()}
-
-
-def _read_properties(xml: XmlElement) -> dict[str, str]:
-    found = document.extensions(xml, "properties", "property")
-    values = {document.attribute(it, "name"): document.attribute(it, "value") for it in found}
-    return {name: value for name, value in values.items() if value not in ("", "=")}
 
 
 def find_message_reference(xml: XmlElement) -> str:

@@ -112,7 +112,7 @@ def _check_connectors(warnings: Warnings, owner: XmlElement) -> None:
                 "It gets {{secrets.NAME}} as text, and must fill in its own secrets"
             )
             warnings.add(owner, WarningCode.NEEDS_WORKER, text)
-    inbound = _read_property(owner, "inbound.type")
+    inbound = document.read_properties(owner).get("inbound.type")
     if inbound and inbound not in _BUILT_IN_CONNECTORS:
         instead = "publish the message" if _has_message(owner) else "start the instance"
         text = (
@@ -124,11 +124,6 @@ def _check_connectors(warnings: Warnings, owner: XmlElement) -> None:
         warnings.add(owner, WarningCode.CONNECTOR_SETTING, text)
 
 
-def _read_property(owner: XmlElement, name: str) -> str:
-    properties = document.extensions(owner, "properties", "property")
-    return next((document.attribute(it, "value") for it in properties if document.attribute(it, "name") == name), "")
-
-
 def _has_listeners(owner: XmlElement) -> bool:
     return document.extension(owner, "executionListeners", "executionListener") is not None
 
@@ -136,7 +131,7 @@ def _has_listeners(owner: XmlElement) -> bool:
 def _list_overruled(owner: XmlElement) -> Iterator[str]:
     """Describe settings that are in their right place, but have no effect on such an element."""
     kind, form = document.kind(owner), document.extension(owner, "formDefinition")
-    if _read_property(owner, "publicAccess") == "true":
+    if document.read_properties(owner).get("publicAccess") == "true":
         yield "has a public form, but no public page is served: start instances from your own application"
     if kind == "startEvent" and form is not None and document.attribute(form, "formKey"):
         yield "has an embedded form, which is not served: deploy the form as a file, and link it"

@@ -5,17 +5,15 @@ from __future__ import annotations
 from contextlib import suppress
 from functools import cached_property
 from http import HTTPStatus
-from io import BytesIO
 from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import parse_qsl
-
-from multipart import MultipartParser, parse_options_header
 
 from flowplane_engine.bpmn.connector_expressions import evaluate
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.feel import EvaluationError, decode_json
 from flowplane_engine.http_connectors import content
 from flowplane_engine.http_connectors.errors import Unusable
+from flowplane_engine.support.form_data import read_parts
 
 if TYPE_CHECKING:
     from flowplane_engine.contract.protocol import InboundRequest
@@ -51,7 +49,7 @@ class HookCall:
         if not body:
             return {}
         if kind == content.MULTIPART:
-            return self._read_parts(parse_options_header(content_type)[1].get("boundary", ""))
+            return self._read_parts(content_type)
         value = content.decode_body(body, content_type)
         if isinstance(value, str) and kind == "application/json":
             with suppress(EvaluationError):
@@ -59,18 +57,14 @@ class HookCall:
             raise Refused("The body is not valid JSON.")
         return _read_form(value) if kind == content.FORM and isinstance(value, str) else value
 
-    def _read_parts(self, boundary: str) -> Json:
-        size = len(self.request.body)
-        try:
-            # No part may reach the disk.
-            parser = MultipartParser(
-                BytesIO(self.request.body), boundary, part_limit=_MAX_PARTS, spool_limit=size, memory_limit=size
-            )
-            parts = parser.parts()
-        except (ValueError, LookupError):
-            raise Refused(f"The body is not valid multipart/form-data with at most {_MAX_PARTS} parts.") from None
-        self.files = [content.FilePart(it.filename, it.raw, it.content_type) for it in parts if it.filename]
-        return {it.name: it.raw.decode(errors="replace") for it in parts if not it.filename}
+    def _read_parts(self, content_type: str) -> Json:
+        parts = read_parts(content_type, self.request.body, "The Content-Type needs a boundary.", Refused, _MAX_PARTS)
+        self.files = [
+            content.FilePart(it.filename, bytes(data), it.content_type or "application/octet-stream")
+            for it, data in parts
+            if it.filename
+        ]
+        return {str(it.name): str(data, errors="replace") for it, data in parts if not it.filename}
 
     @property
     def original(self) -> Json:

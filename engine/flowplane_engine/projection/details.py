@@ -53,7 +53,7 @@ def store_details(
             *_describe_job(element),
             flows.get(element.id),
             messages.get(element.index),
-            *_read_properties(xml),
+            *_describe_properties(xml),
             first_step + (element.start or element).index,
             _describe_condition(element),
         )
@@ -83,10 +83,7 @@ def _describe_condition(element: Element) -> str | None:
     return json.dumps({"expression": condition.expression.text, "events": events})
 
 
-def _read_properties(xml: XmlElement) -> tuple[str, str | None]:
-    properties = {
-        document.attribute(it, "name"): document.attribute(it, "value")
-        for it in document.extensions(xml, "properties", "property")
-    }
+def _describe_properties(xml: XmlElement) -> tuple[str, str | None]:
+    properties = document.read_properties(xml)
     tools = {name: value for name, value in properties.items() if name.startswith("io.camunda.tool:")}
     return json.dumps(tools), properties.get("inbound.type")

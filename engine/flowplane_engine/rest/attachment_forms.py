@@ -13,8 +13,8 @@ import msgspec
 
 from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.rest.bodies import Body, Int64, read_body
-from flowplane_engine.rest.form_data import read_parts
 from flowplane_engine.rpc.http import HttpError
+from flowplane_engine.support.form_data import read_parts
 from flowplane_engine.support.times import to_ms
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ def read_files(request: RestRequest, file_part: str, metadata_part: str) -> list
     if not request.content_type.lower().startswith("multipart/form-data"):
         raise HttpError(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, how_to_send)
     files, described = [], []
-    for part, content in read_parts(request.content_type, request.content, how_to_send):
+    for part, content in read_parts(request.content_type, request.content, how_to_send, invalid_argument):
         if (name := str(part.name).removesuffix("[]")) == file_part:
             files.append((part, content))
         elif name == metadata_part:

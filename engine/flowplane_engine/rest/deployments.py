@@ -12,8 +12,8 @@ from flowplane_engine.gateway.own_protocol import Found, Lookup
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.gateway.warnings import take_warnings
 from flowplane_engine.rest.bodies import Body
-from flowplane_engine.rest.form_data import read_parts
 from flowplane_engine.rpc.http import HttpResponse
+from flowplane_engine.support.form_data import read_parts
 
 if TYPE_CHECKING:
     from flowplane_engine.rest.request import RestHandler, RestRequest, RestRoutes
@@ -26,7 +26,7 @@ _NO_MODELS: Final = dict.fromkeys(
 
 async def _deploy(request: RestRequest) -> dict[str, Any]:
     deployment = gateway.DeployResourceRequest()
-    for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND):
+    for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND, invalid_argument):
         if part.name == "tenantId":
             deployment.tenantId = str(content, errors="replace")
         elif part.name in ("resources", "resources[]"):

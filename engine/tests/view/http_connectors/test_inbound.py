@@ -45,6 +45,10 @@ def test_bodies_of_each_kind_become_variables(client):
     assert [it.status_code for it in refused] == [400, 400, 404, 405, 413]
     client.deploy(echo(resultExpression="={a: request.body.a, name: documents[1].metadata.fileName}"))
     assert client.hook("echo", data={"a": "b"}, files={"f": ("c.txt", b"d")}).json() == {"a": "b", "name": "c.txt"}
+    latin = b'--x\r\nContent-Disposition: form-data; name="f"; filename="\xfc.txt"\r\n\r\nd\r\n--x--\r\n'
+    form = {"content-type": "multipart/form-data; boundary=x"}
+    assert client.hook("echo", content=latin, headers=form).json()["name"] == "ü.txt"
+    assert client.hook("echo", content=latin[:-9], headers=form).status_code == 400
 
 
 def test_verification_and_activation_come_before_any_instance(client):
