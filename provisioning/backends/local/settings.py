@@ -21,7 +21,8 @@ class LocalSettings:
         releases: the engine releases that are installed, and the program that runs a node of each.
         engine_user: the account engines run as; needs root. None runs them as the invoking user.
         memory_budget_mib: the total that engines may reserve. None uses the machine's available memory.
-        private_networks: those that webhooks, exports and sources may reach besides public ones.
+        private_networks: those that webhooks, exports, sources and connectors may reach besides public ones.
+            Connectors let tenants read the responses.
         log_server_program: the operator's own nats-server. If empty, each release runs the one that it came with.
         address: the host name at which clients reach the engines.
         store: the backup store, or None if the region has none.
