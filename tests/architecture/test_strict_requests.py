@@ -9,7 +9,7 @@ from drf_spectacular.generators import SchemaGenerator
 from tests.architecture.conftest import fingerprint_rows
 from tests.architecture.routes import all_routes
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 
 @pytest.fixture(scope="module")
@@ -48,14 +48,12 @@ def assert_rejected(api, alice):
     return check
 
 
-@pytest.mark.product
 def test_an_undocumented_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
         for name in {"dryRun", "dry_run", "format"} - known.keys():
             assert_rejected(name, method, f"{address}?{name}=true")
 
 
-@pytest.mark.product
 def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
         for name in (name for name, location in known.items() if location == "query"):

@@ -16,6 +16,8 @@ from flowplane.command.export import adapt_unit
 from flowplane.command.product import SETTINGS_PAGE
 from flowplane.command.subcommands import SUBCOMMANDS
 
+pytestmark = pytest.mark.product
+
 
 def flowplane(*arguments: str | Path, cwd: Path = CHECKOUT, **variables: str) -> tuple[int, str]:
     argv = [sys.executable, "-m", "flowplane", *arguments]

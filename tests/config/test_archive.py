@@ -21,6 +21,8 @@ from config import archive
 from config.archive import CHUNK_BYTES, InstallationBackupError
 from tests.config.archives import DUMP, KEY, OTHER_KEY, SECRETS, chunks, exhaust, make_manifest, read, write
 
+pytestmark = pytest.mark.product
+
 ROOT = Path(__file__).parents[2]
 
 
@@ -81,7 +83,6 @@ def test_standard_tools_can_unpack_the_file(tmp_path: Path, intact: bytes) -> No
     assert (tmp_path / "secrets/secret_key").read_bytes() == SECRETS["secret_key"]
 
 
-@pytest.mark.product
 def test_memory_does_not_grow_with_the_dump(tmp_path: Path) -> None:
     script = (
         "import resource\n"

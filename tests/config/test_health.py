@@ -33,7 +33,7 @@ from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 
 @pytest.fixture

@@ -16,6 +16,8 @@ from tests.console.pages import page
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.rows import make_backup, make_healthy
 
+pytestmark = pytest.mark.product
+
 
 def request(name, **fields):
     return ClusterRequest(name, "dev", REGION, "small", "next", CURRENT_RELEASE, **fields)

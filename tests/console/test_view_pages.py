@@ -20,7 +20,7 @@ from tools.scratch import free_port
 
 __all__ = ["view_engine"]
 
-pytestmark = pytest.mark.engine
+pytestmark = [pytest.mark.product, pytest.mark.engine]
 
 LISTS = ("overview", "attention", "processes", "instances", "jobs", "timers", "subscriptions", "messages", "repairs")
 MARKUP = "<script>alert(1)</script>"

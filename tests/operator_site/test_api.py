@@ -32,7 +32,7 @@ from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import OPERATOR
 from tests.provisioning.rows import make_fleet_upgrade
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 REASON = {"reason": "Sends spam."}
 BODIES = {"resize": REASON | {"plan_type": "x"}, "upgrade": REASON | {"release": "x"}, "retry": {}, "cancel": {}}

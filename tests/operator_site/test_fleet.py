@@ -26,7 +26,7 @@ from tests.operator_site.pages import page
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.helpers import create_healthy, reconcile_now, reconcile_until_idle, reloaded
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 
 def sections(site):

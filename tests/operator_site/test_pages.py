@@ -26,7 +26,7 @@ from tests.operator_site.pages import initial_form_data, make_orphan, page, subm
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import put_on_former_engine
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 
 def test_operators_use_the_regular_sign_in_page(client: WebClient) -> None:

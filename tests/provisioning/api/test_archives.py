@@ -34,7 +34,7 @@ from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import create_backup, create_healthy, reconcile_until_idle, reloaded
 from tests.provisioning.rows import make_backup, put_on_former_engine
 
-pytestmark = pytest.mark.django_db
+pytestmark = [pytest.mark.product, pytest.mark.django_db]
 Api = Callable[[Person], APIClient]
 Ago = Callable[..., datetime]
 # A count that appears nowhere else.

@@ -26,7 +26,7 @@ from tests.views import view_engine
 
 __all__ = ["view_engine"]
 
-pytestmark = [pytest.mark.django_db, pytest.mark.engine]
+pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
 
 ROUTES = [f"{route.method} {route.fill('{}')}" for route in contract.ROUTES.values()]
 DOCUMENTED = "/api/v1/clusters/{cluster_id}/view/"
@@ -81,7 +81,6 @@ def events():
     return list(found.values_list("action", "changes"))
 
 
-@pytest.mark.product
 def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, view_engine, process):
     key = view_engine.start(process)
     view_engine.start(process)

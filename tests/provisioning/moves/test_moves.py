@@ -33,6 +33,8 @@ from tests.provisioning.helpers import (
 )
 from tests.provisioning.moves.conftest import clear_remains, run_until, serves
 
+pytestmark = pytest.mark.product
+
 
 class Crash(BaseException):
     pass

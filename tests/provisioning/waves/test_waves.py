@@ -30,6 +30,8 @@ from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import reconcile_now, reloaded
 from tests.provisioning.waves.fleet import Fleet, control, latest, start, touched
 
+pytestmark = pytest.mark.product
+
 DAY = timedelta(days=1)
 
 
@@ -47,7 +49,6 @@ def observing(fleet):
     return fleet
 
 
-@pytest.mark.product
 def test_a_good_release_is_rehearsed_and_reaches_one_wave_after_the_other(fleet):
     start()
     assert (fleet.run().wave, touched()) == (0, set())
