@@ -86,6 +86,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     view_engine.start(process)
     view_engine.fail_job(process)
     view_engine.command("messages/publication", {"name": "paid", "correlationKey": "other", "timeToLive": 600_000})
+    view_engine.command("documents", files={"file": ("receipt.txt", b"paid")})
     wait_until(lambda: read(client, f"{view}/stalls")["items"] and read(client, f"{view}/job-types")["items"])
     done = repair(client, view, {"type": "set_variables", "variables": {"paid": True}}, instances=[key])
     definition_key = read(client, f"{view}/instances/{key}")["definition_key"]
