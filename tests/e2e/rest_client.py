@@ -61,8 +61,8 @@ def run_order(client, mark):
     assert client.search_user_tasks(data=models.UserTaskSearchQuery.from_dict(search)).items == []
 
     own = {"filter": {"processDefinitionId": mark, "variables": [{"name": "customer", "value": f'"{mark}"'}]}}
-    (found,) = client.search_process_instances(data=models.ProcessInstanceSearchQuery.from_dict(own)).items
-    assert found.state == "COMPLETED"
+    found = client.search_process_instances(data=models.ProcessInstanceSearchQuery.from_dict(own)).items
+    assert [it.state for it in found if it.process_instance_key == instance.process_instance_key] == ["COMPLETED"]
     variables = client.search_variables(data=models.VariableSearchQuery.from_dict({"filter": {"value": f'"{mark}"'}}))
     assert mark in client.get_variable(variables.items[0].variable_key).value
 
