@@ -15,6 +15,7 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.record import find_running
+from provisioning.services import store_cleanup
 from tests.e2e.stack import TIMEOUT_SECONDS
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.tokens import EngineClient
@@ -95,14 +96,23 @@ def mark_time():
     return now.isoformat(timespec="milliseconds").replace("+00:00", "Z")
 
 
+def _advance_cleanups(stack, time):
+    due = "cleanup_due_at BETWEEN now() AND now() + %s"
+    with stack.superuser() as database:
+        database.execute(f"UPDATE provisioning_cluster SET cleanup_due_at = now() WHERE {due}", [time])
+
+
 def run_periodic_tasks(stack):
     """Restart the clock process, which runs all periodic tasks at startup."""
     stack.supervisor.stop(("clock",))
+    # A cleanup that was cut off would keep its claim for longer than a test waits.
+    _advance_cleanups(stack, store_cleanup.CLAIM_TTL)
     stack.supervisor.start(("clock",))
 
 
 def await_cleanup(stack, is_done):
     def probe():
+        _advance_cleanups(stack, store_cleanup.WAIT_INTERVAL)
         try:
             return is_done() or None
         except FileNotFoundError:  # the cleanup has deleted a folder while it was listed

@@ -18,6 +18,8 @@ def node(tmp_path_factory, tls_server):
         yield node
         assert " ERROR " not in node.errors
         assert SECRET not in node.errors
+        # After a kill, the log's server would still be renaming files.
+        assert node.stop() == 0
     files = [it.name for it in folder.rglob("*") if it.is_file() and SECRET.encode() in it.read_bytes()]
     assert files == ["secrets.json"]
 
