@@ -47,7 +47,7 @@ def test_a_broken_release_fails_its_rehearsal_and_a_good_one_completes_and_rolls
         return all(it.healthy()["release"] == release for it in (first, second))
 
     canary = f"canary-{uuid4().hex}"
-    marked = PROCESS.decode().replace('"waiting"', f'"{canary}"').replace('"work"', f'"{canary}"').encode()
+    marked = PROCESS.decode().replace('"waiting"', f'"{canary}"').replace('"work"', f'"{canary}-work"').encode()
     with (
         monitor_redis(stack.home) as tasks,
         running_cluster(stack, stack.customer()) as first,
