@@ -1,0 +1,37 @@
+"""From sign-up to finished work in a real browser, without a terminal. The tests share a member and her cluster."""
+
+from __future__ import annotations
+
+import pytest
+
+from tests.e2e.page_checks import PageChecker
+from tools.screenshots.tour import BrowserUser, browser
+
+pytestmark = [pytest.mark.browser, pytest.mark.engine, pytest.mark.timeout(900)]
+
+
+@pytest.fixture(scope="module")
+def ada(stack):
+    with browser() as context:
+        ada = BrowserUser(context.pages[0], stack.public_url)
+        ada.sign_up()
+        ada.read_mail()
+        ada.confirm()
+        ada.create_organization("Lantern Books")
+        yield ada
+
+
+@pytest.fixture(scope="module")
+def cluster_id(ada):
+    ada.preview_cluster("shop")
+    cluster_id = ada.create_cluster()
+    ada.wait_for_phase("healthy")
+    return cluster_id
+
+
+@pytest.fixture
+def checker(ada):
+    checker = PageChecker(ada)
+    yield checker
+    errors, ada.errors = ada.errors, []
+    assert (checker.findings, errors) == ([], [])
