@@ -106,6 +106,7 @@ LABELS: dict[str, Label] = {
     Permission.WORKFLOWS_READ: Label("View workflows"),
     Permission.VARIABLES_READ: Label("View variables"),
     Permission.WORKFLOWS_WRITE: Label("Repair workflows"),
+    Permission.MODELS_WRITE: Label("Deploy and delete models"),
     Permission.AUDIT_READ: Label("View the audit trail"),
     Permission.BILLING_READ: Label("View usage, invoices and budgets"),
 }

@@ -22,6 +22,7 @@ class Permission(StrEnum):
     API_CREDENTIALS_WRITE = "api_credentials:write"
     WORKFLOWS_READ = "workflows:read"
     WORKFLOWS_WRITE = "workflows:write"
+    MODELS_WRITE = "models:write"
     VARIABLES_READ = "variables:read"
     AUDIT_READ = "audit:read"
     BILLING_READ = "billing:read"
@@ -59,6 +60,7 @@ _VIEWER = frozenset(
 _DEVELOPER = _VIEWER | {
     Permission.CLUSTERS_WRITE,
     Permission.CREDENTIALS_WRITE,
+    Permission.MODELS_WRITE,
     Permission.WORKFLOWS_WRITE,
     Permission.VARIABLES_READ,
 }
@@ -106,6 +108,7 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.WORKFLOWS_READ: "Read a cluster's processes, instances, incidents and repairs, without variables.",
     Permission.VARIABLES_READ: "Read the variables of instances, outside events and business keys, and search by them.",
     Permission.WORKFLOWS_WRITE: "Repair instances and set variables. Manage the view, webhooks, exports and monitors.",
+    Permission.MODELS_WRITE: "With workflows:write, deploy and delete processes, decisions and forms.",
     Permission.AUDIT_READ: "Read the audit trail.",
     Permission.BILLING_READ: "Read usage, invoices and budgets.",
 }

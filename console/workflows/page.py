@@ -102,6 +102,7 @@ class ViewPage:
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",
             "live": SafeString(' hx-swap-oob="true"' if self.is_refresh else ""),
             "tells_errors_apart": self.tells_errors_apart,
+            "may_deploy": Permission.MODELS_WRITE in self.actor.permissions,
             "may_erase": Permission.CLUSTERS_DELETE in self.actor.permissions,
             "may_repair": Permission.WORKFLOWS_WRITE in self.actor.permissions,
             "may_read_variables": Permission.VARIABLES_READ in self.actor.permissions,

@@ -36,6 +36,7 @@ def test_me_returns_the_caller_and_its_permissions(api: Any, bob: Person) -> Non
             "credentials:read",
             "credentials:write",
             "members:read",
+            "models:write",
             "organization:read",
             "variables:read",
             "workflows:read",
