@@ -131,7 +131,7 @@ class ViewChild:
     async def call(self, request: ClientRequest | InboundRequest | Presence | Appended, deadline: float) -> bytes:
         """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
         if isinstance(request, InboundRequest) or (isinstance(request, ClientRequest) and request.rest_route):
-            await asyncio.gather(*(it.log.wait_for_acknowledged() for it in self._node.replicas.values()))
+            await self._wait_for_acknowledged()
         while (channel := self._channel) is None:
             await self._is_connected.wait()
         if channel.unsent_bytes > _MAX_UNSENT_BYTES:
@@ -210,12 +210,20 @@ class ViewChild:
     async def _serve(self, content: bytes) -> bytes:
         match request := protocol.read_view_request(content):
             case protocol.Command():
-                head = HttpHead(request.method, request.path, content_type=request.content_type)
+                head = HttpHead(
+                    request.method,
+                    request.path,
+                    content_type=request.content_type,
+                    idempotency_key=request.idempotency_key,
+                )
                 try:
                     response = await self._services.commands(head)(request.body)
                 except HttpError as error:
                     response = error.describe(request.path)
                 return protocol.encode(Response(response.status, response.body))
+            case protocol.ReadProgress():
+                await self._wait_for_acknowledged()
+                return protocol.encode(self._describe_progress())
             case ReadModels():
                 return protocol.encode(read_models(self._node, request))
             case AppendEvents():
@@ -226,6 +234,9 @@ class ViewChild:
                 return protocol.encode(Appended(appended.stream, appended.position))
             case _:
                 return await self._services.documents.serve(request)
+
+    async def _wait_for_acknowledged(self) -> None:
+        await asyncio.gather(*(it.log.wait_for_acknowledged() for it in self._node.replicas.values()))
 
     def _describe_progress(self) -> Progress:
         node, resources = self._node, self._services.resources

@@ -263,12 +263,17 @@ class InboundRequest(msgspec.Struct, tag=True):
 
 
 class Command(msgspec.Struct, tag=True):
-    """A request to the engine's REST interface, which the view makes for a repair, a source or a connector."""
+    """A request to the engine's REST interface, which the view makes for a route, a repair, a source or a connector."""
 
     method: str
     path: str
     body: bytes
     content_type: str = ""
+    idempotency_key: str = ""
+
+
+class ReadProgress(msgspec.Struct, tag=True):
+    """Asks the node for a `Progress` that covers all acknowledged commands."""
 
 
 class Response(msgspec.Struct):
@@ -287,7 +292,7 @@ NodeRequest: TypeAlias = Progress | Presence | ClientRequest | InboundRequest | 
 _requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
-ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments | AppendEvents | ReadModels
+ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments | AppendEvents | ReadModels | ReadProgress
 _view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
 read_view_request = _view_requests.decode
 read_replica = msgspec.msgpack.Decoder(Replica).decode

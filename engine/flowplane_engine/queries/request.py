@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.queries.commands import NodeCommands
     from flowplane_engine.stalls.finder import StallFinder
     from flowplane_engine.stalls.stall import Stall
 
@@ -62,6 +63,7 @@ class ReadSide(Protocol):
     database: sqlite3.Connection
     settings: ViewSettings
     follower: Follower
+    commands: NodeCommands
     stalls: StallFinder
 
     def find_stalls(self, now: int | None) -> list[Stall]:

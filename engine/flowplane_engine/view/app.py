@@ -17,6 +17,7 @@ from flowplane_engine.http_connectors.settings import ConnectorSettings
 from flowplane_engine.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.monitors.monitors import Monitors
 from flowplane_engine.projection.follower import Follower
+from flowplane_engine.queries.commands import NodeCommands
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
 from flowplane_engine.replication.replicator import RETRY_SECONDS
@@ -54,11 +55,13 @@ class View:
         append_events: Callable[[bytes], Awaitable[Appended]] | None = None,
         *,
         read_models: Callable[[list[int]], Awaitable[Models]] | None = None,
+        catch_up: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        """`send_command` runs the commands of repairs and sources."""
+        """`send_command` runs the commands of routes, repairs and sources."""
         self._send_command = send_command
         self._replicator = replicator
         self._append_events = append_events
+        self.commands = NodeCommands(send_command, catch_up)
         self.database = database
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))

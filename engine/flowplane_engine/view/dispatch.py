@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
+import inspect
 import logging
 import sqlite3
 import time
+import types
 import zlib
 from contextlib import contextmanager
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 from urllib.parse import parse_qs, unquote
 
 import msgspec
@@ -28,7 +30,7 @@ from flowplane_engine.view.rest_routes import REST_ROUTES
 from flowplane_engine.view.routes import ROUTES
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Coroutine, Generator, Iterator
 
     from flowplane_engine.contract.protocol import ClientRequest
     from flowplane_engine.contract.types import Json
@@ -45,17 +47,51 @@ _TOO_LARGE: Final = "The answer would be too large. Ask for fewer items with lim
 
 
 def respond(view: View, call: ClientRequest) -> Response:
-    """Answer a client."""
+    """Answer a client, at a route that never waits."""
     try:
-        if call.rest_route:
-            return _respond_to_rest(view, call)
-        route, name = _find_route(call.http_method, call.target.partition("?")[0])
-        request = _read_request(view, call, name, checks_etag=route.checks_etag)
-        with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
-            result = route.run(request) or {}
-        return _describe_result(view, result)
+        return _respond_to_rest(view, call) if call.rest_route else _describe_result(view, _begin(view, call) or {})
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
+
+
+async def respond_later(view: View, call: ClientRequest) -> Response:
+    """Answer a client, at any route."""
+    if not sends_commands(call):
+        return respond(view, call)
+    try:
+        return _describe_result(view, await _limit_steps(view, _begin(view, call)) or {})
+    except Exception as error:  # noqa: BLE001 - the client always gets an answer
+        return _describe_error(error)
+
+
+def sends_commands(call: ClientRequest) -> bool:
+    """Return whether a request's handler waits for the node."""
+    route = None if call.rest_route else match_path(ROUTES, call.target.partition("?")[0])[0].get(call.http_method)
+    return route is not None and inspect.iscoroutinefunction(route.handler)
+
+
+def _begin(view: View, call: ClientRequest) -> Any:
+    route, name = _find_route(call.http_method, call.target.partition("?")[0])
+    request = _read_request(view, call, name, checks_etag=route.checks_etag)
+    with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
+        return route.run(request)
+
+
+@types.coroutine
+def _limit_steps(view: View, handler: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
+    """Limit the time between a handler's waits. During them, the limit would interrupt others who use the file."""
+    error: BaseException | None = None
+    while True:
+        with _limiting_time(view.database):
+            try:
+                awaited = handler.send(None) if error is None else handler.throw(error)
+            except StopIteration as end:
+                return end.value
+        try:
+            error = None
+            yield awaited
+        except BaseException as thrown:  # noqa: BLE001 - the handler gets it, above all a cancellation
+            error = thrown
 
 
 async def count_events(view: View, appended: Appended) -> Counted:

@@ -25,7 +25,7 @@ from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
-from flowplane_engine.view.dispatch import count_events, respond
+from flowplane_engine.view.dispatch import count_events, respond_later, sends_commands
 from flowplane_engine.view.restored_history import open_history
 from flowplane_engine.view.startup import PATIENCE_SECONDS, start_view
 
@@ -45,6 +45,8 @@ _POLL_SECONDS: Final = 0.01
 _MIRROR_SECONDS: Final = 1.0
 _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60
+_NOT_STORED: Final = "The log servers cannot store the change now."
+_UNCONFIRMED: Final = "The engine has not confirmed the request, which may have taken effect. Check it later."
 
 
 class ViewProcess:
@@ -147,6 +149,7 @@ class ViewProcess:
             replicator,
             self._append_events,
             read_models=self._read_models,
+            catch_up=self._catch_up,
         )
 
     def _follow(self, progress: Progress | None) -> Progress:
@@ -226,8 +229,8 @@ class ViewProcess:
     async def _respond(self, view: View, request: ClientRequest) -> Response:
         """Acknowledge a change only when a majority of the log servers has it."""
         if request.method == "GET":
-            return respond(view, request)
-        outcome = "Nothing was changed. Try again soon."
+            return await self._respond_in_time(view, request)
+        problem = f"{_NOT_STORED} Nothing was changed. Try again soon."
         with suppress(TimeoutError):
             async with asyncio.timeout(request.deadline - time.monotonic()):
                 # The log servers may have newer settings than those that the change would build on.
@@ -235,13 +238,32 @@ class ViewProcess:
                     await self._replicator.confirm()
                 if self._progress.sealed_for:
                     return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=SEALED_REASON, title="UNAVAILABLE")
-                response = respond(view, request)
+                if is_command := sends_commands(request):
+                    problem = _UNCONFIRMED
+                response = await respond_later(view, request)
                 if response.status < HTTPStatus.BAD_REQUEST:
-                    outcome = "It is in effect, but a restart may undo it. Check it later."
+                    problem = f"{_NOT_STORED} It is in effect, but a restart may undo it. Check it later."
                     await self._replicator.confirm()
+                    if is_command:
+                        await self._show_result(request)
                 return response
-        detail = f"The log servers cannot store the change now. {outcome}"
-        return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail, title="UNAVAILABLE")
+        return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=problem, title="UNAVAILABLE")
+
+    async def _respond_in_time(self, view: View, request: ClientRequest) -> Response:
+        with suppress(TimeoutError):
+            async with asyncio.timeout(request.deadline - time.monotonic()):
+                return await respond_later(view, request)
+        return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The engine was too slow. Try again soon.")
+
+    async def _show_result(self, request: ClientRequest) -> None:
+        """The client's next page should have what it did, but a lag must not turn a success into a failure."""
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._catch_up(), min(_CATCH_UP_SECONDS, request.deadline - time.monotonic() - 1))
+
+    async def _catch_up(self) -> None:
+        reply = await self._channel.request(protocol.encode(protocol.ReadProgress()))
+        self._follow(msgspec.msgpack.decode(reply, type=Progress))
+        await self._started.result().follower.catch_up()
 
     async def _ask_for_documents(self, request: ReadDocuments | WriteDocuments) -> Replica | None:
         reply = await self._channel.request(protocol.encode(request))

@@ -1,5 +1,6 @@
 """Plays processes on the engine with a simulated clock, and asks a view of its events."""
 
+import asyncio
 import json
 from types import NoneType, UnionType
 from urllib.parse import urlencode
@@ -12,7 +13,7 @@ from flowplane_engine.projection.database import open_database
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
-from flowplane_engine.view.dispatch import respond
+from flowplane_engine.view.dispatch import respond, respond_later, sends_commands
 from flowplane_engine.view.routes import ROUTES
 from tests.core.scenario import NOON, Scenario
 
@@ -65,7 +66,7 @@ class ViewScenario(Scenario):
         target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
         call = ClientRequest(method, target, content, scopes)
         call.set_precondition(if_match)
-        response = respond(self.view, call)
+        response = asyncio.run(respond_later(self.view, call)) if sends_commands(call) else respond(self.view, call)
         if response.status == 200 and scopes is None:
             check_type(match_path(ROUTES, path)[0][method], json.loads(response.body))
         return response
