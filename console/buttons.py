@@ -31,6 +31,10 @@ _CLUSTER_BUTTONS = {
     Change.REVOKE_ACCESS: ("act-revoke", "Revoke access", "cluster_revoke-access", ""),
     Change.DELETE: ("act-delete", "Delete", "cluster_delete", _DANGER),
 }
+_SIZE_BUTTONS = {
+    **{change: _CLUSTER_BUTTONS[change] for change in (Change.RESIZE, Change.UPGRADE, Change.DOWNGRADE)},
+    Change.MOVE: ("act-move", "Move to another region", "cluster_move", ""),
+}
 _FORMER_ENGINE_BUTTONS = {
     Change.STOP_FORMER: ("act-stop-former", "Stop the former engine", "cluster_stop-former-engine", _DANGER),
     Change.DELETE_FORMER: ("act-delete-former", "Delete old data", "cluster_delete-former-data", _DANGER),
@@ -69,12 +73,21 @@ def may_request(detail: ClusterDetail, actor: Actor, change: Change) -> bool:
 
 def for_cluster(detail: ClusterDetail, actor: Actor) -> list[Button]:
     """Return the buttons of a cluster's overview. One query."""
+    return _with_choice(_CLUSTER_BUTTONS, detail, actor)
+
+
+def for_size_and_release(detail: ClusterDetail, actor: Actor) -> list[Button]:
+    """Return the buttons that change a cluster's size, release or region. One query."""
+    return _with_choice(_SIZE_BUTTONS, detail, actor)
+
+
+def _with_choice(table: dict[Change, tuple[str, str, str, str]], detail: ClusterDetail, actor: Actor) -> list[Button]:
     has_choice = {
         Change.UPGRADE: detail.upgrades,
         Change.DOWNGRADE: detail.downgrades,
         Change.RESIZE: selectors.sizes_for(detail.row),
     }
-    table = {change: entry for change, entry in _CLUSTER_BUTTONS.items() if has_choice.get(change, True)}
+    table = {change: entry for change, entry in table.items() if has_choice.get(change, True)}
     return _for_changes(table, detail, actor)
 
 

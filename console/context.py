@@ -6,7 +6,7 @@ from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
 from datetime import tzinfo
-from functools import cached_property, partial
+from functools import partial
 from typing import Any
 
 from django.conf import settings
@@ -18,7 +18,8 @@ from django.utils.functional import SimpleLazyObject
 
 from billing.selectors.arrears import load_arrears_notice
 from console.manual.topics import help_url
-from console.navigation import Link, account_links, organization_links
+from console.navigation.links import Link, Navigation
+from console.navigation.tables import ACCOUNT_TABS
 from console.times import zone_named
 from provisioning import selectors as fleet
 from provisioning.selectors.service_notices import NoticeDetail, current_notices, public_notices
@@ -57,12 +58,6 @@ class PageFrame:
                 scope(organization_id=self.actor.organization_id)
             return current_notices(self.actor)
 
-    @cached_property
-    def navigation(self) -> Sequence[Link]:
-        """The organization's pages that the user's role can access."""
-        match = self._request.resolver_match
-        return organization_links(self.actor, match.url_name or "" if match and match.namespace == "console" else "")
-
     @property
     def help_url(self) -> str:
         """The page of the manual that explains this one."""
@@ -71,8 +66,8 @@ class PageFrame:
 
     @property
     def account_links(self) -> Sequence[Link]:
-        """The pages of the user's own account."""
-        return account_links(self._request)
+        """The tabs of the user's own account."""
+        return Navigation(ACCOUNT_TABS, self._request, self.actor).tabs()
 
     @property
     def clusters(self) -> Sequence[fleet.ClusterDetail]:

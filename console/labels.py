@@ -105,7 +105,7 @@ LABELS: dict[str, Label] = {
     Permission.CREDENTIALS_WRITE: Label("Manage cluster credentials"),
     Permission.WORKFLOWS_READ: Label("View workflows"),
     Permission.VARIABLES_READ: Label("View variables"),
-    Permission.WORKFLOWS_WRITE: Label("Repair workflows"),
+    Permission.WORKFLOWS_WRITE: Label("Act on workflows"),
     Permission.MODELS_WRITE: Label("Deploy and delete models"),
     Permission.AUDIT_READ: Label("View the audit trail"),
     Permission.BILLING_READ: Label("View usage, invoices and budgets"),

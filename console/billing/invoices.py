@@ -1,4 +1,4 @@
-"""The page of an invoice or a credit note."""
+"""The pages of invoices and credit notes."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from django.shortcuts import render
 from django.views.decorators.http import require_GET
 
 from billing.documents.einvoice import explain_missing_xml
-from billing.selectors.invoices import get_invoice
+from billing.selectors.invoices import get_invoice, list_invoices
 from billing.selectors.payments import load_payment_states
 from console.views.common import organization_page
 from tenants.actor import Actor
@@ -17,8 +17,15 @@ from tenants.actor import Actor
 
 @require_GET
 @organization_page
+def invoice_list(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """List the invoices and credit notes."""
+    return render(request, "console/billing/invoices.html", {"invoices": list_invoices(actor)})
+
+
+@require_GET
+@organization_page
 def invoice_page(request: HttpRequest, actor: Actor, invoice_id: UUID) -> HttpResponse:
-    """Show it with its lines, each of which opens to its usage and its price rule."""
+    """Show one with its lines, each of which opens to its usage and its price rule."""
     invoice = get_invoice(actor, invoice_id)
     context = {
         "invoice": invoice,

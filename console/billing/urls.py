@@ -8,6 +8,7 @@ from console.billing import budgets, details, downloads, invoices, payment, pric
 
 urlpatterns: list[URLPattern] = [
     path("usage", usage.usage, name="usage"),
+    path("invoices", invoices.invoice_list, name="invoices"),
     path("invoices/<uuid:invoice_id>", invoices.invoice_page, name="invoice"),
     path("payment", payment.payment_page, name="billing_payment"),
     path("payment/card", payment.enter_card, name="billing_card"),

@@ -1,4 +1,4 @@
-"""The page with a month's usage and the invoices."""
+"""The page with a month's usage."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from django.views.decorators.http import require_GET
 from billing.enums import Meter
 from billing.pricing.descriptions import METER_TITLES, describe_quantity
 from billing.selectors.budgets import find_budget
-from billing.selectors.invoices import list_invoices
 from billing.selectors.reports import report_usage
 from console.billing.cost_plot import STYLES, plot_cost
 from console.views.common import organization_page
@@ -41,6 +40,5 @@ def usage(request: HttpRequest, actor: Actor) -> HttpResponse:
             for cost in report.resources
         ],
         "gaps": [(names.get(gap.resource_id, "A cluster"), gap) for gap in report.gaps],
-        "invoices": list_invoices(actor),
     }
     return render(request, "console/billing/usage.html", context)

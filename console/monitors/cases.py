@@ -16,7 +16,7 @@ _ONLY = {"stuck": "Stuck cases", "has_returns": "Cases with a return"}
 
 
 @require_GET
-@view_page("monitors", Permission.VARIABLES_READ)
+@view_page(Permission.VARIABLES_READ)
 def case_list(page: ViewPage, monitor_id: str) -> HttpResponse:
     """List the cases, the one with the latest step first."""
     query, monitor = page.request.GET, page.query("monitors", monitor_id)
@@ -35,7 +35,7 @@ def case_list(page: ViewPage, monitor_id: str) -> HttpResponse:
 
 
 @require_GET
-@view_page("monitors", Permission.VARIABLES_READ)
+@view_page(Permission.VARIABLES_READ)
 def case(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Show a case's steps. Its key may be any text, so it is in the query."""
     if not (key := page.request.GET.get("key")):

@@ -16,7 +16,7 @@ from tenants.roles import Permission
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("monitors", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
     """Create a monitor, or with an id change one."""
     monitor = page.query("monitors", monitor_id) if monitor_id else {}
@@ -33,7 +33,7 @@ def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("monitors", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def monitor_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Confirm the deletion of a monitor."""
     if page.request.method == "POST":

@@ -14,14 +14,14 @@ from tenants.roles import Permission
 
 
 @require_GET
-@view_page("monitors")
+@view_page()
 def comparison(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Show how the cases fit the model, or why that is not known."""
     return _render(page, monitor_id, ModelForm())
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("monitors", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def model_upload(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Store a model, in place of an earlier one."""
     if page.request.method == "GET":  # a refused upload leaves the browser at this address
@@ -39,7 +39,7 @@ def model_upload(page: ViewPage, monitor_id: str) -> HttpResponse:
 
 
 @require_POST
-@view_page("monitors", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def model_delete(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Remove the model."""
     page.change("delete_monitor_model", monitor_id)

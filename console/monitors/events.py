@@ -15,7 +15,7 @@ from tenants.roles import Permission
 
 
 @require_GET
-@view_page("events")
+@view_page()
 def received_events(page: ViewPage) -> HttpResponse:
     """List the events, the newest first."""
     try:

@@ -17,7 +17,7 @@ _VARIANTS_PER_PAGE = "20"
 
 
 @require_GET
-@view_page("monitors")
+@view_page()
 def monitor_list(page: ViewPage) -> HttpResponse:
     """Show every monitor with its figures and its graph, or how to begin."""
     try:
@@ -32,7 +32,7 @@ def monitor_list(page: ViewPage) -> HttpResponse:
 
 
 @require_GET
-@view_page("monitors")
+@view_page()
 def graph(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Show a monitor's graph, the same as tables, and its returns. `hide` is a percentage of the cases."""
     monitor = page.query("monitors", monitor_id)
@@ -48,7 +48,7 @@ def graph(page: ViewPage, monitor_id: str) -> HttpResponse:
 
 
 @require_GET
-@view_page("monitors")
+@view_page()
 def variants(page: ViewPage, monitor_id: str) -> HttpResponse:
     """List a monitor's variants, the most frequent first."""
     monitor, cursor = page.query("monitors", monitor_id), page.request.GET.get("cursor")

@@ -34,7 +34,7 @@ def _service_notices(actor: Actor) -> Iterator[Notification]:
 def _clusters_with_alerts(actor: Actor) -> Iterator[Notification]:
     for row in notices.clusters_with_alerts(actor):
         url = reverse("console:view_attention", args=[row.pk])
-        yield Notification(f"attention/{row.pk}/{row.attention}", f"{row.name} needs attention", "waits", url)
+        yield Notification(f"attention/{row.pk}/{row.attention}", f"{row.name} has a problem", "waits", url)
 
 
 def _blocked_operations(actor: Actor) -> Iterator[Notification]:

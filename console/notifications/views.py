@@ -11,16 +11,23 @@ from django.views.decorators.http import require_GET, require_POST
 from console.navigation import organization_url
 from console.notifications.sources import notifications_for
 from console.views.common import organization_page
+from provisioning.selectors import cluster_names
+from provisioning.selectors.alerts import clusters_with_alert_mails
 from tenants import selectors, services
-from tenants.actor import Actor
+from tenants.actor import Actor, PrincipalKind
+from tenants.roles import Permission
 
 
 @require_GET
 @organization_page
 def notification_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List the notifications. The bell takes the list or only the count from this."""
-    template = "refresh" if "HX-Request" in request.headers else "page"
-    return render(request, f"console/notifications/{template}.html", _context(actor))
+    if "HX-Request" in request.headers:
+        return render(request, "console/notifications/refresh.html", _context(actor))
+    context = _context(actor)
+    if Permission.WORKFLOWS_READ in actor.permissions and actor.kind is PrincipalKind.PERSON:
+        context |= {"cluster_names": cluster_names(actor), "subscribed": clusters_with_alert_mails(actor)}
+    return render(request, "console/notifications/page.html", context)
 
 
 @require_POST

@@ -18,7 +18,7 @@ from django.utils.timesince import timesince
 
 from billing.pricing.money import format_money
 from common.errors import ControlPlaneError
-from console import buttons, navigation
+from console import buttons
 from console.assets import icon_shapes
 from console.audit_sentences import sentence_for
 from console.browsers import browser_name
@@ -37,6 +37,7 @@ from console.labels import (
     release_direction,
     waits_for_maintenance,
 )
+from console.navigation.links import page_tabs
 from console.times import format_time, format_time_input
 from provisioning.domain.enums import STEP_TITLES, StepKind, StepState
 from provisioning.errors import TimeNotRestorable
@@ -92,7 +93,7 @@ def button_menu(row: Sequence[buttons.Button]) -> dict[str, Any]:
     return {"leading": leading, **button_row([button for button in row if button not in leading])}
 
 
-register.simple_tag(navigation.cluster_tabs)
+register.inclusion_tag("console/parts/tabs.html")(page_tabs)
 
 
 @register.simple_tag

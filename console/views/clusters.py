@@ -133,6 +133,15 @@ def _live_fragment(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
 
 @require_GET
 @organization_page
+def cluster_size(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Show a cluster's size, release and region, with the buttons that change them."""
+    detail = selectors.cluster(actor, cluster_id)
+    context = {"cluster": detail, "buttons": buttons.for_size_and_release(detail, actor)}
+    return render(request, "console/cluster_size.html", context)
+
+
+@require_GET
+@organization_page
 def cluster_nodes(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """Render the overview's nodes and partitions as the engine reports them."""
     detail = selectors.cluster(actor, cluster_id)

@@ -16,7 +16,9 @@ from django.views.decorators.http import require_GET
 
 from common.errors import ControlPlaneError, NotFound, NotPermitted
 from console.labels import title_of
-from console.navigation import CLUSTER_PAGES, account_links, organization_links, organization_url
+from console.manual.pages import INDEX
+from console.navigation.links import Navigation, organization_url
+from console.navigation.tables import ACCOUNT_TABS, CLUSTER_TABS, ORGANIZATION_TABS
 from console.views.common import organization_page
 from provisioning import selectors, workflows
 from provisioning.errors import NoView
@@ -34,17 +36,19 @@ _INSTANCE_KEY = re.compile("[0-9]{16,18}")
 
 @dataclass(frozen=True, slots=True)
 class FinderEntry:
-    """Something that can be found by its title, by its place, or by a part of its `identifier`."""
+    """Something that can be found by its title, by its place, by a whole keyword, or by a part of its `identifier`."""
 
     title: str
     place: str
     url: str
     identifier: str = ""
+    keywords: str = ""
 
     def matches(self, words: list[str]) -> bool:
         """Return whether each word occurs. An ID needs eight characters, or it would match short words by chance."""
         text = f"{self.title} {self.place}".casefold()
-        return all(word in text or _is_in_id(word, self.identifier) for word in words)
+        keywords = self.keywords.casefold().split()
+        return all(word in text or word in keywords or _is_in_id(word, self.identifier) for word in words)
 
 
 @require_GET
@@ -123,17 +127,17 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
         yield FinderEntry(detail.row.name, "Cluster", _url("cluster", detail.row.pk), str(detail.row.pk))
     current = [detail for detail in clusters if str(detail.row.pk) == request.GET.get("cluster")]
     for detail in current:
-        yield from _cluster_pages(actor, detail)
+        yield from _pages(Navigation(CLUSTER_TABS, request, actor, detail), detail.row.name)
     organization = tenancy.organization(actor).name
-    for link in organization_links(actor):
-        yield FinderEntry(link.title, organization, link.url)
+    yield from _pages(Navigation(ORGANIZATION_TABS, request, actor), organization)
     if Permission.CLUSTERS_WRITE in actor.permissions:
         yield FinderEntry("New cluster", organization, organization_url(actor, "cluster_new"))
-    for link in account_links(request):
-        yield FinderEntry(link.title, "Your account", link.url)
+    yield from _pages(Navigation(ACCOUNT_TABS, request, actor), "Your account")
+    yield FinderEntry("Manual", "Help", _url("manual", INDEX), keywords="doc docs documentation guide support")
+    yield FinderEntry("Service status", "Help", "/status", keywords="outage support")
     for detail in clusters:
         if detail not in current:
-            yield from _cluster_pages(actor, detail)
+            yield from _pages(Navigation(CLUSTER_TABS, request, actor, detail), detail.row.name)
     if Permission.MEMBERS_READ in actor.permissions:
         for member in tenancy.members_of(actor, Page(MAX_LIMIT)):
             yield FinderEntry(member.user.email, "Member", organization_url(actor, "members"))
@@ -159,10 +163,13 @@ def _candidates(actor: Actor, query: str, *, current_id: str) -> Sequence[Cluste
     return selectors.clusters_with_ids(actor, chosen)
 
 
-def _cluster_pages(actor: Actor, detail: ClusterDetail) -> Iterator[FinderEntry]:
-    for page in CLUSTER_PAGES:
-        if page.finder and page.is_offered(detail, actor):
-            yield FinderEntry(page.finder, detail.row.name, page.url(detail))
+def _pages(navigation: Navigation, place: str) -> Iterator[FinderEntry]:
+    for tab in navigation.table:
+        for page in navigation.offered_pages(tab):
+            # The cluster's own entry leads to its overview, and a query only filters a page.
+            if page.url_name != "cluster" and not page.query:
+                keywords = f"{tab.title} {page.keywords}"
+                yield FinderEntry(page.finder or page.title, place, navigation.url(page), keywords=keywords)
 
 
 def _credentials(actor: Actor, clusters: list[ClusterDetail]) -> Iterator[FinderEntry]:

@@ -20,10 +20,11 @@ from tenants.roles import Permission
 
 @require_GET
 @organization_page
-def operation_list(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """List the organization's operations, newest first."""
-    operations = selectors.operations_of(actor, parse_page("20", request.GET.get("cursor", "")))
-    context = {"operations": operations.items, "next_cursor": operations.next_cursor}
+def operation_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None) -> HttpResponse:
+    """List the operations of the organization or of one cluster, newest first."""
+    cluster = selectors.cluster(actor, cluster_id) if cluster_id else None
+    operations = selectors.operations_of(actor, parse_page("20", request.GET.get("cursor", "")), cluster_id)
+    context = {"cluster": cluster, "operations": operations.items, "next_cursor": operations.next_cursor}
     return render(request, "console/operations.html", context)
 
 

@@ -1,4 +1,4 @@
-"""A cluster's alerts: the member's own mails, the webhooks, and their deliveries."""
+"""A cluster's alerts: their history, the member's own mails, the webhooks, and their deliveries."""
 
 from __future__ import annotations
 
@@ -20,7 +20,6 @@ from tenants.roles import Permission
 
 _REASONS = members_of("NewWebhook")["reasons"]["labels"]
 _MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
-_LATEST_ALERTS = 10
 _DELIVERIES_PER_PAGE = 20
 
 
@@ -56,9 +55,17 @@ class WebhookForm(SettingForm):
 
 
 @require_GET
-@view_page("alerts")
+@view_page()
+def alert_history(page: ViewPage) -> HttpResponse:
+    """List the alerts, newest first."""
+    found = page.query_part("alerts", cursor=page.request.GET.get("cursor"))
+    return page.render_list("alert_history", {"found": found}, found)
+
+
+@require_GET
+@view_page()
 def alert_list(page: ViewPage) -> HttpResponse:
-    """Show the page. Mails can be turned off while the view has no answer."""
+    """Show the channels. Mails can be turned off while the view has no answer."""
     context: Json = {"is_subscribed": selectors.gets_alert_mails(page.actor, page.cluster.row.pk)}
     try:
         context |= _query_all(page)
@@ -68,16 +75,18 @@ def alert_list(page: ViewPage) -> HttpResponse:
 
 
 @require_POST
-@view_page("alerts")
+@view_page()
 def mails(page: ViewPage) -> HttpResponse:
     """Turn the member's own mails on or off."""
     is_subscribed = page.request.POST.get("is_subscribed") == "true"
     services.set_alert_mails(actor=page.actor, cluster_id=page.cluster.row.pk, is_subscribed=is_subscribed)
+    if "from_account" in page.request.POST:
+        return redirect("console:notifications")
     return redirect(page.url("alerts"))
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("alerts", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def webhook_new(page: ViewPage) -> HttpResponse:
     """Create a webhook, and show its secret once."""
     data = page.request.POST if page.request.method == "POST" else None
@@ -93,7 +102,7 @@ def webhook_new(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("alerts", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def webhook_edit(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Change a webhook."""
     webhook = page.query("webhooks", webhook_id)
@@ -101,14 +110,14 @@ def webhook_edit(page: ViewPage, webhook_id: str) -> HttpResponse:
 
 
 @require_POST
-@view_page("alerts", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def webhook_pause(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Pause or resume a webhook."""
     return editing.set_paused(page, "webhook", webhook_id)
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("alerts", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def webhook_rotate(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Replace a webhook's signing secret."""
     webhook = page.query("webhooks", webhook_id)
@@ -116,7 +125,7 @@ def webhook_rotate(page: ViewPage, webhook_id: str) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("alerts", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Confirm the deletion of a webhook."""
     if page.request.method == "POST":
@@ -128,7 +137,7 @@ def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
 
 
 @require_POST
-@view_page("alerts", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def webhook_test(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Send a test."""
     page.change("test_webhook", webhook_id)
@@ -136,7 +145,7 @@ def webhook_test(page: ViewPage, webhook_id: str) -> HttpResponse:
 
 
 @require_POST
-@view_page("alerts", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def replay(page: ViewPage, delivery_id: int) -> HttpResponse:
     """Send a delivery's message again."""
     page.change("replay_delivery", delivery_id)
@@ -154,4 +163,4 @@ def _query_all(page: ViewPage) -> Json:
     for row in deliveries["items"]:
         row["is_paused"] = row["webhook_id"] in paused
         row |= {"webhook_name": names.get(row["webhook_id"], ""), "title": _MESSAGES.get(row["type"], row["type"])}
-    return {"webhooks": webhooks, "deliveries": deliveries, "alerts": page.query("alerts", limit=str(_LATEST_ALERTS))}
+    return {"webhooks": webhooks, "deliveries": deliveries}

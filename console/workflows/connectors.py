@@ -32,7 +32,7 @@ class ConnectorSecretForm(forms.Form):
 
 
 @require_GET
-@view_page("jobs")
+@view_page()
 def connector_list(page: ViewPage) -> HttpResponse:
     """Show the switch, the secrets and the webhooks."""
     return page.render(
@@ -41,7 +41,7 @@ def connector_list(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("jobs", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def switch(page: ViewPage, *, is_enabled: bool) -> HttpResponse:
     """Switch the connectors on or off, after a confirmation."""
     if page.request.method == "GET":
@@ -52,7 +52,7 @@ def switch(page: ViewPage, *, is_enabled: bool) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("jobs", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def secret_store(page: ViewPage) -> HttpResponse:
     """Create or replace a secret."""
     request = page.request
@@ -71,7 +71,7 @@ def secret_store(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("jobs", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def secret_delete(page: ViewPage, secret_name: str) -> HttpResponse:
     """Delete a secret, after a confirmation."""
     if page.request.method == "GET":

@@ -71,7 +71,7 @@ class LimitsForm(forms.Form):
 
 
 @require_GET
-@view_page("processes")
+@view_page()
 def limits(page: ViewPage) -> HttpResponse:
     """Show the limits, and what uses memory and disk."""
     answer = page.query("limits")
@@ -85,7 +85,7 @@ def limits(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("processes", Permission.CLUSTERS_DELETE)
+@view_page(Permission.CLUSTERS_DELETE)
 def limits_change(page: ViewPage) -> HttpResponse:
     """Change the limits."""
     answer = page.query("limits")
@@ -103,7 +103,7 @@ def limits_change(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("processes", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def pause(page: ViewPage, *, is_paused: bool) -> HttpResponse:
     """Confirm that a process is paused or resumed."""
     process_id = _read_name(page)
@@ -116,7 +116,7 @@ def pause(page: ViewPage, *, is_paused: bool) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("processes", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def remove(page: ViewPage, noun: str) -> HttpResponse:
     """Confirm the cancellation of a process's instances, or the deletion of the messages with a name."""
     name = _read_name(page)

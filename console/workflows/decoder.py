@@ -66,7 +66,7 @@ class DecoderForm(forms.Form):
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("instances", Permission.VARIABLES_READ)
+@view_page(Permission.VARIABLES_READ)
 def decoder(page: ViewPage) -> HttpResponse:
     """Set or remove the endpoint, and go back to the `instance` that the address names."""
     request, key = page.request, page.request.GET.get("instance")

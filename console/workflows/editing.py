@@ -112,5 +112,5 @@ def rotate_secret(page: ViewPage, noun: str, setting: Json, address: str, **show
 
 
 def _describe(page: ViewPage, noun: str, setting: Json, address: str) -> Json:
-    listed = {"list_name": _LISTS[noun], "list_url": page.url(_LISTS[noun])}
+    listed = {"list_url": page.url(_LISTS[noun])}
     return {"noun": noun, "address": address, "etag": read_etag(page, setting), **listed}

@@ -68,7 +68,7 @@ class ErasureForm(forms.Form):
 
 
 @require_GET
-@view_page("instances")
+@view_page()
 def retention(page: ViewPage) -> HttpResponse:
     """Show the periods and the erasures."""
     periods = page.query("retention")
@@ -77,7 +77,7 @@ def retention(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("instances", Permission.CLUSTERS_DELETE)
+@view_page(Permission.CLUSTERS_DELETE)
 def retention_change(page: ViewPage) -> HttpResponse:
     """Change the periods. A shorter one needs a confirmation of exactly that number."""
     periods = page.query("retention")
@@ -99,7 +99,7 @@ def retention_change(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("instances", Permission.CLUSTERS_DELETE)
+@view_page(Permission.CLUSTERS_DELETE)
 def erasure_new(page: ViewPage) -> HttpResponse:
     """Count what would be erased, and erase it after a confirmation. The business key is in no address."""
     sent = page.request.POST
@@ -121,7 +121,7 @@ def erasure_new(page: ViewPage) -> HttpResponse:
 
 
 @require_GET
-@view_page("instances")
+@view_page()
 def erasure(page: ViewPage, erasure_id: str) -> HttpResponse:
     """Show an erasure's report."""
     report = page.query("erasures", erasure_id)

@@ -21,7 +21,7 @@ from tenants.roles import Permission
 
 
 @require_GET
-@view_page("exports")
+@view_page()
 def export_list(page: ViewPage) -> HttpResponse:
     """Show the exports and those that can be added, or why the cluster cannot have any."""
     try:
@@ -32,7 +32,7 @@ def export_list(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("exports", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def export_new(page: ViewPage) -> HttpResponse:
     """Set an export up, and show a webhook's secret once."""
     if (form_class := FORMS.get(page.request.GET.get("to", "search"))) is None:
@@ -55,7 +55,7 @@ def export_new(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("exports", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def export_edit(page: ViewPage, export_id: str) -> HttpResponse:
     """Change an export."""
     export = page.query("exports", export_id)
@@ -64,14 +64,14 @@ def export_edit(page: ViewPage, export_id: str) -> HttpResponse:
 
 
 @require_POST
-@view_page("exports", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def export_pause(page: ViewPage, export_id: str) -> HttpResponse:
     """Pause or resume an export."""
     return editing.set_paused(page, "export", export_id)
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("exports", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def export_rotate(page: ViewPage, export_id: str) -> HttpResponse:
     """Replace an export's signing secret."""
     export = page.query("exports", export_id)
@@ -82,7 +82,7 @@ def export_rotate(page: ViewPage, export_id: str) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("exports", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def export_delete(page: ViewPage, export_id: str) -> HttpResponse:
     """Confirm the removal of an export."""
     if page.request.method == "POST":
@@ -121,7 +121,7 @@ def _list_offers(page: ViewPage, exports: list[Json]) -> list[Json]:
 
 
 @require_POST
-@view_page("exports", Permission.VARIABLES_READ)
+@view_page(Permission.VARIABLES_READ)
 def download_all(page: ViewPage) -> HttpResponse:
     """Send all that the view shows as one file."""
     return zip_response(f"workflows-{page.cluster.row.pk}", download(page.actor, page.cluster))

@@ -21,7 +21,7 @@ _TIMELINE_LENGTH = "200"
 
 
 @require_GET
-@view_page("processes")
+@view_page()
 def process(page: ViewPage, process_id: str) -> HttpResponse:
     """Show one version's picture and its instances. A refresh leaves the list alone, so that no row moves."""
     version = page.request.GET.get("version", "")
@@ -48,7 +48,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
 
 
 @require_GET
-@view_page("instances")
+@view_page()
 def instance_list(page: ViewPage) -> HttpResponse:
     """List the instances of all processes."""
     processes = sorted(page.query("processes")["items"], key=lambda it: it["name"].casefold())
@@ -57,7 +57,7 @@ def instance_list(page: ViewPage) -> HttpResponse:
 
 
 @require_GET
-@view_page("instances")
+@view_page()
 def instance(page: ViewPage, key: int) -> HttpResponse:
     """Show an instance. With `repair` in the address, also say what has become of that repair."""
     query = page.request.GET

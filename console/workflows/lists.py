@@ -9,7 +9,7 @@ from console.workflows.page import Json, ViewPage, view_page
 
 
 @require_GET
-@view_page("jobs")
+@view_page()
 def jobs(page: ViewPage) -> HttpResponse:
     """Show who works on each job type, and list the open jobs."""
     types = page.query("job-types")["items"]
@@ -18,21 +18,21 @@ def jobs(page: ViewPage) -> HttpResponse:
 
 
 @require_GET
-@view_page("events")
+@view_page()
 def timers(page: ViewPage) -> HttpResponse:
     """List the timers, the next one first."""
     return _render_events(page, "timers", "process")
 
 
 @require_GET
-@view_page("events")
+@view_page()
 def subscriptions(page: ViewPage) -> HttpResponse:
     """List the messages, signals and conditions that instances wait for."""
     return _render_events(page, "subscriptions", "kind", "name", "correlation_key", "process")
 
 
 @require_GET
-@view_page("events")
+@view_page()
 def messages(page: ViewPage) -> HttpResponse:
     """List the published messages."""
     return _render_events(page, "messages", "state", "name", "correlation_key")

@@ -16,7 +16,7 @@ _MAX_STALLS = 4
 
 
 @require_GET
-@view_page("overview")
+@view_page()
 def overview(page: ViewPage) -> HttpResponse:
     """Render the view's parts of a cluster's overview. That page loads them later, and so never waits for an engine."""
     try:
@@ -42,7 +42,7 @@ def overview(page: ViewPage) -> HttpResponse:
 
 
 @require_GET
-@view_page("attention")
+@view_page()
 def attention(page: ViewPage) -> HttpResponse:
     """List the stalls with their advice, and the open incidents."""
     stalls = page.query("stalls")
@@ -53,7 +53,7 @@ def attention(page: ViewPage) -> HttpResponse:
 
 
 @require_GET
-@view_page("processes")
+@view_page()
 def process_list(page: ViewPage) -> HttpResponse:
     """List the deployed processes."""
     processes = page.query("processes")["items"]

@@ -39,7 +39,6 @@ class ViewPage:
     request: HttpRequest
     actor: Actor
     cluster: ClusterDetail
-    tab: str
     freshness: Json | None = None
 
     @property
@@ -96,7 +95,6 @@ class ViewPage:
             "cluster_id": self.cluster.row.pk,
             "has_limits": supports(self.cluster.situation.release, Feature.LIMITS),
             "has_erasures": supports(self.cluster.situation.release, Feature.ERASURES),
-            "tab": self.tab,
             "freshness": self.freshness,
             "gaps": HistoryGaps(self.freshness),
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",
@@ -120,13 +118,13 @@ class ViewPage:
 _BAD_REQUEST = (HTTPStatus.BAD_REQUEST, HTTPStatus.FORBIDDEN, HTTPStatus.UNPROCESSABLE_ENTITY)
 
 
-def view_page(tab: str, permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_View], _View]:
+def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_View], _View]:
     """Decorate a view that takes a `ViewPage`. It shows the view's errors itself, so that none of them is logged."""
 
     def decorate(view: _View) -> _View:
         @organization_page
         def signed_in(request: HttpRequest, actor: Actor, /, cluster_id: UUID, **arguments: Any) -> HttpResponse:
-            page = ViewPage(request, actor, selectors.cluster(actor, cluster_id), tab)
+            page = ViewPage(request, actor, selectors.cluster(actor, cluster_id))
             actor.require(permission)
             try:
                 return view(page, **arguments)

@@ -21,7 +21,7 @@ from tenants.roles import Permission
 
 
 @require_GET
-@view_page("attention")
+@view_page()
 def repair_list(page: ViewPage) -> HttpResponse:
     """List the repairs, the newest first."""
     found = page.query("repairs", cursor=page.request.GET.get("cursor"))
@@ -29,7 +29,7 @@ def repair_list(page: ViewPage) -> HttpResponse:
 
 
 @require_GET
-@view_page("attention")
+@view_page()
 def repair(page: ViewPage, key: int) -> HttpResponse:
     """Show a repair's progress, and its instances with one outcome: the failed ones unless another is asked for."""
     shown, query = page.query("repairs", key), page.request.GET
@@ -47,7 +47,7 @@ def repair(page: ViewPage, key: int) -> HttpResponse:
 
 
 @require_POST
-@view_page("attention", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def repair_stop(page: ViewPage, key: int) -> HttpResponse:
     """Stop a repair."""
     page.change("stop_repair", key)
@@ -55,11 +55,11 @@ def repair_stop(page: ViewPage, key: int) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("instances", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def repair_new(page: ViewPage, action: str) -> HttpResponse:
     """Confirm a repair. The address has the key of the `instance`, or else a filter."""
     if action not in FORMS:
-        raise NotFound("There is no such kind of repair.")
+        raise NotFound("There is no such action.")
     query, wanted = page.request.GET, _read_filter(page)
     instance = page.query("instances", read_key(query["instance"])) if "instance" in query else None
     now = timezone.now()
@@ -128,7 +128,7 @@ def _read_filter(page: ViewPage) -> InstanceFilterForm:
     own = ("instance", "name", "scope_key", "variables") if "instance" in query else ("selected",)
     wanted = InstanceFilterForm(query, own, allows_empty=False)
     if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
-        raise InvalidRequest(wanted.problem or "Only open instances can be repaired. Choose another filter.")
+        raise InvalidRequest(wanted.problem or "Only open instances can be changed. Choose another filter.")
     if len(query.getlist("instance")) > 1:
         raise InvalidRequest("The address has more than one instance. Select them in the list of instances.")
     if "selected" in query and "key" not in query and "incident" not in query:
@@ -154,7 +154,7 @@ def _find_stall(page: ViewPage, stall_id: str | None) -> Json | None:
     if not stall_id:
         return None
     found = (it for it in page.query("stalls")["items"] if it["id"] == stall_id)
-    return next(found, {"summary": "a stall that has ended"})
+    return next(found, {"summary": "a problem that has ended"})
 
 
 def _read_value(page: ViewPage, instance: Json | None) -> str:
@@ -170,7 +170,7 @@ def _read_value(page: ViewPage, instance: Json | None) -> str:
 def _list_choices(page: ViewPage, instance: Json | None, wanted: Json) -> RepairChoices:
     process_id = instance["process_id"] if instance else wanted.get("process")
     if not process_id:
-        raise InvalidRequest("This repair works within one process. Filter the instances by their process first.")
+        raise InvalidRequest("This action works within one process. Filter the instances by their process first.")
     current = instance["definition_key"] if instance else wanted.get("definition")
     process = page.query("processes", process_id)
     versions = {it["definition_key"]: it["version"] for it in process["versions"]}

@@ -85,7 +85,7 @@ class MessagesForm(EventsForm):
 
 
 @require_GET
-@view_page("events")
+@view_page()
 def source_list(page: ViewPage) -> HttpResponse:
     """Show each source's state, or why the cluster cannot have one."""
     try:
@@ -98,7 +98,7 @@ def source_list(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("events", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def source_new(page: ViewPage) -> HttpResponse:
     """Add a source of events, or of messages."""
     kind = "messages" if page.request.GET.get("kind") == "messages" else "events"
@@ -115,7 +115,7 @@ def source_new(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("events", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def source_edit(page: ViewPage, source_id: str) -> HttpResponse:
     """Change a source."""
     source = page.query("sources", source_id)
@@ -124,14 +124,14 @@ def source_edit(page: ViewPage, source_id: str) -> HttpResponse:
 
 
 @require_POST
-@view_page("events", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def source_pause(page: ViewPage, source_id: str) -> HttpResponse:
     """Pause or resume a source."""
     return editing.set_paused(page, "source", source_id)
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("events", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def source_delete(page: ViewPage, source_id: str) -> HttpResponse:
     """Confirm the removal of a source."""
     if page.request.method == "POST":

@@ -13,7 +13,7 @@ from tenants.roles import Permission
 
 
 @require_GET
-@view_page("processes", Permission.VARIABLES_READ)
+@view_page(Permission.VARIABLES_READ)
 def document_list(page: ViewPage) -> HttpResponse:
     """List the documents, the largest first."""
     wanted = {it: page.request.GET.get(it, "") for it in ("name", "instance")}
@@ -22,7 +22,7 @@ def document_list(page: ViewPage) -> HttpResponse:
 
 
 @require_http_methods(["GET", "POST"])
-@view_page("processes", Permission.WORKFLOWS_WRITE)
+@view_page(Permission.WORKFLOWS_WRITE)
 def documents_delete(page: ViewPage) -> HttpResponse:
     """Delete the selected documents after a confirmation. A page of long ids would not fit into an address."""
     ids = page.request.POST.getlist("id")

@@ -37,7 +37,7 @@ STATES = {
         "copying": ("moves", "Sending the history"),
         "behind": ("waits", "Behind"),
         "failing": ("stops", "Failing"),
-        "waiting": ("waits", "Waits for the view"),
+        "waiting": ("waits", "Waits for the history"),
     },
     "source": {
         "paused": ("waits", "Paused"),

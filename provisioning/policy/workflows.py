@@ -17,13 +17,13 @@ def view_refusal(situation: Situation, *, has_endpoint: bool, since: str, lack: 
     if situation.deletion is not Deletion.NONE:
         return EngineNotRunning("This cluster is being deleted, so it does not show its workflows.")
     if not situation.is_managed:
-        return NoView("This cluster is on a former engine, which has no view. Start it on the new engine first.")
+        return NoView("This cluster is on a former engine, which has no history. Start it on the new engine first.")
     if refusal := release_refusal(situation.release, since, lack):
         return refusal
     if situation.is_suspended_by_operator:
         return EngineNotRunning("An operator has suspended this cluster, so it does not show its workflows.")
     if situation.lifecycle is not Lifecycle.RUNNING:
-        return EngineNotRunning("This cluster is suspended. Resume it to see and repair its workflows.")
+        return EngineNotRunning("This cluster is suspended. Resume it to see and change its workflows.")
     if not has_endpoint:
         return EngineNotRunning("This cluster’s engine has not started yet. Try again when the cluster is healthy.")
     return None

@@ -11,8 +11,13 @@ from tenants.roles import Permission
 
 def gets_alert_mails(actor: Actor, cluster_id: UUID) -> bool:
     """Return whether the actor has subscribed to a cluster's alert mails. One statement."""
+    return cluster_id in clusters_with_alert_mails(actor)
+
+
+def clusters_with_alert_mails(actor: Actor) -> set[UUID]:
+    """Return the ids of the clusters whose alert mails the actor gets. One statement."""
     actor.require(Permission.WORKFLOWS_READ)
     if actor.kind is not PrincipalKind.PERSON:
-        return False
+        return set()
     subscriptions = AlertSubscription.objects.for_organization(actor.organization)
-    return subscriptions.filter(cluster=cluster_id, membership__user=UUID(actor.principal_id)).exists()
+    return set(subscriptions.filter(membership__user=UUID(actor.principal_id)).values_list("cluster", flat=True))

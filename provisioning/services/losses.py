@@ -27,7 +27,7 @@ _PAUSED = "A copy’s webhooks, exports and Kafka sources are paused until you r
 _SECRETS_STAY = "The cluster keeps its current secrets. Changed or deleted ones do not come back."
 _SECRETS_COPIED = "The copy gets the backup’s secrets. Its connectors are off until you switch them on."
 _CONVERSION_PAUSE = (
-    "Commands, jobs, timers and the view pause while the data is copied to the new nodes, which takes longer with "
+    "Commands, jobs, timers and the history pause while the data is copied to the new nodes, which takes longer with "
     "more data."
 )
 _OWN_ADDRESS = "The copy has its own address, and starts without credentials, a backup schedule and alert mails."

@@ -40,7 +40,7 @@ _TOO_LARGE = (
     HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE,
 )
 _UNREACHABLE = (
-    "Flowplane cannot reach this cluster’s view. Try again soon. If the cluster is healthy and this goes on, an "
+    "Flowplane cannot reach this cluster’s history. Try again soon. If the cluster is healthy and this goes on, an "
     "operator has to check the connection from Flowplane to the cluster’s address."
 )
 _RESTARTS: Mapping[OperationKind | None, str] = {
@@ -63,7 +63,7 @@ _NOT_ACCEPTED = (
     "are being revoked. Try again soon. If this goes on, an operator has to check the engine’s clock."
 )
 _UNCONFIRMED = (
-    "The view did not confirm this request, but may have carried it out. Check the cluster’s repairs, alerts, "
+    "The cluster did not confirm this request, but may have carried it out. Check its batch operations, alerts, "
     "exports, sources, connectors, monitors, erasures or limits before you send it again."
 )
 
@@ -128,7 +128,7 @@ def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None
 def _explain_silence(cluster: ClusterDetail) -> str:
     if cluster.is_available:
         return _UNREACHABLE
-    return "Flowplane cannot reach this cluster’s view, and the cluster is not healthy. Its overview says why."
+    return "Flowplane cannot reach this cluster’s history, and the cluster is not healthy. Its overview says why."
 
 
 def _error_of(response: NodeResponse, *, is_change: bool) -> ControlPlaneError:
@@ -138,11 +138,11 @@ def _error_of(response: NodeResponse, *, is_change: bool) -> ControlPlaneError:
     if sentence and status in _REFUSALS:
         return _REFUSALS[status](sentence)
     if status in _TOO_LARGE:
-        return InvalidRequest("The request is too large for the view. Use shorter filters, or fewer instances.")
+        return InvalidRequest("The request is too large for the history. Use shorter filters, or fewer instances.")
     if status == HTTPStatus.UNAUTHORIZED:
         return ViewUnreachable(_NOT_ACCEPTED, internal=internal)
     if status == HTTPStatus.NOT_IMPLEMENTED:
-        return NoView("This cluster’s engine was started without its view. An operator can turn the view on.")
+        return NoView("This cluster’s engine was started without its history. An operator can turn it on.")
     # A node also responds with 503 when its view is slow, and the request may then have arrived.
     if is_change and not (sentence and problem.get("title") == "NOT_CURRENT"):
         return OutcomeUnknown(_UNCONFIRMED, internal=internal)

@@ -121,7 +121,7 @@ def test_preview_draft_and_final_invoice_agree_everywhere(alice, browser, api, s
     assert (invoice["net"], invoice["lines"]) == (final["net"], final["lines"])
     total = format_money(invoice["total"], "EUR")
     assert total in text_of(console, page("invoice", invoice["id"]))
-    assert total in text_of(console, page("usage"))
+    assert total in text_of(console, page("invoices"))
     pdf = PdfReader(BytesIO(rest.get(f"{address}/pdf").content))
     assert total in "".join(sheet.extract_text() for sheet in pdf.pages)
 

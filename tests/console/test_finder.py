@@ -32,6 +32,13 @@ def test_names_and_pages_are_found_by_parts_of_their_words(browser, alice, order
     assert found(session, "sessions") == ["/accounts/sessions/"]
 
 
+def test_pages_are_found_by_other_words_for_them(browser, alice, orders):
+    session = browser(alice)
+    assert found(session, "docs") == [page("manual", "docs/index.md")]
+    assert found(session, "MFA") == ["/accounts/2fa/"]
+    assert found(session, "attention") == found(session, "problems")[:1] == [page("view_attention", orders.row.pk)]
+
+
 def test_the_pages_of_the_open_cluster_come_before_the_organizations(browser, alice, orders):
     assert found(browser(alice), "backups", cluster=orders.row.pk)[0] == page("cluster_backups", orders.row.pk)
 

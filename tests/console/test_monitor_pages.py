@@ -95,7 +95,7 @@ def test_all_monitors_are_on_one_page_with_their_figures_and_graphs(user, view, 
     user.post(f"{view}/new-monitor", {"name": "Payments", "type_patterns": "order.paid"})
     text = wait_for_text(user, f"{view}/monitors", "1 stuck</text>")
     sections = dict(re.findall(r'<section id="monitor-(\w+)"(.*?)</section>', text, re.DOTALL))
-    expected = {"Cases": "32", "Open": "1", "Stuck": "1 stuck in Orders", "Typical duration": "2 min", "Systems": "2"}
+    expected = {"Cases": "32", "Open": "1", "Stuck": "1 stuck in Orders", "Median duration": "2 min", "Systems": "2"}
     assert figures_in(sections["orders"]) == expected
     assert (sections["orders"].count('class="path return"'), "order.paid in bank" in sections["payments"]) == (1, True)
     assert keys_in(follow(user, text, r'held"[^>]* href="([^"]+)')) == ["key-stuck & #1"]

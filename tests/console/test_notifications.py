@@ -40,7 +40,7 @@ def shown_in(session):
 
 
 def test_a_cluster_with_an_alert_is_unread_again_at_a_later_one(browser, acorn, alice, bob, charlie, healthy):
-    session, title = browser(alice), "orders needs attention"
+    session, title = browser(alice), "orders has a problem"
     assert "You have no notifications" in text_of(session, page("notifications"))
     Cluster.objects.update(attention=4)
     assert page("view_attention", healthy.pk) in text_of(session, page("notifications"))
@@ -111,7 +111,7 @@ def test_the_bell_keeps_to_its_pages_organization(browser, acorn, charlie, healt
     Cluster.objects.update(attention=1)
     session = browser(charlie)
     bell = session.get(page("notifications"), {"organization": acorn.pk}, headers={"HX-Request": "true"})
-    assert ("orders needs attention" in bell.text, titles(session)) == (True, [])
+    assert ("orders has a problem" in bell.text, titles(session)) == (True, [])
 
 
 def test_a_page_reads_nothing_for_its_bell(browser, alice):

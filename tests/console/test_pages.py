@@ -23,6 +23,8 @@ CLUSTER_PAGES = (
     "cluster_live",
     "cluster_maintenance",
     "cluster_nodes",
+    "cluster_size",
+    "cluster_operations",
     "cluster_connect",
     "cluster_connect_live",
     "cluster_backups",

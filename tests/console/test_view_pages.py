@@ -135,8 +135,8 @@ def test_the_filter_narrows_the_list_and_survives_paging(user, view, view_engine
         ("instances?variable==", 200, "is not a condition such as"),
         ("instances?state=asleep", 200, "The filter “state” is not valid"),
         ("messages?cursor=x", 200, "The cursor is not valid"),
-        ("instances/7", 404, "The view has no instance 7"),
-        ("processes/a/b", 404, "The view has no process"),
+        ("instances/7", 404, "The history has no instance 7"),
+        ("processes/a/b", 404, "The history has no process"),
         ("repairs/new/cancel?instance=", 400, "not a number"),
         ("repairs/new/cancel?state=ended", 400, "Only open instances"),
         ("repairs/new/cancel?started=never", 400, "The filter “started” is not valid"),
@@ -147,7 +147,7 @@ def test_the_filter_narrows_the_list_and_survives_paging(user, view, view_engine
         ("repairs/new/cancel?selected=true", 400, "No row is selected"),
         ("repairs/new/cancel?variable=id != A-1 and id != A-2", 400, "more than one condition"),
         ("repairs/new/move", 400, "Filter the instances by their process"),
-        ("repairs/new/polish", 404, "no such kind of repair"),
+        ("repairs/new/polish", 404, "no such action"),
     ],
 )
 def test_bad_input_is_explained(user, view, path, status, sentence):
@@ -233,7 +233,7 @@ def test_stop_reaches_the_view(alice, user, view, view_engine, process):
     view_engine.start(process)
     view_engine.fail_job(process)
     progress = user.post(f"{view}/repairs/new/retry?process={process}")["Location"]
-    assert "Stop repair" not in repair(user, f"{progress}/stop", "1 of 1 is finished")
+    assert "Stop batch operation" not in repair(user, f"{progress}/stop", "1 of 1 is finished")
     assert AuditEvent.objects.for_organization(alice.organization.pk).filter(action="cluster.repair_stopped").exists()
 
 

@@ -98,7 +98,7 @@ def assert_refresh_disturbs_nothing(newcomer: BrowserUser) -> None:
     page.keyboard.press("Escape")
     expect(page.locator("#more")).to_be_focused()
 
-    page.get_by_role("button", name="Pause live updates").click()
+    page.get_by_role("switch", name="Live updates").click()
     history = page.locator("#live-history").element_handle()
     page.evaluate(refresh)
     assert history.evaluate("part => part.isConnected")

@@ -18,6 +18,8 @@ CONSOLE_PAGES = (
     "overview",
     "attention?process={process_id}",
     "alerts?webhook={request_text}",
+    "alerts/history?cursor={request_text}",
+    "counts/problems",
     "exports",
     "exports/new",
     "limits",

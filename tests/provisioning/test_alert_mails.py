@@ -22,8 +22,8 @@ from tests.provisioning.conftest import cluster_request, make_clusters
 
 pytestmark = pytest.mark.django_db
 
-NEEDS_ATTENTION = "The cluster “R&D” needs attention"
-WELL_AGAIN = "The cluster “R&D” is well again"
+NEEDS_ATTENTION = "The cluster “R&D” has a problem"
+WELL_AGAIN = "The cluster “R&D” has recovered"
 
 
 @pytest.fixture

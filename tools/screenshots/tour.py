@@ -152,7 +152,8 @@ class BrowserUser:
 
     def create_credential(self, name: str) -> str:
         """Create a credential from the cluster page and return its environment file."""
-        self.page.locator("nav.tabs").get_by_role("link", name="Credentials", exact=True).click()
+        for link in ("Manage", "Credentials"):
+            self.page.locator("nav.tabs").get_by_role("link", name=link, exact=True).click()
         self.page.get_by_label("Name").fill(name)
         self._press("Create credential")
         return self.page.locator("#env-file").inner_text()

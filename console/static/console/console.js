@@ -102,8 +102,7 @@
     field?.querySelector(".hint")?.removeAttribute("hidden");
   });
 
-  const tab = document.querySelector(".tabs [aria-current]");
-  if (tab) {
+  for (const tab of document.querySelectorAll(":is(.tabs:not(.inner), .tab-pages) > [aria-current]")) {
     tab.parentElement.scrollLeft = tab.offsetLeft - (tab.parentElement.clientWidth - tab.offsetWidth) / 2;
     // The tab's address names the organization. After a redirect, the address that people copy must name it too.
     if (tab.pathname === location.pathname && !location.search) history.replaceState(null, "", tab.href + location.hash);

@@ -10,10 +10,10 @@
     return isSelected || element.querySelector(".menu[open]") !== null;
   };
 
-  // A button with data-pause stops the polling within the element that it names.
+  // A switch with data-pause stops the polling within the element that it names.
   document.addEventListener("click", ({ target }) => {
     const button = target.closest("[data-pause]");
-    button?.setAttribute("aria-pressed", document.getElementById(button.dataset.pause).toggleAttribute("data-paused"));
+    button?.setAttribute("aria-checked", !document.getElementById(button.dataset.pause).toggleAttribute("data-paused"));
   });
 
   document.addEventListener("htmx:beforeRequest", (event) => {

@@ -61,7 +61,7 @@ def list_alerts(request: _Request, query: schemas.AlertQuery) -> Page[Alert]:
 def get_alert(request: _Request) -> Alert:
     """Read an alert."""
     if not request.database.execute("SELECT 1 FROM alerts WHERE id = ?", (request.key,)).fetchone():
-        raise not_found(f"The view has no alert {request.key}.")
+        raise not_found(f"This cluster has no alert {request.key}.")
     return request.view.alerts.evaluator.describe(request.key)
 
 
@@ -88,7 +88,7 @@ def _describe_webhook(request: _Request, webhook: Channel) -> schemas.Webhook:
 
 def _find_webhook(request: _Request) -> Channel:
     if (webhook := request.view.alerts.webhooks.get(request.name)) is None:
-        raise not_found(f"The view has no webhook {request.name[:100]!r}.")
+        raise not_found(f"This cluster has no webhook {request.name[:100]!r}.")
     return webhook
 
 
@@ -226,7 +226,7 @@ def test_webhook(request: _Request) -> schemas.Delivery:
 def _describe_delivery(request: _Request, delivery: int) -> schemas.Delivery:
     found: list[schemas.Delivery] = read_rows(request.database, _DELIVERY, (delivery,))
     if not found:
-        raise not_found(f"The view has no delivery {delivery}.")
+        raise not_found(f"This cluster has no delivery {delivery}.")
     return found[0]
 
 

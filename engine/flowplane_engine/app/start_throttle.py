@@ -27,7 +27,7 @@ _MAX_WAIT_SECONDS: Final = 5.0
 # Half of a connection's calls, so that it can still complete jobs. A large request takes several places.
 _MAX_WAITING: Final = 500
 _PLACE_BYTES: Final = 32 * 1024
-_REFUSAL: Final = "The view is far behind, so fewer instances can start. Nothing was done. Try again later."
+_REFUSAL: Final = "The history is far behind, so fewer instances can start. Nothing was done. Try again later."
 
 
 def find_deciding_lag(node: Node) -> float:

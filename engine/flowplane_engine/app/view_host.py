@@ -72,7 +72,7 @@ class ViewHost:
         except _NO_RESPONSE:
             advice = "Try again soon." if call.method == "GET" else "Check later whether it got this request."
             advice = SEND_AGAIN if call.brings_events else advice
-            detail = f"The view does not answer now. The engine is not affected. {advice}"
+            detail = f"The history does not answer now. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
 
     def runs_connectors(self) -> bool:
@@ -115,7 +115,7 @@ class ViewHost:
                 needs_view = election is not None and election.is_mixed
                 return await self._intake.receive(call, self._node.clock.read_ms(), needs_view=needs_view)
         if self._requests >= _MAX_REQUESTS and not call.brings_events:
-            raise Unavailable("The view is busy.")
+            raise Unavailable("The history is busy.")
         self._requests += 1
         try:
             return protocol.read_response(await self._ask_active(call))
@@ -148,7 +148,7 @@ class ViewHost:
                     if not is_read or self._keeper.look_around().active == active:
                         raise
             await asyncio.sleep(TICK_SECONDS)
-        raise Unavailable("No view is active.")
+        raise Unavailable("No history is active.")
 
     async def _ask(self, node_id: int, request: ClientRequest | InboundRequest | Presence | Appended) -> bytes:
         if node_id == self._node.layout.node_id:
@@ -157,7 +157,7 @@ class ViewHost:
                 return await self._keeper.child.call(request, time.monotonic() + RESPONSE_SECONDS - 1)
         if content := await self._node.call_view(node_id, protocol.encode(request), RESPONSE_SECONDS + 1):
             return content
-        raise Unavailable("The view has not answered its own node.")
+        raise Unavailable("The history has not answered its own node.")
 
     async def _serve_peer(self, content: bytes) -> bytes:
         with suppress(*_NO_RESPONSE):

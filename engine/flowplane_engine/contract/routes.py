@@ -29,7 +29,7 @@ class Since(NamedTuple):
     lack: str
 
 
-FIRST_VIEW: Final = Since("1.4.0", "has no view")
+FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
 
 

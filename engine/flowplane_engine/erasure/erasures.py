@@ -39,12 +39,12 @@ _MAX_PAUSE_SECONDS: Final = 60.0
 # The view answers nothing while it rewrites its files, so it then rests this many times as long.
 _REST_FACTOR: Final = 5
 _NOT_REWRITTEN: Final = (
-    "The rows are deleted, but the view cannot rewrite its files yet. It needs twice their size in free disk space."
+    "The rows are deleted, but the history cannot rewrite its files yet. It needs twice their size in free disk space."
 )
 _NOT_UPLOADED: Final = (
     "The backup store does not have this erasure yet, so a restore could undo it. If this lasts, check the store."
 )
-_NOT_AT_STANDBY: Final = "The view of node {} has not rewritten its files yet. If this lasts, check its disk space."
+_NOT_AT_STANDBY: Final = "The history of node {} has not rewritten its files yet. If this lasts, check its disk space."
 _NODE_DOWN: Final = "Node {} is down, and its disk may still have the data."
 _OLD_DATA: Final = (
     "Node {} keeps data for a rollback, or a damaged file that was set aside. "

@@ -100,7 +100,7 @@ def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.Erasur
     if sum(map(bool, (business_key, body.instances, body.documents))) != 1:
         raise Refused("Give either a business key, or the keys of instances, or the ids of documents.")
     if not follower.is_complete or follower.progress.now - follower.as_of >= _MAX_LAG_MS:
-        detail = "The view does not show the present, so it cannot erase. Nothing was changed. Try again soon."
+        detail = "The history does not show the present, so it cannot erase. Nothing was changed. Try again soon."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
     erasure, roots, shared = _draft(request, business_key, body.instances, body.documents)
     counts = msgspec.convert(erasure.counts, schemas.ErasedCounts)
@@ -166,7 +166,7 @@ def _find_root(request: _Request, key: int) -> int:
             raise not_found(f"{key} is the key of {kind}, not of an instance. Nothing was changed.")
     query = "SELECT min(key) FROM elements WHERE key BETWEEN ? AND ?"
     if execute(query, (key, key_range(partition_of_key(key))[1])).fetchone()[0] is None:
-        raise not_found(f"The view has no instance {key}. Nothing was changed.")
+        raise not_found(f"The history has no instance {key}. Nothing was changed.")
     return key
 
 

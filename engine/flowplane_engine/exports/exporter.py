@@ -39,7 +39,7 @@ _CURRENT_MS: Final = 10 * SECOND
 _UNEXPECTED: Final = "The export has failed unexpectedly. An operator finds the reason in the engine’s log."
 # The members of a position that mean the same in each view.
 _SHARED: Final = ("sent_count", "rejected_count", "failing_since", "error", "error_at", "rejecting_since", "sent_until")
-_HISTORY: Final = "The export continues by itself, but loses what the view deletes from its history before that."
+_HISTORY: Final = "The export continues by itself, but loses what the history deletes before that."
 
 
 class ExportState(StrEnum):

@@ -149,7 +149,7 @@ def delete_export(request: _Request) -> None:
 
 def _find_exporter(request: _Request) -> Exporter:
     if (exporter := request.view.exports.exporters.get(request.name)) is None:
-        raise not_found(f"The view has no export {request.name[:100]!r}.")
+        raise not_found(f"This cluster has no export {request.name[:100]!r}.")
     return exporter
 
 

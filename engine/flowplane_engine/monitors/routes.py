@@ -39,7 +39,7 @@ route = Router[MonitorRequest](FIRST_EVENTS)
 def find_tracker(request: MonitorRequest, monitor_id: str = "") -> Tracker:
     """Return the tracker of a monitor, by default of the one in the path. Raises `Refused`."""
     if (tracker := request.view.monitors.find(monitor_id or request.name)) is None:
-        raise not_found(f"The view has no monitor {request.name[:100]!r}.")
+        raise not_found(f"This cluster has no monitor {request.name[:100]!r}.")
     tracker.refresh()
     return tracker
 

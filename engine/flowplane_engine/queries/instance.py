@@ -77,7 +77,7 @@ def list_variables(request: ViewRequest, query: PageQuery) -> Page[schemas.Varia
 def _find_instance(request: ViewRequest) -> schemas.Instance:
     found: list[schemas.Instance] = read_rows(request.database, INSTANCE, (request.key,))
     if not found:
-        raise not_found(f"The view has no instance {request.key}. Its history may have been deleted.")
+        raise not_found(f"The history has no instance {request.key}. It may have been deleted.")
     return found[0]
 
 

@@ -92,7 +92,7 @@ def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas
     database, process_id, wanted = request.database, request.name, query.version
     versions: list[schemas.Version] = read_rows(database, _VERSIONS, (process_id, wanted or 0))
     if not versions or wanted not in (None, versions[0]["version"]):
-        raise not_found(f"The view has no {'such version of the ' if versions else ''}process {process_id[:100]!r}.")
+        raise not_found(f"The history has no {'such version of the ' if versions else ''}process {process_id[:100]!r}.")
     chosen, key = versions[0], int(versions[0]["definition_key"])
     incidents = dict(database.execute(_INCIDENTS.format(group="element_id", condition="s.definition = ?"), (key,)))
     # The items of a multi-instance activity come after the element that holds them, and take its place.

@@ -67,7 +67,9 @@ def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Rep
     instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
     if body.preview_id is not None:
         if (confirmed := request.view.previews.find(body.preview_id)) is None:
-            detail = "The view no longer has this preview. Nothing was changed. Check the instances, and confirm again."
+            detail = (
+                "The history no longer has this preview. Nothing was changed. Check the instances, and confirm again."
+            )
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
         instances = [key for key in instances if key in confirmed]
     if body.dry_run:
@@ -83,7 +85,7 @@ def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Rep
 def add_repair(request: RepairRequest, action: StoredAction, instances: list[int], requested_by: str = "") -> int:
     """Store a repair, and return its id. Raises `Refused`."""
     if not request.view.repairs.make_room(len(instances)):
-        detail = "Too many repairs are running. Nothing was changed. Wait for them, or stop some."
+        detail = "Too many batch operations are running. Nothing was changed. Wait for them, or stop some."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     return request.view.repairs.add(action, instances, requested_by)
 
@@ -100,7 +102,7 @@ def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:
         if state is ViewState.BEHIND and wanted in (lasting, msgspec.structs.replace(lasting, state="active")):
             return
         advice = "You can cancel instances by their keys, or all of a process, and pause that process."
-    detail = f"The view does not show the present, so it cannot repair. Nothing was changed. {advice}"
+    detail = f"The history does not show the present, so no batch operation can start. Nothing was changed. {advice}"
     raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
 
 
@@ -134,7 +136,7 @@ def _select(request: RepairRequest, wanted: schemas.InstanceFilter) -> list[int]
 def _describe(request: RepairRequest, repair: int) -> schemas.Repair:
     found: list[schemas.Repair] = read_rows(request.database, _REPAIR, (repair,))
     if not found:
-        raise not_found(f"The view has no repair {repair}.")
+        raise not_found(f"The history has no batch operation {repair}.")
     return found[0]
 
 

@@ -73,7 +73,7 @@ _MAX_CHECKED: Final = 2000
 # A worker that fails again does so soon.
 _RETRY_SETTLES_MS: Final = 2 * SECOND
 _PATIENCE_MS: Final = 10 * SECOND
-STOPPED: Final = "The repair was stopped."
+STOPPED: Final = "The batch operation was stopped."
 
 
 class RepairRunner:
@@ -215,7 +215,7 @@ class RepairRunner:
             self.stop(repair)
             self._database.execute(
                 "UPDATE repair_items SET state = 'failed', message = ? WHERE state = 'sent' AND repair = ?",
-                ("The view was rebuilt, so the outcome is not known.", repair),
+                ("The history was rebuilt, so the outcome is not known.", repair),
             )
 
     def _read_actions(self, repairs: set[int]) -> dict[int, StoredAction]:
@@ -229,7 +229,7 @@ class RepairRunner:
                 self._database.execute(
                     "UPDATE repair_items SET state = 'failed', message = ? "
                     "WHERE state IN ('pending', 'sent') AND repair = ?",
-                    ("This release cannot read the repair. Check the instance, and start the repair again.", repair),
+                    ("This release cannot read the operation. Check the instance, and start it again.", repair),
                 )
         return actions
 
@@ -238,7 +238,7 @@ class RepairRunner:
         try:
             found = database.execute("SELECT state FROM instances WHERE key = ?", (instance,)).fetchone()
             if found != ("active",):
-                raise NothingToDo("It has ended." if found else "The view has no such instance.")
+                raise NothingToDo("It has ended." if found else "The history has no such instance.")
             commands = action.plan(database, instance)
         except NothingToDo as reason:
             self._mark(repair, instance, "skipped", str(reason))

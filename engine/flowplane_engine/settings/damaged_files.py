@@ -36,7 +36,7 @@ _NOT_COPIED: Final = (
 )
 _EFFECTS: Final = {
     FOLDER: (
-        "Unless another node had a copy, the view has read the log again, and lacks older history.",
+        "Unless another node had a copy, the history was rebuilt from the log, and lacks older entries.",
         "Ask an operator to check the disk. Running instances are not affected.",
     ),
     "events": (

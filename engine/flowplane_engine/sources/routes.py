@@ -151,7 +151,7 @@ def delete_source(request: _Request) -> None:
 
 def _find_reader(request: _Request) -> Reader:
     if (reader := request.view.sources.readers.get(request.name)) is None:
-        raise not_found(f"The view has no source {request.name[:100]!r}.")
+        raise not_found(f"This cluster has no source {request.name[:100]!r}.")
     return reader
 
 

@@ -105,7 +105,7 @@ def _describe_rest(place: Place, kind: str, rest: list[_Group], tokens: Tokens) 
     summary = f"{len(rest):,} different errors"
     explanation = "This step has too many different errors to list each one."
     if any(group.error == _UNREAD for group in rest):
-        summary, explanation = "Incidents that are not grouped yet", "The view is still reading their messages."
+        summary, explanation = "Incidents that are not grouped yet", "The history is still reading their messages."
     advice = "Filter the instances by their incident's message, and retry those whose cause is fixed."
     count, since = sum(it.size for it in rest), min(it.since for it in rest)
     return Stall(Reason.INCIDENT, summary, explanation, advice, count, since, kind, place, tokens, MIXED)

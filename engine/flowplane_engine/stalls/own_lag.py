@@ -19,19 +19,19 @@ def find_own_lag(follower: Follower) -> list[Stall]:
     """Return the view's own stall, if it has one."""
     progress, since = follower.progress, follower.as_of or follower.progress.now
     if follower.state is ViewState.NO_SPACE:
-        summary = "The view is paused"
-        explanation = "The disk is nearly full, so the view has given its space to the engine and shows nothing."
-        advice = "Give the cluster a larger disk, or let instances finish. The view then rebuilds itself."
+        summary = "The history is paused"
+        explanation = "The disk is nearly full, so the history has given its space to the engine and shows nothing."
+        advice = "Give the cluster a larger disk, or let instances finish. The history then rebuilds itself."
     elif progress.now - since < _MAX_AGE_MS:
         return []
     elif progress.is_current:
-        summary = f"The view is {describe_duration(progress.now - since)} behind"
-        explanation = "The engine writes its log faster than the view reads it. If that goes on, starts slow down."
+        summary = f"The history is {describe_duration(progress.now - since)} behind"
+        explanation = "The engine writes its log faster than the history reads it. If that goes on, starts slow down."
         advice = "If a process is running away, pause it or cancel its instances. Otherwise give the cluster more CPU."
         if stopped := sorted(set(progress.stopped.values()))[:_NAMED]:
             explanation += f" It has stopped instances at a limit, of: {', '.join(f'“{it[:100]}”' for it in stopped)}."
     else:
-        summary = f"The view is {describe_duration(progress.now - since)} behind"
-        explanation = "The node that runs the view cannot read the log."
+        summary = f"The history is {describe_duration(progress.now - since)} behind"
+        explanation = "The node that keeps the history cannot read the log."
         advice = "Check the cluster's nodes."
     return [Stall(Reason.LAGGING_VIEW, summary, explanation, advice, 0, since)]

@@ -103,7 +103,7 @@ def _advise(use: ProcessUse) -> str:
 def _describe_files(use: ResourceUse) -> str:
     files = ", ".join(f"{kind} {_describe_size(size)}" for kind, size in use.disk_sizes.items())
     free = _describe_size(use.disk_free_size)
-    return f"The view’s node has {free} free, and stores: {files}. Log and snapshots grow with the state. "
+    return f"The history’s node has {free} free, and stores: {files}. Log and snapshots grow with the state. "
 
 
 def _describe_size(size: int) -> str:

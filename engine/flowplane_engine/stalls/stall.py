@@ -32,7 +32,7 @@ class Reason(StrEnum):
 
     SHORTAGE = "shortage", "A shortage of memory or disk"
     NODE_DOWN = "node_down", "A node that is down"
-    LAGGING_VIEW = "lagging_view", "A view that lags"
+    LAGGING_VIEW = "lagging_view", "A history that lags"
     INCIDENT = "incident", "Incidents"
     PAUSED_PROCESS = "paused_process", "A process that is paused"
     OVERDUE_TIMER = "overdue_timer", "Overdue timers"

@@ -148,7 +148,7 @@ def _describe_error(error: Exception) -> Response:
         detail = "A later release has written this cluster's events. They are kept. Upgrade the cluster to use them."
         return Response(HTTPStatus.CONFLICT, detail=detail, title="INVALID_STATE")
     logger.error("view_question_failed reason=%s", describe_failure(error))
-    detail = "The view has failed unexpectedly. The engine is not affected."
+    detail = "The history has failed unexpectedly. The engine is not affected."
     return Response(HTTPStatus.INTERNAL_SERVER_ERROR, detail=detail, title="INTERNAL")
 
 

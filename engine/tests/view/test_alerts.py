@@ -127,7 +127,7 @@ def test_wrong_requests_are_refused_and_webhooks_start_the_view(tmp_path, receiv
         for route in ("POST webhooks", "DELETE webhooks/1", "POST webhooks/1/test", "POST deliveries/1/replay"):
             assert_refused(client.request(*route.split(), token=reader), 403, "workflows:write")
         for route in ("DELETE webhooks/1", "POST webhooks/1/test", "POST deliveries/1/replay"):
-            assert_refused(client.request(*route.split(), token=writer), 404, "The view has no")
+            assert_refused(client.request(*route.split(), token=writer), 404, "This cluster has no")
         for path in ("alerts", "webhooks", "deliveries"):
             assert_refused(client.request("GET", path, token=writer), 403, "workflows:read")
 

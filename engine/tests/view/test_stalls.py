@@ -133,6 +133,6 @@ def test_a_view_that_lags_says_so():
     follower.as_of = follower.progress.now - 30_000
     assert (follower.state, find_own_lag(follower)) == ("behind", [])
     follower.as_of -= 5 * MINUTE
-    assert [stall.summary for stall in find_own_lag(follower)] == ["The view is 6 min behind"]
+    assert [stall.summary for stall in find_own_lag(follower)] == ["The history is 6 min behind"]
     follower.progress.stopped = {1: "loop"}
     assert "“loop”" in find_own_lag(follower)[0].explanation

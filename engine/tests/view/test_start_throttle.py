@@ -104,10 +104,10 @@ def test_only_starts_give_way_to_a_lagging_view_which_then_has_every_instance(tm
                 if not (response := client.send("POST", "process-instances", **large)).is_success:
                     break
 
-            assert_refused(response, 503, "view is far behind")
-            assert_refused(client.send("POST", "messages/publication", name="begin"), 503, "view is far behind")
-            assert_refused(client.send("POST", "messages/correlation", name="begin"), 503, "view is far behind")
-            assert_refused(client.send("POST", "signals/broadcast", signalName="begin"), 503, "view is far behind")
+            assert_refused(response, 503, "history is far behind")
+            assert_refused(client.send("POST", "messages/publication", name="begin"), 503, "history is far behind")
+            assert_refused(client.send("POST", "messages/correlation", name="begin"), 503, "history is far behind")
+            assert_refused(client.send("POST", "signals/broadcast", signalName="begin"), 503, "history is far behind")
             assert "flowplane_engine_view_lag_ratio 0.9" in str(node.request("/metrics")[1])
             client.post(f"jobs/{client.take_jobs('pay')[0]['jobKey']}/completion")
             client.post("messages/publication", name="sent", correlationKey="1")

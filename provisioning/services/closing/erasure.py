@@ -101,7 +101,7 @@ def erase_account(closure: Closure, user: User) -> None:
         )
     kept = [
         "What the person created in organizations",
-        "The address in clusters’ own records of the repairs and erasures that the person requested",
+        "The address in clusters’ own records of the batch operations and erasures that the person requested",
         "Invoices of organizations, unchanged",
     ]
     _complete(closure, ACCOUNT_TABLES, ["Sessions, invitations and records of mail"], kept)

@@ -71,7 +71,7 @@ def test_every_page_leads_back_to_usage(stripe, browser, alice):
     urls = [page("invoice", issue(alice).pk), *map(page, names.split())]
     session = browser(alice)
     for html in [*(text_of(session, url) for url in urls), session.post(page("billing_card")).text]:
-        assert re.search(r'class="back"><a href="([^"?]*)', html)[1] == page("usage")
+        assert re.search(r'href="([^"?]*)[^"]*" aria-current="page"', html)[1] == page("usage")
 
 
 def read_mail():

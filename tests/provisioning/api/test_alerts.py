@@ -80,7 +80,9 @@ def test_a_member_follows_an_alert_to_a_webhook(view, view_engine, browser, bob)
     (webhook_id,) = set(re.findall("wh_[0-9a-f]+", created.text))
 
     html = wait_until(lambda: "is not public" in (text := text_of(client, alerts)) and text)
-    for text in ("out of boxes", "&lt;Ops&gt;", f"Incidents in other, {process}", "Alert opened", "Try now"):
+    assert "out of boxes" in text_of(client, f"{alerts}/history")
+    assert re.match('<span class="waits">[1-9]', text_of(client, f"{view}/counts/problems"))
+    for text in ("&lt;Ops&gt;", f"Incidents in other, {process}", "Alert opened", "Try now"):
         assert text in html
     assert not re.search("whsec_|/hidden", html)
     assert 'id="deliveries" aria-labelledby="deliveries-title" hx-swap-oob' in (

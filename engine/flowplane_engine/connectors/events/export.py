@@ -47,7 +47,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
     destination: EventsDestination
     types: Annotated[_Names, about("Such as `instance.completed` or `incident.*`. All by default.")] = ()
     processes: Annotated[_Names, about("Their ids. All by default.")] = ()
-    includes_history: Annotated[bool, about("Begin with what the view already has.")] = False
+    includes_history: Annotated[bool, about("Begin with what the history already has.")] = False
     secret: Annotated[str, about(internal=True)] = ""
 
     @property

@@ -46,5 +46,5 @@ def get_diagram(request: ViewRequest) -> schemas.Diagram:
     """Read a version's diagram."""
     found = request.database.execute("SELECT xml, process_id FROM definitions WHERE key = ?", (request.key,)).fetchone()
     if found is None:
-        raise not_found(f"The view has no definition {request.key}.")
+        raise not_found(f"The history has no definition {request.key}.")
     return draw(*found)

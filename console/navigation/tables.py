@@ -1,0 +1,187 @@
+"""Which pages the tabs of a cluster, an organization and an account have."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from django.conf import settings
+from django.http import HttpRequest
+
+from provisioning.policy import Change
+from tenants.roles import Permission
+
+
+@dataclass(frozen=True, slots=True)
+class NavPage:
+    """A link in a tab's second row. Pages of one `section` share a link there, and get a third row.
+
+    It is current for URL names that begin with its own, or with one of `also`. The longest beginning wins, and then
+    the `query`. The finder shows it as `finder` or by its title, and also knows it by its `keywords`.
+    """
+
+    title: str
+    url_name: str
+    needs: Permission | Change | Callable[[HttpRequest], bool] | None = None
+    also: tuple[str, ...] = ()
+    query: tuple[str, str] | None = None
+    section: str = ""
+    finder: str = ""
+    keywords: str = ""
+    is_allauth: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class NavTab:
+    """A tab, which opens the first page that the reader may see. `count` is a key of `workflows.counts.COUNTS`."""
+
+    title: str
+    pages: tuple[NavPage, ...]
+    count: str = ""
+    is_on_phone: bool = False
+
+
+def _has_password(request: HttpRequest) -> bool:
+    oidc = settings.SIGN_IN.oidc
+    return getattr(request.user, "is_staff", False) or oidc is None or not oidc.is_only
+
+
+def _has_second_factors(_request: HttpRequest) -> bool:
+    return bool(settings.MFA_SUPPORTED_TYPES)
+
+
+_READ, _CLUSTERS, _BILLING = Permission.WORKFLOWS_READ, Permission.CLUSTERS_READ, Permission.BILLING_READ
+_CONNECT, _INTEGRATIONS, _SIZE = "Connect and credentials", "Integrations", "Size and release"
+
+_PROBLEMS = (
+    NavPage("Open", "view_attention", _READ, finder="Problems", keywords="attention incident incidents stalls stuck"),
+    NavPage("Alert history", "view_alert_history", _READ, keywords="alerts"),
+    NavPage("Batch operations", "view_repairs", _READ, also=("view_repair",), keywords="repair repairs"),
+)
+_MODELS = (
+    NavPage(
+        "Processes",
+        "view_processes",
+        _READ,
+        also=("view_process", "view_pause", "view_resume", "view_cancel", "view_deploy", "view_editor", "view_draft"),
+        keywords="bpmn",
+    ),
+)
+_INSTANCES = (
+    NavPage(
+        "All",
+        "view_instances",
+        _READ,
+        also=("view_instance", "view_start", "view_step", "view_repair_new", "view_decoder"),
+        finder="Instances",
+    ),
+    NavPage("Jobs and workers", "view_jobs", _READ, also=("view_job",)),
+    NavPage("Messages", "view_messages", _READ, also=("view_delete_messages", "view_publish"), section="Messages"),
+    NavPage("Subscriptions", "view_subscriptions", _READ, section="Messages", keywords="signals"),
+    NavPage("Timers", "view_timers", _READ),
+)
+_MONITORS = (
+    NavPage("Monitors", "view_monitors", _READ, also=("view_monitor",)),
+    NavPage("Received events", "view_received_events", _READ),
+)
+_MANAGE = (
+    NavPage("Connect", "cluster_connect", _CLUSTERS, section=_CONNECT),
+    NavPage("Credentials", "credentials", Permission.CREDENTIALS_READ, also=("credential", "secret"), section=_CONNECT),
+    NavPage(
+        "Kafka sources", "view_sources", _READ, also=("view_source",), section=_INTEGRATIONS, keywords="integrations"
+    ),
+    NavPage(
+        "Exports", "view_exports", _READ, also=("view_export",), section=_INTEGRATIONS, keywords="search events traces"
+    ),
+    NavPage(
+        "Alert channels",
+        "view_alerts",
+        _READ,
+        also=("view_alert", "view_webhook", "view_delivery"),
+        section=_INTEGRATIONS,
+        keywords="alerts mails webhook webhooks",
+    ),
+    NavPage("Connectors and secrets", "view_connectors", _READ, also=("view_connector",), section=_INTEGRATIONS),
+    NavPage(
+        "Backups",
+        "cluster_backups",
+        _CLUSTERS,
+        also=("backup", "cluster_schedule", "cluster_archive", "point_in_time", "time_restore"),
+    ),
+    NavPage(
+        _SIZE,
+        "cluster_size",
+        _CLUSTERS,
+        also=("cluster_resize", "cluster_upgrade", "cluster_downgrade", "cluster_move"),
+        section=_SIZE,
+        keywords="resize upgrade region",
+    ),
+    NavPage("Memory and limits", "view_limits", _READ, also=("view_documents",), section=_SIZE),
+    NavPage("Operations", "cluster_operations", _CLUSTERS),
+    NavPage(
+        "Settings",
+        "cluster_settings",
+        Change.UPDATE,
+        also=("cluster_maintenance", "maintenance", "cluster_sleep"),
+        section="General",
+        keywords="maintenance rename",
+    ),
+    NavPage("Retention and erasure", "view_retention", _READ, also=("view_erasure",), section="General"),
+)
+CLUSTER_TABS = (
+    NavTab("Overview", (NavPage("Overview", "cluster", _CLUSTERS),), is_on_phone=True),
+    NavTab("Problems", _PROBLEMS, count="problems", is_on_phone=True),
+    NavTab("Models", _MODELS),
+    NavTab("Instances", _INSTANCES),
+    NavTab("Monitors", _MONITORS),
+    NavTab("Manage", _MANAGE),
+)
+
+_FLEET = (
+    NavPage("Clusters", "clusters", _CLUSTERS, also=("cluster",)),
+    NavPage("Backups", "backups", _CLUSTERS, also=("backup", "point_in_time")),
+)
+_MONEY = (
+    NavPage("Usage", "usage", _BILLING, keywords="cost costs"),
+    NavPage("Invoices", "invoices", _BILLING, also=("invoice",)),
+    NavPage("Budget", "budget", _BILLING),
+    NavPage("Prices", "billing_prices", _BILLING, keywords="coupon coupons"),
+    NavPage("Billing details", "billing_details", _BILLING, section="Details and payment", keywords="vat"),
+    NavPage("Payment", "billing_payment", _BILLING, also=("billing_",), section="Details and payment"),
+)
+_ACCESS = (
+    NavPage("Members", "members", Permission.MEMBERS_READ, also=("member", "ownership", "invitation_")),
+    NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
+)
+_ACTIVITY = (
+    NavPage("Audit", "audit", Permission.AUDIT_READ),
+    NavPage("Operations", "operations", _CLUSTERS, also=("operation",)),
+)
+ORGANIZATION_TABS = (
+    NavTab("Clusters", _FLEET),
+    NavTab("Billing", _MONEY),
+    NavTab("Access", _ACCESS),
+    NavTab("Activity", _ACTIVITY),
+    NavTab("Settings", (NavPage("Settings", "organization", Permission.ORGANIZATION_READ, keywords="plan support"),)),
+)
+
+_SECURITY = (
+    NavPage(
+        "Change password", "account_change_password", _has_password, also=("account_set_password",), is_allauth=True
+    ),
+    NavPage(
+        "Second factor",
+        "mfa_index",
+        _has_second_factors,
+        also=("mfa_", "operator_second_factor"),
+        keywords="mfa 2fa totp two-factor authenticator passkey passkeys",
+        is_allauth=True,
+    ),
+    NavPage("Sessions", "usersessions_list", is_allauth=True),
+)
+ACCOUNT_TABS = (
+    NavTab("Profile", (NavPage("E-mail addresses", "account_email", keywords="email", is_allauth=True),)),
+    NavTab("Security", _SECURITY),
+    NavTab("Notifications", (NavPage("Notifications", "notifications", Permission.ORGANIZATION_READ),)),
+    NavTab("Your data", (NavPage("Export or close", "account_close", also=("account_export",), keywords="delete"),)),
+)

@@ -1,0 +1,31 @@
+"""The numbers on a cluster's tabs. A page loads them later, and so never waits for them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from django.http import HttpResponse
+from django.views.decorators.http import require_GET
+
+from common.errors import ControlPlaneError
+from console.workflows.page import ViewPage, view_page
+from tenants.roles import Permission
+
+
+def _counter(permission: Permission, mark: str, route: str, **filters: str) -> Callable[..., HttpResponse]:
+    @require_GET
+    @view_page(permission)
+    def count(page: ViewPage) -> HttpResponse:
+        try:
+            total = page.query(route, **filters)["total"]
+        except ControlPlaneError:
+            # No number is better than an old one. The tab's page says what is wrong.
+            return HttpResponse()
+        return page.render("parts/tab_count", {"count": total, "mark": mark})
+
+    return count
+
+
+COUNTS = {
+    "problems": _counter(Permission.WORKFLOWS_READ, "waits", "stalls"),
+}
