@@ -91,6 +91,7 @@ SENTENCES: dict[str, str] = {
     "cluster.repair_started": "Started a batch operation",
     "cluster.repair_stopped": "Stopped a batch operation",
     "cluster.limits_changed": "Changed a cluster’s limits",
+    "cluster.business_key_chosen": "Chose the business key of a process",
     "cluster.retention_changed": "Changed how long a cluster keeps its history",
     "cluster.connectors_switched": "Switched a cluster’s connectors on or off",
     "cluster.connector_secret_stored": "Saved a secret for connectors",

@@ -102,6 +102,7 @@ RULES = {
     "change_retention": Rule("cluster.retention_changed", needs=Permission.CLUSTERS_DELETE),
     "start_erasure": Rule("cluster.data_erased", of_response=_count_erased, needs=Permission.CLUSTERS_DELETE),
     "delete_erasure": Rule("cluster.erasure_deleted", _id_of("erasure"), needs=Permission.CLUSTERS_DELETE),
+    "choose_business_key": Rule("cluster.business_key_chosen"),
     "pause_process": Rule("cluster.process_paused"),
     "resume_process": Rule("cluster.process_resumed"),
     "cancel_process_instances": Rule("cluster.instances_cancelled", of_response=_count),

@@ -40,6 +40,7 @@ class Section(StrEnum):
     ERASURES = "erasures"
     CONNECTORS = "connectors"
     SECRETS = "secrets"
+    BUSINESS_KEYS = "business_keys"
 
 
 def has_settings(data: Path) -> bool:

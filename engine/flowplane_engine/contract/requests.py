@@ -16,6 +16,8 @@ from flowplane_engine.contract.types import Json
 
 _Input = TypeVar("_Input", bound=msgspec.Struct)
 _Body = TypeVar("_Body")
+# A token's subject travels among its scopes, which every node passes on.
+ACTOR_PREFIX = "actor:"
 
 
 class Scope(StrEnum):
@@ -50,6 +52,13 @@ class Request:
         if not re.fullmatch("[0-9]{1,18}", self.name):
             raise Refused(f"{self.name[:100]!r} is not a key, which is a number.")
         return int(self.name)
+
+    @property
+    def actor_id(self) -> str | None:
+        """The id of the user or API credential for which Flowplane asks."""
+        return next(
+            (it.removeprefix(ACTOR_PREFIX)[:64] for it in self.scopes or () if it.startswith(ACTOR_PREFIX)), None
+        )
 
     def may(self, scope: Scope) -> bool:
         """Return whether the token has this scope."""

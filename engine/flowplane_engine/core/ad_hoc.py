@@ -105,7 +105,7 @@ class AdHocSubprocesses:
         require_room(self._tokens, instance, variables)
         tokens.written_bytes += len(result)
         tokens.emit(LoopItemCompleted(instance.key, len(self._progress(instance).results), result))
-        tokens.write(instance.key, variables)
+        tokens.write(instance.key, variables, instance.key)
 
     def continue_after(self, parent: ElementInstance, completed: Element) -> None:
         """Continue after an element has completed in an ad hoc subprocess, or in one of its flows."""

@@ -7,6 +7,11 @@ import msgspec
 # Characters of each text that a client has chosen.
 MAX_CAUSE_LENGTH = 1000
 
+# The sources of variables that are no element's output. Releases before 1.7.0 neither write nor read a source.
+UNKNOWN_SOURCE = 0
+FROM_INPUT = -1
+FROM_CLIENT = -2
+
 
 class _Cause(msgspec.Struct, array_like=True, gc=False, frozen=True):
     """Stored within events, so the rules of `core.events` apply."""

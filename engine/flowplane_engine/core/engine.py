@@ -13,6 +13,7 @@ from msgspec.structs import replace
 
 from flowplane_engine.core import attachments, user_tasks
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.controls import change_controls, purge_log
 from flowplane_engine.core.deletions import delete_resource
 from flowplane_engine.core.deployments import CheckedFiles, Deployed
@@ -219,9 +220,9 @@ class Engine(EngineBase):
         check_room(self._tokens, instance, variables)
         change = user_tasks.propose_variables(self._tokens, instance, variables, is_local=is_local)
         if change is None and is_local:
-            self._tokens.write(scope_key, variables)
+            self._tokens.write(scope_key, variables, FROM_CLIENT)
         elif change is None:
-            self._tokens.distribute(instance, variables)
+            self._tokens.distribute(instance, variables, FROM_CLIENT)
         self._execution.run()
         return change
 

@@ -112,10 +112,14 @@ class ElementLeft(Event, tag=5):
 
 
 class VariablesSet(Event, tag=6):
-    """Variables of this one scope; those that are not named keep their values."""
+    """Variables of this one scope; those that are not named keep their values.
+
+    Only the history reads `source`: the element instance whose output they are, or a constant of `core.causes`.
+    """
 
     key: int
     variables: bytes
+    source: int = 0
 
 
 class LoopStarted(Event, tag=7):

@@ -72,7 +72,7 @@ class Finisher:
             if results:
                 document = encode_json(results)
                 require_room(self._tokens, parent, document)
-                tokens.distribute(parent, document)
+                tokens.distribute(parent, document, instance.key)
         is_kept = (
             (element.compensation_handler is not None or bool(instance.kept))
             and element.scope is not None

@@ -80,7 +80,7 @@ class Jobs:
         self._check_active(job)
         check_room(self._tokens, job.owner, variables)
         if variables != NO_VARIABLES:
-            self._tokens.write(job.owner.key, variables)
+            self._tokens.write(job.owner.key, variables, job.owner.key)
         retries = max(retries, 0)
         retry_at = self._state.now + retry_back_off_ms if retries and retry_back_off_ms > 0 else 0
         self._tokens.emit(JobFailed(key, retries, retry_at, message))
@@ -104,7 +104,7 @@ class Jobs:
             return
         reason = f"Nothing catches the error {code!r}" + (f": {message}" if message else ".")
         if variables != NO_VARIABLES:
-            self._tokens.write(job.owner.key, variables)
+            self._tokens.write(job.owner.key, variables, job.owner.key)
         self._tokens.emit(JobFailed(key, 0, 0, reason, cause))
         self._tokens.raise_incident(job.owner, IncidentReason.UNCAUGHT_ERROR, reason, Step.BEGIN, key)
 

@@ -106,7 +106,7 @@ def complete_listener(tokens: Tokens, job: Job, variables: bytes) -> None:
     if listening.event is ListenerEvent.END and not instance.is_process_instance:
         _pass_out(tokens, instance, variables)
     elif variables != NO_VARIABLES:
-        tokens.write(instance.key, variables)
+        tokens.write(instance.key, variables, instance.key)
     tokens.emit(ListenersAdvanced(instance.key, listening.done + 1))
     tokens.steps.append((instance, _step_of(listening)))
 
@@ -192,5 +192,5 @@ def _pass_out(tokens: Tokens, instance: ElementInstance, variables: bytes) -> No
         present = tokens.state.documents.read_fields(instance)
         own = {name: value for name, value in outer.items() if name in present}
     if own:
-        tokens.write(instance.key, join(own))
-    tokens.distribute(parent, join(outer))
+        tokens.write(instance.key, join(own), instance.key)
+    tokens.distribute(parent, join(outer), instance.key)

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.ad_hoc import plan_migrated_variables
 from flowplane_engine.core.catching import is_event_subprocess, is_interrupted
+from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.events import (
     ConditionSubscribed,
     ElementMigrated,
@@ -74,7 +75,7 @@ class Migrator:
                     # A second check would trigger a non-interrupting event again.
                     del self._tokens.changes.unchecked[wait.key]
         for key, variables in writes:
-            self._tokens.write(key, variables)
+            self._tokens.write(key, variables, FROM_CLIENT)
 
     def _plan_move(
         self, instance: ElementInstance, process: Process, element_ids: Mapping[str, str]

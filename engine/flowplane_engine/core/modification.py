@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.core.cancelling import end_cancelled
+from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.events import (
     Step,
 )
@@ -124,7 +125,9 @@ class Modifier:
                 # In a scope that is about to end, the new token would end too.
                 entered = self.enter_path(entry.ancestor, entry.path, lambda it: it not in ending and not it.listening)
             for scope_id, variables in entry.activation.variables:
-                self._tokens.write(_scope_around(entered, scope_id or process_instance.element.id).key, variables)
+                self._tokens.write(
+                    _scope_around(entered, scope_id or process_instance.element.id).key, variables, FROM_CLIENT
+                )
         remaining: dict[ElementInstance, list[ElementInstance]] = {}
         for instance in ends:
             if instance not in cancelled:

@@ -9,6 +9,7 @@ import msgspec
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, find_problem, read_attribute
 from flowplane_engine.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.bpmn.problems import shorten
+from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.documents import NO_VARIABLES, split
 from flowplane_engine.core.events import (
     JobDenied,
@@ -160,9 +161,9 @@ def apply_change(tokens: Tokens, instance: ElementInstance, listening: Listening
         tokens.emit(WaitEnded(_task_of(instance).key))
         tokens.complete(instance, listening.variables)
     elif listening.is_local:
-        tokens.write(instance.key, listening.variables)
+        tokens.write(instance.key, listening.variables, FROM_CLIENT)
     else:
-        tokens.distribute(instance, listening.variables)
+        tokens.distribute(instance, listening.variables, FROM_CLIENT)
     if change := tokens.pending_changes.pop(instance.key, None):
         change.end()
 

@@ -15,6 +15,7 @@ from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.budgets import Budgets
+from flowplane_engine.core.causes import FROM_INPUT
 from flowplane_engine.core.chains import Chains
 from flowplane_engine.core.changes import VariableChanges
 from flowplane_engine.core.documents import NO_VARIABLES
@@ -117,12 +118,12 @@ class Tokens:
         if isinstance(wait, MessageSubscription) and (home := self.state.find_remote_home(wait.correlation_key)):
             self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key))
 
-    def write(self, scope_key: int, variables: bytes) -> None:
-        """Set variables of one scope."""
+    def write(self, scope_key: int, variables: bytes, source: int = FROM_INPUT) -> None:
+        """Set variables of one scope. For `source`, see `VariablesSet`."""
         self.written_bytes += len(variables)
         if scope_key in self.state.condition_subscriptions:
             self.changes.note_write(self.state.instances[scope_key], variables)
-        self.emit(VariablesSet(scope_key, variables))
+        self.emit(VariablesSet(scope_key, variables, source))
 
     def context_of(self, instance: ElementInstance) -> Context:
         """Return the evaluation context for an instance's expressions."""
@@ -286,20 +287,20 @@ class Tokens:
             self.take_results(instance, results)
             if instance.element.listeners and _is_collected_late(instance.element):
                 # Until then, other items may overwrite the shared variables.
-                self.write(instance.key, results)
+                self.write(instance.key, results, instance.key)
         self.steps.append((instance, Step.FINISH))
 
     def take_results(self, instance: ElementInstance, results: bytes) -> None:
         """Write variables from outside. With output mappings they stay here, and only what is mapped leaves."""
         if not instance.element.outputs:
-            self.distribute(instance, results)
+            self.distribute(instance, results, instance.key)
         elif results != NO_VARIABLES:
-            self.write(instance.key, results)
+            self.write(instance.key, results, instance.key)
 
-    def distribute(self, instance: ElementInstance, variables: bytes) -> None:
+    def distribute(self, instance: ElementInstance, variables: bytes, source: int) -> None:
         """Write each variable to the nearest scope that has one of its name, else to the process instance."""
         for scope, patch in list(documents.distribute(self.state.documents, instance, variables)):
-            self.write(scope.key, patch)
+            self.write(scope.key, patch, source)
 
     def raise_incident(
         self, owner: ElementInstance, reason: IncidentReason, message: str, step: Step, wait_key: int = 0

@@ -45,6 +45,7 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
     # That message quotes nothing, and without it a batch operation would count the instance as done.
     query = f"UPDATE repair_items SET message = NULL WHERE message != ? AND instance {_LISTED}"
     database.execute(query, (STOPPED, *listed))
+    database.execute(f"DELETE FROM interventions WHERE instance {_LISTED}", listed)
     delete_instances(database, list(zip(keys)))
 
 

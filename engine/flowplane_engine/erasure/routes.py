@@ -130,11 +130,13 @@ def _draft(
     erasure = view.erasures.draft(request.now, own)
     secret = erasure.secret
     if business_key:
+        places = {(it.id, it.variable) for it in view.key_variables.values()}
+        places |= {(process_id, it.variable_key) for it in monitors for process_id in it.processes}
         erasure = replace(
             erasure,
             business_key=make_digest(secret, business_key),
             event_keys=tuple({"subject", *(it.event_key for it in monitors if it.takes_events)}),
-            variable_keys=tuple({(process_id, it.variable_key) for it in monitors for process_id in it.processes}),
+            variable_keys=tuple(places),
         )
     search = Search([erasure], frozenset(own), business_key)
     roots.update(*search.find_roots(database))

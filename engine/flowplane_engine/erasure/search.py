@@ -7,9 +7,9 @@ import re
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.contract.erasures import make_digest
-from flowplane_engine.events.keys import find_key, split_path
 from flowplane_engine.monitors.event_steps import locate_key
 from flowplane_engine.projection.attachments import select_ids
+from flowplane_engine.support.key_paths import find_key, split_path
 
 if TYPE_CHECKING:
     import sqlite3

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from joserfc import jwt
 from joserfc.errors import ExpiredTokenError, InvalidClaimError, JoseError, MissingClaimError
 
+from flowplane_engine.contract.requests import ACTOR_PREFIX
 from flowplane_engine.gateway.token_keys import TokenKeyFile, TokenKeys
 from flowplane_engine.rpc import RpcError, RpcStatus
 
@@ -112,7 +113,8 @@ class TokenVerifier:
                 raise InvalidClaimError("iss")
             audiences = claims["aud"] if isinstance(claims["aud"], list) else [claims["aud"]]
             opens_all = any(it in audiences for it in self._audiences)
-            scopes = None if opens_all else frozenset(str(claims.get("scope", "")).split())
+            actor = [f"{ACTOR_PREFIX}{claims['sub']}"] if claims.get("sub") else []
+            scopes = None if opens_all else frozenset([*str(claims.get("scope", "")).split(), *actor])
             return _Grant(float(claims["exp"]), scopes)
         except ExpiredTokenError:
             raise _refusal(_EXPIRED) from None

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Final, Self, TypeAlias
 import msgspec
 
 from flowplane_engine.contract.types import about
-from flowplane_engine.events.keys import clean_path, split_path
+from flowplane_engine.support.key_paths import clean_path, split_path
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -59,7 +59,7 @@ class Definition(msgspec.Struct, frozen=True, kw_only=True):
             name=" ".join(self.name.split()),
             event_types=_clean_list(self.event_types),
             event_sources=_clean_list(self.event_sources),
-            event_key=_clean_event_key(self.event_key),
+            event_key=clean_event_key(self.event_key),
             processes=_clean_list(self.processes),
             variable_key=self.variable_key.strip() and clean_path(self.variable_key),
             end_activities=_clean_list(self.end_activities),
@@ -100,7 +100,8 @@ def _clean_list(texts: Iterable[str]) -> tuple[str, ...]:
     return tuple(dict.fromkeys(text.strip() for text in texts if text.strip()))
 
 
-def _clean_event_key(text: str) -> str:
+def clean_event_key(text: str) -> str:
+    """Return an attribute, or a path within an event's data. Raises `ValueError`."""
     path = clean_path(text.strip() or "subject")
     if _ATTRIBUTE.fullmatch(path):
         # The names of attributes have no capitals.

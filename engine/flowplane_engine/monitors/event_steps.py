@@ -8,13 +8,13 @@ import zlib
 from functools import lru_cache, partial
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.events.keys import find_attribute, find_key, split_path, to_key
 from flowplane_engine.monitors.cases import Step
 from flowplane_engine.monitors.names import EVENT, Activity
 from flowplane_engine.projection.database import transaction
+from flowplane_engine.support.key_paths import find_attribute, find_key, split_path, to_key
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
+    from collections.abc import Callable, Sequence
 
     from flowplane_engine.events.store import EventStore
     from flowplane_engine.monitors.cases import Cases
@@ -39,8 +39,8 @@ class EventSteps:
         self._cases = cases
         self._events = events
         self._takes_events = monitor.takes_events
-        self._types = _compile(monitor.event_types)
-        self._sources = _compile(monitor.event_sources)
+        self._types = compile_patterns(monitor.event_types)
+        self._sources = compile_patterns(monitor.event_sources)
         self._ignored_sources = () if monitor.includes_own_events else (own_source,)
         column, self._find_key = locate_key(monitor.event_key)
         self._query = _NEXT.format(key=column)
@@ -103,6 +103,6 @@ def locate_key(event_key: str) -> tuple[str, Callable[[Any], str | None]]:
     return "content", partial(find_key, members=members) if members[1:] else partial(find_attribute, name=event_key)
 
 
-def _compile(patterns: tuple[str, ...]) -> re.Pattern[str]:
+def compile_patterns(patterns: Sequence[str]) -> re.Pattern[str]:
     """Only * has a meaning, because a source is a URI and may have ? and [."""
     return re.compile("|".join(fnmatch.translate(re.sub(r"([?\[])", r"[\1]", it)) for it in patterns or ("*",)))

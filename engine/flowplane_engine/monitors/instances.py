@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
-from flowplane_engine.events.keys import find_key, split_path
 from flowplane_engine.monitors.cases import MAX_STEPS, Step
 from flowplane_engine.monitors.names import CANCELLATION, Activity
+from flowplane_engine.support.key_paths import find_key, split_path
 
 if TYPE_CHECKING:
     import sqlite3

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.projection.migrations import ADDED_TABLES, migrate
 from flowplane_engine.projection.values import compact_json
+from flowplane_engine.support.key_paths import find_key, split_path
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -112,6 +113,7 @@ def open_database(file: Path | str, origin: str | None = "") -> sqlite3.Connecti
     database.executescript(_SETTINGS)
     database.create_function("contains_text", 2, _contains_text, deterministic=True)
     database.create_function("compact_json", 1, compact_json, deterministic=True)
+    database.create_function("key_at", 2, lambda value, path: find_key(value, split_path(path)[1:]), deterministic=True)
     for name, columns in TRACE_TABLES.items():
         database.execute(f"CREATE TABLE IF NOT EXISTS {name} {columns}")
     database.execute("CREATE INDEX IF NOT EXISTS failed_attempts_by_element ON failed_attempts (instance, element)")

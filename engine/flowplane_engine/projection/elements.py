@@ -17,6 +17,7 @@ from flowplane_engine.projection.row_buffer import ElementRow, InstanceRow, RowB
 from flowplane_engine.projection.subscriptions import SubscriptionHistory
 from flowplane_engine.projection.traces import Traces
 from flowplane_engine.projection.values import MAX_VALUE_BYTES, store_value
+from flowplane_engine.projection.variable_writes import VariableWrites
 
 if TYPE_CHECKING:
     import sqlite3
@@ -59,6 +60,7 @@ class Elements:
         self.order = EndOrder(database, partition)
         self.buffer = RowBuffer(database)
         self.jobs = JobHistory(database, self.buffer, self.order.last_key, partition)
+        self.writes = VariableWrites(database, partition, self.buffer, self.order)
         self.subscriptions = SubscriptionHistory(database)
         self._sampler = TreeSampler(self.buffer.defer)
         self._execute = database.execute
@@ -220,6 +222,8 @@ class Elements:
         if event.variables.find(ENCODED_MARK) > 0:
             self._execute(ADD_REFERENCES, (instance, list_references(event.variables)))
         variables = split(event.variables)
+        if not self.is_restoring:
+            self.writes.add(event, variables, instance, self.now)
         for name, value in variables.items():
             self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))
             if len(value) > MAX_VALUE_BYTES:

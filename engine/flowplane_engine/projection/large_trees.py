@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.retention import delete_instances
+from flowplane_engine.projection.variable_writes import WRITE_BYTES, forget_writes
 
 if TYPE_CHECKING:
     import sqlite3
@@ -42,6 +43,8 @@ _TREE: Final = "(SELECT key FROM instances WHERE root = ?1 UNION ALL SELECT ?1)"
 _MEASURE: Final = f"""
 UPDATE tree_sizes SET has_changed = 0, size = (SELECT count(*) * {ROW_BYTES} FROM elements WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + length(CAST(value AS BLOB))) FROM variables WHERE instance IN {_TREE})
+    + (SELECT total({WRITE_BYTES}) FROM variable_writes WHERE instance IN {_TREE})
+    + (SELECT total({ROW_BYTES} + coalesce(length(message), 0)) FROM attempts WHERE instance IN {_TREE})
     + (SELECT total(size) FROM decision_instances WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + length(headers) + {LISTED_BYTES} * (SELECT count(*) FROM task_lists WHERE task = key))
         FROM user_tasks WHERE instance IN {_TREE})
@@ -156,7 +159,10 @@ class LargeTrees:
             execute("DELETE FROM omitted_elements")
             if execute(_OMIT, (instance, first, last)).rowcount:
                 execute("UPDATE instances SET is_partial = ? WHERE key = ?", (SHORTENED, instance))
+                forget_writes(self._database, instance, last)
                 for table, column in (
+                    ("earlier_values", "scope"),
+                    ("attempts", "element"),
                     ("variables", "scope"),
                     ("jobs", "owner"),
                     ("subscriptions", "owner"),

@@ -46,7 +46,7 @@ _BUFFERED_EVENTS: Final = frozenset(
     {
         *(e.AttachmentBegun, e.AttachmentDeleted),
         *(e.InstanceStarted, e.ElementEntered, e.TokenArrived, e.ElementLeft, e.VariablesSet),
-        *(e.JobCreated, e.JobActivated, e.JobReleased, e.WaitEnded),
+        *(e.JobCreated, e.JobActivated, e.WaitEnded),
         *(e.TimerStarted, e.MessageSubscribed, e.SignalSubscribed, e.ConditionSubscribed, e.RemoteSubscribed),
         *(e.MessagePublished, e.MessageCorrelated, e.MessageReturned, e.MessageExpired),
     }
@@ -117,6 +117,7 @@ class Projection:
         low, high = key_range(self._partition)
         self._elements.now, self._elements.is_restoring = tables.now, True
         database.executescript("DROP TABLE IF EXISTS restored; CREATE TABLE restored (key INTEGER PRIMARY KEY);")
+        self._elements.writes.note_gap()
         # Until the end, the tables match no position of the log. A restart must not continue from the old one.
         with transaction(database):
             self._store_position(-1, 0)
@@ -168,6 +169,7 @@ class Projection:
     def _store_position(self, position: int, checksum: int) -> None:
         row = self._partition, position, checksum, self._elements.now
         self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?, ?)", row)
+        self._elements.writes.store_position(position)
         self.position, self.checksum = position, checksum
 
 

@@ -24,8 +24,7 @@ _PACE_BY_MINUTE_MS: Final = 3 * HOUR
 _AT_ONCE: Final = 500
 _MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
 
-_DELETE_LARGE_VALUES: Final = """
-DELETE FROM large_values WHERE rowid IN (SELECT rowid FROM large_values ORDER BY rowid LIMIT 8)"""
+_DELETE_LARGE_VALUES: Final = "DELETE FROM {0} WHERE rowid IN (SELECT rowid FROM {0} ORDER BY rowid LIMIT {1})"
 _HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
 # The order in which they make room, and whether they count as troubled.
 _OUTCOMES: Final = (
@@ -58,9 +57,11 @@ def delete_old(
 
 
 def delete_large_values(database: sqlite3.Connection, max_bytes: int) -> Iterator[None]:
-    """Keep only the start of the oldest large values, until the file is this small. Yields between transactions."""
-    while measure_bytes(database)[0] > max_bytes and database.execute(_DELETE_LARGE_VALUES).rowcount:
-        yield
+    """Delete earlier values, and then cut large ones, until the file is this small. Yields between transactions."""
+    for table, at_once in (("earlier_values", 200), ("large_values", 8)):
+        query = _DELETE_LARGE_VALUES.format(table, at_once)
+        while measure_bytes(database)[0] > max_bytes and database.execute(query).rowcount:
+            yield
 
 
 def make_room(

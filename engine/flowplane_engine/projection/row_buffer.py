@@ -77,6 +77,7 @@ _INSERT: Final = "INSERT OR IGNORE INTO {} ({}) VALUES {{}}"
 _ADD_INSTANCES: Final = _INSERT.format("instances", ", ".join(InstanceRow.__struct_fields__))
 _ADD_ELEMENTS: Final = _INSERT.format("elements", ", ".join(ElementRow.__struct_fields__))
 _ADD_WAITS: Final = _INSERT.format("waits", ", ".join(WaitRow.__struct_fields__))
+_ADD_WRITES: Final = "INSERT OR IGNORE INTO variable_writes VALUES {}"
 _READ_ENDING: Final = """
 SELECT e.key, e.instance, e.parent, e.step, e.waiting_since, w.key, w.name
 FROM json_each(?) j CROSS JOIN elements e ON e.key = j.value LEFT JOIN waits w ON w.owner = e.key
@@ -112,7 +113,7 @@ class RowBuffer:
     """The changes that the tables do not have yet.
 
     Attributes:
-        instances, waits: new rows.
+        instances, waits, writes: new rows.
         elements: new rows, and those of `read_ending`. None has an incident, or a wait that would stay in the table.
         ending_waits: owner and name of each stored wait that will be deleted.
         instance_ends: key, state and time for each stored instance that has ended.
@@ -123,6 +124,7 @@ class RowBuffer:
         self.elements: dict[int, ElementRow] = {}
         self.waits: dict[int, WaitRow] = {}
         self.variables: list[tuple[int | None, int, str, int, int, str]] = []
+        self.writes: list[tuple[Any, ...]] = []
         self.ending_waits: dict[int, tuple[int, str]] = {}
         self.instance_ends: list[tuple[int, str, int]] = []
         self._ending: set[int] = set()
@@ -153,7 +155,7 @@ class RowBuffer:
         self._deferred.append((statement, values))
 
     def store_history(self) -> None:
-        """Store all rows but the waits, which no export reads."""
+        """Store all rows but the waits and writes, which no export reads."""
         if self._ending:
             ended = map(self.elements.pop, sorted(self._ending))
             self._write(_END_ELEMENTS, list(map(attrgetter(*_END_COLUMNS), ended)))
@@ -174,6 +176,9 @@ class RowBuffer:
     def store(self) -> None:
         """Bring the tables up to date."""
         self.store_history()
+        if self.writes:
+            self._write(_ADD_WRITES, self.writes)
+            self.writes.clear()
         if self.ending_waits:
             self._execute(_DELETE_WAITS, (to_json(list(self.ending_waits)),))
             self.ending_waits.clear()

@@ -9,6 +9,7 @@ from flowplane_engine.core.causes import MessageReceipt
 from flowplane_engine.projection.aggregates import Change
 from flowplane_engine.projection.database import key_range
 from flowplane_engine.projection.gaps import list_gaps
+from flowplane_engine.projection.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.projection.row_buffer import WaitRow
 
 if TYPE_CHECKING:
@@ -21,6 +22,14 @@ if TYPE_CHECKING:
 _MAX_NAME_LENGTH: Final = 1000
 _MAX_MESSAGE_LENGTH: Final = 4000
 _NOTE_JOB: Final = "INSERT OR IGNORE INTO incident_jobs SELECT instance, ?, key FROM jobs WHERE key = ?"
+# A client may fail a job that nobody has activated.
+_ADD_ATTEMPT: Final = f"""
+INSERT INTO attempts
+SELECT instance, owner, listener_event, iif(began, attempts, NULL), began, ?2, iif(began, worker, NULL), ?3, retries, ?4
+FROM (SELECT w.instance, w.owner, l.listener_event, iif(w.state = 'activated', since, NULL) AS began,
+        coalesce(?5, w.retries) AS retries, {ATTEMPTS}
+    FROM waits w CROSS JOIN elements e ON e.key = w.owner {JOIN_LISTENER} WHERE w.key = ?1)
+WHERE began OR ?3 != 'released'"""
 _FORGET_FUTURE: Final = (
     "UPDATE elements SET waiting_since = ?1 WHERE ended_at IS NULL AND waiting_since > ?1",
     "UPDATE waits SET since = ?1 WHERE since > ?1",
@@ -34,7 +43,7 @@ _FORGET_FUTURE: Final = (
 
 
 class Waits:
-    """Writes the tables `waits`, `incidents`, `messages` and `topics`."""
+    """Writes the tables `waits`, `attempts`, `incidents`, `messages` and `topics`."""
 
     def __init__(self, database: sqlite3.Connection, elements: Elements, partition: int) -> None:
         self._database = database
@@ -105,9 +114,15 @@ class Waits:
         self._elements.aggregates.add_worker(job_type, event.worker, self._elements.now)
 
     def _release_job(self, event: e.JobReleased) -> None:
+        self._add_attempt(event.key, "released")
         self._set_job_state(event.key, "ready", 0)
 
+    def _add_attempt(self, key: int, outcome: str, message: str = "", retries: int | None = None) -> None:
+        if not self._elements.is_restoring:
+            self._execute(_ADD_ATTEMPT, (key, self._elements.now, outcome, _cut(message) or None, retries))
+
     def _fail_job(self, event: e.JobFailed) -> None:
+        self._add_attempt(event.key, "error" if event.cause else "failed", event.message, event.retries)
         state = "blocked" if event.retries < 1 else "retrying" if event.retry_at else "ready"
         self._set_job_state(event.key, state, event.retry_at)
         self._update_retries(event)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.contract.routes import Router
@@ -11,18 +11,20 @@ from flowplane_engine.contract.types import Page, PageQuery
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.projection.values import MAX_VALUE_BYTES
 from flowplane_engine.queries import schemas
-from flowplane_engine.queries.instances import INSTANCE, show_business_id
+from flowplane_engine.queries.business_keys import show_identity
+from flowplane_engine.queries.instances import INSTANCE
+from flowplane_engine.queries.interventions import list_interventions
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import ViewRequest, not_found
 from flowplane_engine.queries.tokens import describe_tokens
 
 if TYPE_CHECKING:
-    pass
+    from collections.abc import Iterable
 
 _FIRST_ELEMENTS: Final = PageQuery(limit=200)
 _FIRST_VARIABLES: Final = PageQuery(limit=50)
 _MAX_TOKENS: Final = 50
-_ELEMENT: Final = """
+ELEMENT: Final = """
 SELECT e.key, e.parent AS parent_key, s.element_id, s.name AS element_name, s.kind AS element_kind, s.role, e.state,
     e.started_at, e.ended_at, e.worker, e.attempts, e.failure,
     e.ended_at IS NULL AND e.waiting_since IS NULL AS is_blocked,
@@ -32,6 +34,8 @@ _VARIABLE: Final = f"""
 SELECT v.name, v.value, v.size, v.size > {MAX_VALUE_BYTES} AS is_cut_off, v.changed_at, v.scope AS scope_key,
     v.scope != v.instance AS is_local, s.element_id, s.name AS element_name, e.ended_at IS NULL AS is_open
 FROM variables v CROSS JOIN elements e ON e.key = v.scope CROSS JOIN steps s ON s.id = e.step WHERE v.rowid = ?"""
+# The rows of an instance's timeline.
+STEPS: Final = "FROM elements CROSS JOIN steps ON id = step WHERE instance = ? AND parent NOT NULL AND role != 'hidden'"
 # The items of a multi-instance activity count, but not the element that holds them.
 _PATH: Final = """
 SELECT s.element_id, s.incoming_flows, sum(e.ended_at IS NULL), sum(e.state = 'completed'),
@@ -45,11 +49,11 @@ route = Router[ViewRequest]()
 @route("GET", "instances/{instance_key}")
 def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     """Read an instance."""
-    instance, stalls = _find_instance(request), request.view.stalls.find(request.now)
+    instance, stalls = find_instance(request), request.view.stalls.find(request.now)
     instance["tokens"] = describe_tokens(request, request.key, _MAX_TOKENS)
-    show_business_id(request, instance)
+    show_identity(request, instance)
     own = {token["stall_id"] for token in instance["tokens"]}
-    elements, taken_flows = _read_path(request)
+    elements, taken_flows = describe_path(request.database.execute(_PATH, (request.key,)))
     return {
         **instance,
         "stalls": [stall.describe() for stall in stalls if stall.id in own],
@@ -57,24 +61,27 @@ def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
         "variables": _read_variables(request, _FIRST_VARIABLES) if request.may(Scope.READ_VARIABLES) else None,
         "elements": elements,
         "taken_flows": taken_flows,
+        "step_count": request.database.execute(f"SELECT count(*) {STEPS}", (request.key,)).fetchone()[0],
+        "interventions": list_interventions(request.database, request.key),
     }
 
 
 @route("GET", "instances/{instance_key}/timeline")
 def list_timeline(request: ViewRequest, query: PageQuery) -> Page[schemas.Element]:
     """List an instance's elements."""
-    _find_instance(request)
+    find_instance(request)
     return _read_timeline(request, query)
 
 
 @route("GET", "instances/{instance_key}/variables", needs=Scope.READ_VARIABLES)
 def list_variables(request: ViewRequest, query: PageQuery) -> Page[schemas.Variable]:
     """List an instance's variables."""
-    _find_instance(request)
+    find_instance(request)
     return _read_variables(request, query)
 
 
-def _find_instance(request: ViewRequest) -> schemas.Instance:
+def find_instance(request: ViewRequest) -> schemas.Instance:
+    """Return the instance in the path. Raises `Refused`."""
     found: list[schemas.Instance] = read_rows(request.database, INSTANCE, (request.key,))
     if not found:
         raise not_found(f"The history has no instance {request.key}. It may have been deleted.")
@@ -85,7 +92,7 @@ def _read_timeline(request: ViewRequest, page: PageQuery) -> Page[schemas.Elemen
     listing = Listing("elements", ("key", "key"))
     listing.require("instance = ? AND parent IS NOT NULL", request.key)
     listing.require("(SELECT role FROM steps WHERE id = step) != 'hidden'")
-    return listing.read(request.database, page, _ELEMENT)
+    return listing.read(request.database, page, ELEMENT)
 
 
 def _read_variables(request: ViewRequest, page: PageQuery) -> Page[schemas.Variable]:
@@ -94,11 +101,11 @@ def _read_variables(request: ViewRequest, page: PageQuery) -> Page[schemas.Varia
     return listing.read(request.database, page, _VARIABLE)
 
 
-def _read_path(request: ViewRequest) -> tuple[dict[str, schemas.InstanceElement], list[str]]:
+def describe_path(rows: Iterable[Any]) -> tuple[dict[str, schemas.InstanceElement], list[str]]:
     """Return the counts at each element that the instance has reached, and the sequence flows that it has taken."""
     elements: dict[str, schemas.InstanceElement] = {}
     taken: set[str] = set()
-    for element_id, incoming, active, completed, blocked, masks in request.database.execute(_PATH, (request.key,)):
+    for element_id, incoming, active, completed, blocked, masks in rows:
         before = elements[element_id]["incident_count"] if element_id in elements else 0
         elements[element_id] = {"open_count": active, "completed_count": completed, "incident_count": before + blocked}
         for mask in map(int, masks.split(",")):

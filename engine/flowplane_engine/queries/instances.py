@@ -8,10 +8,13 @@ from flowplane_engine.contract.requests import Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page
 from flowplane_engine.queries import parameters, schemas
+from flowplane_engine.queries.business_keys import select_by_business_key, show_identity
 from flowplane_engine.queries.listing import Listing
-from flowplane_engine.queries.request import ViewRequest
+from flowplane_engine.queries.request import ViewRequest, refusing_invalid
 from flowplane_engine.queries.tokens import describe_tokens
 from flowplane_engine.queries.variable_filters import compile_condition
+from flowplane_engine.queries.variable_names import read_column
+from flowplane_engine.support.key_paths import clean_path
 
 if TYPE_CHECKING:
     pass
@@ -84,6 +87,9 @@ def _list_subsets(request: ViewRequest, wanted: parameters.InstanceQuery) -> lis
     if wanted.business_id:
         request.require(Scope.READ_VARIABLES)
         subsets.append(("SELECT instance FROM business_ids WHERE id = ?", [wanted.business_id.strip()], ""))
+    if wanted.business_key:
+        request.require(Scope.READ_VARIABLES)
+        subsets.append((*select_by_business_key(request, wanted.business_key.strip()), ""))
     for text in wanted.variable:
         request.require(Scope.READ_VARIABLES)
         condition, values = compile_condition(text)
@@ -92,19 +98,18 @@ def _list_subsets(request: ViewRequest, wanted: parameters.InstanceQuery) -> lis
     return subsets
 
 
-def show_business_id(request: ViewRequest, instance: schemas.Instance) -> None:
-    """Add the business id if the caller may read variables, because it may name a person."""
-    if request.may(Scope.READ_VARIABLES):
-        query = "SELECT max(id) FROM business_ids WHERE instance = ?"
-        (instance["business_id"],) = request.database.execute(query, (instance["key"],)).fetchone()
-
-
 @route("GET", "instances")
-def list_instances(request: ViewRequest, query: parameters.InstanceQuery) -> Page[schemas.Instance]:
+def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
     """Search instances."""
+    if query.column:
+        request.require(Scope.READ_VARIABLES)
+    with refusing_invalid():
+        paths = list(map(clean_path, query.column))
     page: Page[schemas.Instance] = select_instances(request, query).read(request.database, query, INSTANCE)
     for item in page["items"]:
-        show_business_id(request, item)
+        show_identity(request, item)
+        if paths:
+            item["columns"] = [read_column(request.database, int(item["key"]), path) for path in paths]
         is_active = item["state"] == "active"
         item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW) if is_active else []
     return page

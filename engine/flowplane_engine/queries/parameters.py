@@ -31,11 +31,22 @@ class InstanceQuery(PageQuery, kw_only=True):
     ] = []
     message: Annotated[str, about("A part of the message of an open incident, in any case.", since="1.7.0")] = ""
     business_id: Annotated[str, about("The exact business id. It needs `variables:read`.", since="1.7.0")] = ""
+    business_key: Annotated[str, about("The exact business key or id. It needs `variables:read`.", since="1.7.0")] = ""
     key: Annotated[_Keys, about("The instance is one of these.", since="1.7.0")] = []
     incident: Annotated[_Keys, about("The instance has one of these open incidents.", since="1.7.0")] = []
     root: Annotated[Key, about("An instance. It matches, and so does every instance that it calls.")] | None = None
     started_after: Annotated[datetime, about("The earliest start.")] | None = None
     started_before: Annotated[datetime, about("The instance started before this time.")] | None = None
+
+
+class InstanceListQuery(InstanceQuery, kw_only=True):
+    """Which instances are wanted, and which of their variables."""
+
+    column: Annotated[
+        list[str],
+        msgspec.Meta(max_length=5),
+        about("Variables to show, such as `total` or `customer.city`. They need `variables:read`.", since="1.7.0"),
+    ] = []
 
 
 class PlaceQuery(PageQuery, kw_only=True):

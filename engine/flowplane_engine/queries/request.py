@@ -15,8 +15,9 @@ from flowplane_engine.contract.types import Json
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Iterator
+    from collections.abc import Iterator, Mapping
 
+    from flowplane_engine.contract.key_variables import KeyVariable
     from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.projection.follower import Follower
     from flowplane_engine.queries.commands import NodeCommands
@@ -65,6 +66,10 @@ class ReadSide(Protocol):
     follower: Follower
     commands: NodeCommands
     stalls: StallFinder
+
+    @property
+    def key_variables(self) -> Mapping[str, KeyVariable]:
+        """The chosen business keys, by process."""
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck, also outside of instances."""

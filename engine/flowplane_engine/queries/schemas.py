@@ -1,10 +1,15 @@
 """The responses of the routes that read the projection. Earlier releases lack the members that are not required."""
 
 from datetime import datetime
-from typing import Annotated, NotRequired, TypedDict
+from typing import Annotated, NotRequired, TypeAlias, TypedDict
 
 from flowplane_engine.contract.types import Opaque, Page, about
 from flowplane_engine.stalls.schemas import Stall
+
+_BusinessKey: TypeAlias = Annotated[
+    str | None,
+    about("The variable chosen for the process, or else the business id. With `variables:read`, from engine 1.7.0 on."),
+]
 
 
 class Stalls(TypedDict):
@@ -161,6 +166,25 @@ class Element(_ElementInstance):
     is_blocked: bool
 
 
+class VariableColumn(TypedDict):
+    """A variable of the instance's own scope, or a part of one."""
+
+    name: str
+    value: Annotated[str | None, about("JSON text. Null if there is none, or with `is_cut_off` if it is not known.")]
+    is_cut_off: bool
+
+
+class Intervention(TypedDict):
+    """Something that was done to an instance by a repair, a batch operation or another route of the view."""
+
+    kind: str
+    actor_id: Annotated[str | None, about("The id of the user or API credential, if the request came from Flowplane.")]
+    done_at: datetime
+    element_key: str | None
+    element_name: str | None
+    repair_id: int | None
+
+
 class Instance(TypedDict):
     """A process instance, with its first tokens."""
 
@@ -176,6 +200,8 @@ class Instance(TypedDict):
     parent_key: str | None
     root_key: str | None
     business_id: NotRequired[Annotated[str | None, about("Only with `variables:read`, from engine 1.7.0 on.")]]
+    business_key: NotRequired[_BusinessKey]
+    columns: NotRequired[list[VariableColumn]]
     incident_count: int
     tokens: list[Token]
 
@@ -210,6 +236,8 @@ class InstanceDetail(Instance):
     timeline: Page[Element]
     elements: dict[str, InstanceElement]
     taken_flows: list[str]
+    step_count: NotRequired[int]
+    interventions: NotRequired[list[Intervention]]
     variables: Annotated[Page[Variable] | None, about("Null without `variables:read`.")]
 
 
@@ -217,6 +245,7 @@ class _AtElement(TypedDict):
     """Where something is in a model."""
 
     key: str
+    business_key: NotRequired[_BusinessKey]
     process_id: str
     process_name: str
     version: int

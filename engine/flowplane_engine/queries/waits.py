@@ -11,6 +11,7 @@ from flowplane_engine.projection.aggregates import PRESENCE_MS
 from flowplane_engine.projection.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.projection.rows import JOIN_PLACE, PLACE, convert, read_rows
 from flowplane_engine.queries import parameters, schemas
+from flowplane_engine.queries.business_keys import show_business_keys
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import ViewRequest
 
@@ -46,7 +47,9 @@ route = Router[ViewRequest]()
 def _read(request: ViewRequest, listing: Listing, wanted: parameters.PlaceQuery, query: str) -> Page[Any]:
     listing.filter_place("step", wanted.process, wanted.element)
     listing.filter("owner IN (SELECT key FROM elements WHERE instance = ?)", wanted.instance)
-    return listing.read(request.database, wanted, query)
+    page = listing.read(request.database, wanted, query)
+    show_business_keys(request, page["items"])
+    return page
 
 
 @route("GET", "incidents")

@@ -33,6 +33,10 @@ class Action(msgspec.Struct, tag_field="type", forbid_unknown_fields=True, kw_on
         """Return the commands for an active instance. Raises `NothingToDo`."""
         raise NotImplementedError
 
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """Return the element instances that the commands are for, or none if they are for the whole instance."""
+        return []
+
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """Return what the view shows instead of success, or "". `last_key` was the instance's before the commands.
 
@@ -58,11 +62,8 @@ class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
-        query = f"SELECT key, owner FROM incidents WHERE instance = ? AND +ended_at IS NULL AND {_AT_ELEMENT}"
         commands = []
-        for key, owner in database.execute(query, (instance, self.element)).fetchall():
-            if not self.includes(key):
-                continue
+        for key, owner in self._list_incidents(database, instance):
             if self.variables:
                 commands.append(_command("PUT", f"element-instances/{owner}/variables", variables=self.variables))
             for (job,) in database.execute("SELECT key FROM waits WHERE owner = ? AND state = 'blocked'", (owner,)):
@@ -72,6 +73,14 @@ class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
             such = "" if self.incidents is None else "such "
             raise NothingToDo(f"It has no {such}incident{' at this element' if self.element else ''}.")
         return commands
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        return sorted({owner for _, owner in self._list_incidents(database, instance)})
+
+    def _list_incidents(self, database: sqlite3.Connection, instance: int) -> list[tuple[int, int]]:
+        query = f"SELECT key, owner FROM incidents WHERE instance = ? AND +ended_at IS NULL AND {_AT_ELEMENT}"
+        return [row for row in database.execute(query, (instance, self.element)) if self.includes(row[0])]
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`. An incident that has come back has a new key, and one further on is another matter."""
@@ -122,6 +131,10 @@ class SetVariables(Action, tag="set_variables", kw_only=True):
             raise NothingToDo(f"It has no element with the key {scope}.")
         return [_command("PUT", f"element-instances/{scope}/variables", variables=self.variables, local=True)]
 
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        return [self.scope_key] if self.scope_key and self.scope_key != instance else []
+
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
         query = "SELECT value FROM variables WHERE instance = ? AND scope = ? AND name = ?"
@@ -153,6 +166,11 @@ class Move(Action, tag="move", kw_only=True):
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
         return f"The token is still at {self.source!r}." if self._has_token(database, instance, last_key) else ""
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        query = f"SELECT key FROM elements WHERE instance = ? AND +ended_at IS NULL AND {_AT_ELEMENT}"
+        return [key for (key,) in database.execute(query, (instance, self.source))]
 
     def _has_token(self, database: sqlite3.Connection, instance: int, last_key: int) -> bool:
         query = f"SELECT 1 FROM elements WHERE instance = ? AND +ended_at IS NULL AND key <= ? AND {_AT_ELEMENT}"
@@ -191,6 +209,10 @@ class Modify(Action, tag="modify", kw_only=True):
         if not (moves := [it.instruction for it in self.moves if it.find_problem(database, instance, 2**63 - 1)]):
             raise NothingToDo("It has no token at any of the sources.")
         return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=moves)]
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        return [key for it in self.moves for key in it.list_elements(database, instance)]
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""

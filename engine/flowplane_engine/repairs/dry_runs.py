@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.queries.business_keys import show_identity
 from flowplane_engine.queries.instances import INSTANCE
 from flowplane_engine.queries.tokens import describe_tokens
 from flowplane_engine.queries.variable_filters import count_other_types, excludes_any, read_condition, read_values
@@ -38,6 +39,8 @@ def describe_preview(
         ]
         details = {"tokens": describe_tokens(request, key, _TOKENS), "variables": variables}
         samples += [row | details for row in read_rows(request.database, INSTANCE, (key,))]
+    for sample in samples:
+        show_identity(request, sample)
     return {
         "instance_count": len(instances),
         "conditions": [it.describe() for it in conditions],

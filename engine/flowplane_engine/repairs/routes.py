@@ -14,6 +14,7 @@ from flowplane_engine.contract.types import Page, PageQuery
 from flowplane_engine.projection.follower import ViewState
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.instances import select_incidents, select_instances
+from flowplane_engine.queries.interventions import record_repair
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found
 from flowplane_engine.repairs import schemas
@@ -87,7 +88,8 @@ def add_repair(request: RepairRequest, action: StoredAction, instances: list[int
     if not request.view.repairs.make_room(len(instances)):
         detail = "Too many batch operations are running. Nothing was changed. Wait for them, or stop some."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
-    return request.view.repairs.add(action, instances, requested_by)
+    record_repair(request, repair := request.view.repairs.add(action, instances, requested_by))
+    return repair
 
 
 def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:

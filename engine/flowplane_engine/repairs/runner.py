@@ -14,6 +14,7 @@ import msgspec
 from flowplane_engine.core.seal import SEALED_REASON
 from flowplane_engine.projection.database import count_rebuilds, transaction
 from flowplane_engine.projection.retention import TROUBLED_MS
+from flowplane_engine.queries.interventions import INTERVENTION_TABLES, delete_orphans, record_repaired
 from flowplane_engine.repairs.actions import (
     Cancel,
     Delete,
@@ -87,7 +88,7 @@ class RepairRunner:
         delete: Callable[[list[int]], bool],
     ) -> None:
         """`delete` returns false while deletions have to wait."""
-        database.executescript(_TABLES)
+        database.executescript(_TABLES + INTERVENTION_TABLES)
         self._database = database
         self._follower = follower
         self._last_sent_at = math.inf
@@ -155,6 +156,8 @@ class RepairRunner:
             self._database.execute(f"DELETE {old}", values)
             # An action may hold megabytes of variables, which every backup would keep.
             self._database.execute(f"UPDATE repairs SET action = NULL WHERE action NOT NULL AND NOT {_IS_RUNNING}")
+            if self._follower.state == "current":
+                delete_orphans(self._database, self._follower.as_of)
 
     def delete_unconfirmed(self) -> None:
         """Delete the instances of a repair that was replicated only in part, and so never acknowledged."""
@@ -184,7 +187,7 @@ class RepairRunner:
                     for repair, *item in sent:
                         self._check(actions[repair], repair, *item)
                     plans = [(repair, key, self._plan(actions[repair], repair, key)) for repair, key, *_ in pending]
-                await asyncio.gather(*(self._carry_out(*plan) for plan in plans))
+                await asyncio.gather(*(self._carry_out(actions[plan[0]], *plan) for plan in plans))
             self.is_sending = False
             await asyncio.sleep(_PAUSE_SECONDS)
 
@@ -202,8 +205,10 @@ class RepairRunner:
     async def _cancel_unseen(self, repair: int, instance: int) -> None:
         """Cancel an instance whose present the view does not have. The engine's answer decides."""
         self._mark(repair, instance, "sent")
+        now = self._follower.progress.now
         answer = await self._send(*Cancel().plan(self._database, instance))
         if answer.status < HTTPStatus.BAD_REQUEST:
+            record_repaired(self._database, repair, instance, [], now)
             self._mark(repair, instance, "succeeded")
             return
         state = "skipped" if answer.status == HTTPStatus.NOT_FOUND else "failed"
@@ -248,7 +253,8 @@ class RepairRunner:
         self._mark(repair, instance, "sent")
         return commands
 
-    async def _carry_out(self, repair: int, instance: int, commands: list[Command]) -> None:
+    async def _carry_out(self, action: StoredAction, repair: int, instance: int, commands: list[Command]) -> None:
+        now, elements = self._follower.progress.now, action.list_elements(self._database, instance)
         for command in commands:
             answer = await self._send(command)
             if answer.status >= HTTPStatus.BAD_REQUEST:
@@ -256,6 +262,8 @@ class RepairRunner:
                 is_unknown = answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR
                 self._mark(repair, instance, "sent" if is_unknown else "failed", detail)
                 return
+            if command is commands[0]:
+                record_repaired(self._database, repair, instance, elements, now)
         if commands:
             self._mark(repair, instance, "sent")
             self._accepted.add((repair, instance))

@@ -12,8 +12,8 @@ import msgspec
 from flowplane_engine.contract.protocol import Command
 from flowplane_engine.core.tracing import clean_traceparent
 from flowplane_engine.events.cloudevents import MAX_AHEAD_MS, MAX_EVENT_BYTES, InvalidEvent, read_events
-from flowplane_engine.events.keys import MAX_KEY_LENGTH, find_key, split_path, to_key
 from flowplane_engine.sources.formats import explain_format, strip_prefix
+from flowplane_engine.support.key_paths import MAX_KEY_LENGTH, find_key, split_path, to_key
 from flowplane_engine.support.times import SECOND
 
 if TYPE_CHECKING:

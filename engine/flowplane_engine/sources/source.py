@@ -12,7 +12,7 @@ from flowplane_engine.contract.changes import (
     OutboundSetting,
 )
 from flowplane_engine.contract.types import about
-from flowplane_engine.events.keys import clean_path
+from flowplane_engine.support.key_paths import clean_path
 
 _Text = Annotated[str, msgspec.Meta(max_length=256)]
 _WEEK_SECONDS: Final = 7 * 24 * 3600

@@ -7,6 +7,8 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from flowplane_engine.alerts.alerts import Alerts
+from flowplane_engine.contract.key_variables import KeyVariable
+from flowplane_engine.contract.protocol import Section
 from flowplane_engine.erasure.erasures import Erasures
 from flowplane_engine.events.follower import EventFollower
 from flowplane_engine.events.store import EventStore
@@ -72,6 +74,7 @@ class View:
         holds, self._shortages = Holds(database), Shortages()
         self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
         self.retention = Retention(store)
+        self.key_variables = store.open(Section.BUSINESS_KEYS, KeyVariable)
         self.erasures = Erasures(
             database,
             self.follower,
@@ -112,6 +115,7 @@ class View:
         for part in (self.exports, self.sources, self.monitors, self.alerts, self.retention, self.erasures):
             part.reload()
         self.connectors.settings.reload()
+        self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""

@@ -47,6 +47,8 @@ logger = logging.getLogger(__name__)
 
 _TRANSACTION_BYTES: Final = 256 * 1024
 _MISFITS: Final = (OtherLog, LogDamaged, SnapshotDamaged, LookupError, TypeError, AssertionError)
+# An intervention may be noted a moment after its command.
+_NOTE_UNDONE: Final = "INSERT INTO undone_periods SELECT coalesce(?, max(time) + 1000), ? FROM partitions"
 _OWN_TABLES: Final = f"tbl_name NOT IN {HISTORY_TABLES} AND name NOT LIKE 'sqlite%'"
 
 
@@ -89,6 +91,7 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
         if plan.is_move:
             _drop_outdated_tables(database, settings.origin)
         else:
+            database.execute(_NOTE_UNDONE, (plan.until, progress.now))
             _take_own_tables(database, current, settings.origin)
 
 

@@ -9,10 +9,11 @@ from flowplane_engine.erasure import routes as erasure
 from flowplane_engine.events import routes as events
 from flowplane_engine.exports import routes as exports
 from flowplane_engine.http_connectors import routes as http_connectors
-from flowplane_engine.monitors import case_routes, comparison_routes
+from flowplane_engine.monitors import case_routes, comparison_routes, key_routes
 from flowplane_engine.monitors import routes as monitors
-from flowplane_engine.queries import attachments, instance, instances, overview, processes, waits
+from flowplane_engine.queries import attachments, instance, instances, overview, processes, variable_names, waits
 from flowplane_engine.queries.diagram import routes as diagram
+from flowplane_engine.queries.story import routes as story
 from flowplane_engine.repairs import routes as repairs
 from flowplane_engine.sources import routes as sources
 
@@ -27,6 +28,9 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     diagram.route,
     instances.route,
     instance.route,
+    story.route,
+    variable_names.route,
+    key_routes.route,
     waits.route,
     attachments.route,
     events.route,

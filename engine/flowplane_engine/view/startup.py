@@ -45,6 +45,7 @@ _BUILD: Final = "(SELECT user_version FROM pragma_user_version)"
 REPLICATED_TABLES: Final = (
     Table("deliveries", 32),
     Table("alerts", 32, watched="closed_at", from_replica="build = 0", from_backup="build = 0"),
+    Table("interventions", 250),
     Table("repair_items", 2000),
     Table(
         "repairs",

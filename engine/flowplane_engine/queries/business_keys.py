@@ -1,0 +1,73 @@
+"""An instance's business key: the variable chosen for its process, or else its business id.
+
+It is read when it is shown, so a choice also holds for the instances that exist.
+"""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from collections.abc import Iterable
+from typing import Any, Final
+
+from flowplane_engine.contract.requests import Scope
+from flowplane_engine.projection.database import INDEXED_VALUE
+from flowplane_engine.projection.rows import to_json
+from flowplane_engine.queries.request import ViewRequest
+from flowplane_engine.queries.schemas import Instance
+from flowplane_engine.support.key_paths import find_key, split_path
+
+OWN_VALUE: Final = "SELECT value FROM variables WHERE (instance, scope, name) = (?1, ?1, ?2)"
+_IDENTITY: Final = "SELECT process_id, id FROM instances LEFT JOIN business_ids ON instance = key WHERE key = ?"
+_OF_PROCESSES: Final = """
+SELECT instance FROM variables WHERE name = ? AND {} AND scope = +instance AND EXISTS (
+    SELECT 1 FROM instances WHERE key = instance AND +process_id IN (SELECT it.value FROM json_each(?) it))"""
+
+
+def read_key(database: sqlite3.Connection, instance: int, path: str) -> str | None:
+    """Return the key that an instance has at a clean path."""
+    name, *members = split_path(path)
+    found = database.execute(OWN_VALUE, (instance, name)).fetchone()
+    return find_key(found[0], members) if found else None
+
+
+def show_identity(request: ViewRequest, instance: Instance) -> None:
+    """Add the business id and key if the caller may read variables, because they may name a person."""
+    if request.may(Scope.READ_VARIABLES):
+        instance["business_id"], instance["business_key"] = _identify(request, int(instance["key"]))
+
+
+def show_business_keys(request: ViewRequest, rows: Iterable[Any]) -> None:
+    """Add the business key to rows with an `instance_key`, if the caller may read variables."""
+    for row in rows if request.may(Scope.READ_VARIABLES) else ():
+        row["business_key"] = _identify(request, int(row["instance_key"] or 0))[1]
+
+
+def _identify(request: ViewRequest, instance: int) -> tuple[str | None, str | None]:
+    process_id, business_id = request.database.execute(_IDENTITY, (instance,)).fetchone() or ("", None)
+    chosen = request.view.key_variables.get(process_id)
+    return business_id, (read_key(request.database, instance, chosen.variable) if chosen else None) or business_id
+
+
+def compile_key_test(key: str) -> tuple[str, list[str]]:
+    """Return the condition that a whole variable is this key, which an index answers, and its values."""
+    forms = [to_json(key), *([key, f"{key}.0"] if re.fullmatch("-?[0-9.]+", key) else [])]
+    marks, starts = ", ".join("?" * len(forms)), ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))
+    return f"{INDEXED_VALUE} IN ({starts}) AND value IN ({marks})", forms * 2
+
+
+def select_by_business_key(request: ViewRequest, key: str) -> tuple[str, list[Any]]:
+    """Return a query of the instances with this business key or id, and its values."""
+    queries, values = ["SELECT instance FROM business_ids WHERE id = ?"], list[Any]([key])
+    processes: dict[str, list[str]] = {}
+    for chosen in request.view.key_variables.values():
+        processes.setdefault(chosen.variable, []).append(chosen.id)
+    # JSON may escape any other character.
+    hint = max(re.findall("[A-Za-z0-9-]+", key), key=len, default="")
+    for path, ids in processes.items():
+        name, *members = split_path(path)
+        within = "instr(value, ?) AND key_at(value, ?) = ?", [hint, path, key]
+        test, tested = within if members else compile_key_test(key)
+        queries.append(_OF_PROCESSES.format(test))
+        values += name, *tested, to_json(ids)
+    return " UNION ALL ".join(queries), values
