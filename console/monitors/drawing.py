@@ -20,8 +20,6 @@ _MIN_BOX_WIDTH = 150
 _CIRCLE = 28
 _MARGIN = 6
 _THINNEST, _THICKEST = 1, 4
-# A picture shrinks to its frame only while its text stays readable. Otherwise the frame scrolls.
-_FITS = ((460, "narrow"), (1100, "medium"))
 
 
 @dataclass(frozen=True, slots=True)
@@ -70,7 +68,6 @@ class GraphPicture:
     view_box: str
     width: int
     height: int
-    style: str
     hidden_count: int
 
 
@@ -99,7 +96,6 @@ def draw_graph(discovery: Discovery, percentage: int, link: Callable[[Json], str
         view_box=f"{-_MARGIN} 0 {outer_width} {outer_height}",
         width=outer_width,
         height=outer_height,
-        style=next((style for limit, style in _FITS if outer_width <= limit), ""),
         hidden_count=len(discovery.paths) - len(paths),
     )
 

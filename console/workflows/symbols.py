@@ -4,6 +4,10 @@ from __future__ import annotations
 
 _PENTAGON = "M0-8l8 6-3 9h-10l-3-9z"
 _CIRCLE = "M-{0} 0a{0} {0} 0 1 0 {1} 0a{0} {0} 0 1 0-{1} 0"
+_GEAR = (
+    "M4.8-1.5 6.8-1.5 6.8 1.5 4.8 1.5 3.7 3.3 4.7 5.2 2.2 6.7 1 4.9-1 4.9-2.2 6.7-4.7 5.2-3.7 3.3"
+    "-4.8 1.5-6.8 1.5-6.8-1.5-4.8-1.5-3.7-3.3-4.7-5.2-2.2-6.7-1-4.9 1-4.9 2.2-6.7 4.7-5.2 3.7-3.3z"
+)
 _REWIND = "M-1-6v12l-8-6zM7-6v12l-8-6z"
 
 # By an event's symbol, or by a gateway's kind.
@@ -26,13 +30,15 @@ SYMBOLS = {
     "eventBasedGateway": _CIRCLE.format(13, 26) + _PENTAGON,
 }
 
-# In the top left corner of a task. The service task is the usual one, and has none.
+# In the top left corner of a task.
 TASK_SYMBOLS = {
+    "serviceTask": _GEAR + _CIRCLE.format(2, 4),
+    "manualTask": "M-7 4v-6l4-4h4l-2 3h8v2.3h-6 6v2.3h-6 5v2.4h-5 3v2h-9z",
     "userTask": "M-3-3a3 3 0 1 0 6 0a3 3 0 1 0-6 0M-6 6a6 5 0 0 1 12 0z",
     "receiveTask": "M-6-4h13v9h-13zl6.5 5 6.5-5",
-    "sendTask": "M-6-4l13 4-13 5 3-5z",
+    "sendTask": "M-7-5h15v11h-15zl7.5 6 7.5-6",
     "businessRuleTask": "M-6-4h13v10h-13zM-6-1h13M-2-1v7",
-    "scriptTask": "M-2-4l-4 4 4 4M3-4l4 4-4 4",
+    "scriptTask": "M-3-6h9c-6 4 3 8-3 12h-9c6-4-3-8 3-12zM-2-3h4M-2 0h4M-2 3h4",
 }
 
 # At the bottom of an activity.

@@ -1,4 +1,4 @@
-// The pages of the view: live parts keep what the reader is doing, and a wide picture starts where the work is.
+// The pages of the view: live parts keep what the reader is doing.
 (() => {
   // A button that is replaced between press and release gets no click.
   const isInUse = (part) =>
@@ -27,17 +27,4 @@
     selection.hidden = count === 0;
   };
   if (selection) for (const name of ["change", "pageshow"]) addEventListener(name, countSelected);
-
-  const frame = document.querySelector(".picture");
-  const mark = [".chosen", ".fault", ".pile"].map((selector) => frame?.querySelector(selector)).find(Boolean);
-  if (mark) {
-    const [outer, inner] = [frame, mark].map((element) => element.getBoundingClientRect());
-    frame.scrollTo(inner.left - outer.left - outer.width / 2, inner.top - outer.top - outer.height / 2);
-  }
-
-  for (const start of document.querySelectorAll(".discovered .start")) {
-    const scroller = start.closest(".scroll");
-    const [outer, inner] = [scroller, start].map((element) => element.getBoundingClientRect());
-    scroller.scrollLeft = inner.left - outer.left - outer.width / 2;
-  }
 })();
