@@ -96,6 +96,7 @@ LABELS: dict[str, Label] = {
     Role.DEVELOPER: Label("Developer"),
     Role.BILLING: Label("Billing"),
     Role.VIEWER: Label("Viewer"),
+    Role.TASK_WORKER: Label("Task worker"),
     Permission.ORGANIZATION_READ: Label("View the organization"),
     Permission.MEMBERS_READ: Label("View members"),
     Permission.CLUSTERS_READ: Label("View clusters"),
@@ -107,6 +108,8 @@ LABELS: dict[str, Label] = {
     Permission.VARIABLES_READ: Label("View variables"),
     Permission.WORKFLOWS_WRITE: Label("Act on workflows"),
     Permission.MODELS_WRITE: Label("Deploy and delete models"),
+    Permission.TASKS_WORK: Label("Work on tasks"),
+    Permission.TASKS_MANAGE: Label("Manage all tasks"),
     Permission.AUDIT_READ: Label("View the audit trail"),
     Permission.BILLING_READ: Label("View usage, invoices and budgets"),
 }
@@ -166,6 +169,7 @@ ROLE_DESCRIPTIONS = {
     Role.DEVELOPER: "Manages clusters and their credentials. Cannot delete clusters or manage members.",
     Role.BILLING: "Sees usage, invoices, clusters and members. Manages payment, billing details and the budget.",
     Role.VIEWER: "Read-only access to clusters, credentials and members.",
+    Role.TASK_WORKER: "Works on their own tasks and those of their groups. Sees nothing else.",
 }
 
 STAGE_LABELS = {

@@ -12,7 +12,7 @@ from django.db import models
 from django.db.models import F, Q
 from django.db.models.functions import Lower, Now
 
-from tenants.naming import MAX_NAME_LENGTH, MAX_REASON_LENGTH
+from tenants.naming import MAX_GROUP_NAME_LENGTH, MAX_NAME_LENGTH, MAX_REASON_LENGTH
 from tenants.roles import OperatorRole, Role
 from tenants.scoping import OrganizationQuerySet
 
@@ -159,6 +159,32 @@ class Membership(OwnedByOrganization):
 
     def __str__(self) -> str:
         return f"{self.user} in {self.organization}"
+
+
+class MemberGroup(OwnedByOrganization):
+    """A group of members. Models name it as a candidate group, and everything else refers to its id."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    name = models.CharField(max_length=MAX_GROUP_NAME_LENGTH)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+
+    class Meta:
+        constraints = [models.UniqueConstraint(F("organization"), Lower("name"), name="group_name_once")]
+
+    def __str__(self) -> str:
+        return self.name
+
+
+class GroupMember(OwnedByOrganization):
+    """A member's place in a group."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    group = models.ForeignKey(MemberGroup, on_delete=models.CASCADE, related_name="places")
+    # The database deletes these with the member, also for an earlier release that does not know this table.
+    membership = models.ForeignKey(Membership, on_delete=models.DO_NOTHING, db_constraint=False, related_name="places")
+
+    class Meta:
+        constraints = [models.UniqueConstraint(fields=["group", "membership"], name="group_member_once")]
 
 
 class Invitation(OwnedByOrganization):

@@ -9,6 +9,7 @@ from common.errors import InvalidRequest
 from tenants.errors import InvalidName
 
 MAX_NAME_LENGTH = 50
+MAX_GROUP_NAME_LENGTH = 100
 MAX_REASON_LENGTH = 500
 
 # Cc control, Cf format (right-to-left marks, zero-width spaces), Cs surrogate, Co private, Cn unassigned,
@@ -47,6 +48,11 @@ def clean_name(name: str, *, field: str = "name", max_length: int = MAX_NAME_LEN
                 position=position,
             )
     return cleaned
+
+
+def fold_name(name: str) -> str:
+    """Return a group's name or an address as engines compare it."""
+    return unicodedata.normalize("NFC", name.strip().lower())
 
 
 def clean_reason(reason: str) -> str:

@@ -24,6 +24,8 @@ class Permission(StrEnum):
     WORKFLOWS_WRITE = "workflows:write"
     MODELS_WRITE = "models:write"
     VARIABLES_READ = "variables:read"
+    TASKS_WORK = "tasks:work"
+    TASKS_MANAGE = "tasks:manage"
     AUDIT_READ = "audit:read"
     BILLING_READ = "billing:read"
     BILLING_WRITE = "billing:write"
@@ -37,6 +39,7 @@ class Role(StrEnum):
     DEVELOPER = "developer"
     BILLING = "billing"
     VIEWER = "viewer"
+    TASK_WORKER = "task_worker"
 
 
 class OperatorRole(StrEnum):
@@ -63,6 +66,8 @@ _DEVELOPER = _VIEWER | {
     Permission.MODELS_WRITE,
     Permission.WORKFLOWS_WRITE,
     Permission.VARIABLES_READ,
+    Permission.TASKS_WORK,
+    Permission.TASKS_MANAGE,
 }
 _BILLING = frozenset(
     {
@@ -91,6 +96,7 @@ PERMISSIONS: dict[Role, frozenset[Permission]] = {
     Role.DEVELOPER: _DEVELOPER,
     Role.BILLING: _BILLING,
     Role.VIEWER: _VIEWER,
+    Role.TASK_WORKER: frozenset({Permission.TASKS_WORK}),
 }
 
 # The scopes that an API credential can have. Each is a permission that the REST API checks.
@@ -109,12 +115,22 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.VARIABLES_READ: "Read the variables of instances, outside events and business keys, and search by them.",
     Permission.WORKFLOWS_WRITE: "Act on instances, set variables. Manage the history, webhooks, exports and monitors.",
     Permission.MODELS_WRITE: "With workflows:write, deploy and delete processes, decisions and forms.",
+    Permission.TASKS_WORK: "Use the task lists. A credential has no tasks of its own, so it needs tasks:manage too.",
+    Permission.TASKS_MANAGE: "With tasks:work, read, assign and complete all user tasks, with their forms' data.",
     Permission.AUDIT_READ: "Read the audit trail.",
     Permission.BILLING_READ: "Read usage, invoices and budgets.",
 }
 API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
 # The scopes that a cluster's view checks, under the same names.
-VIEW_SCOPES = frozenset({Permission.WORKFLOWS_READ, Permission.VARIABLES_READ, Permission.WORKFLOWS_WRITE})
+VIEW_SCOPES = frozenset(
+    {
+        Permission.WORKFLOWS_READ,
+        Permission.VARIABLES_READ,
+        Permission.WORKFLOWS_WRITE,
+        Permission.TASKS_WORK,
+        Permission.TASKS_MANAGE,
+    }
+)
 # A suspended organization's members can still read, pay, and grant or revoke support access.
 KEPT_WHILE_SUSPENDED = _VIEWER | _BILLING | {Permission.AUDIT_READ, Permission.ORGANIZATION_UPDATE}
 # Its engines are stopped and will not start again, so a closing organization has no workflows to show.

@@ -352,8 +352,10 @@ def _sign(credential: Credential, target: str, secret: CredentialSecret, granted
     return IssuedToken(access_token=_encode(kid, claims), expires_in=lifetime_seconds, scope=granted)
 
 
-def issue_view_token(actor: Actor, audience_id: UUID) -> str:
+def issue_view_token(actor: Actor, audience_id: UUID, identity: Collection[str] = ()) -> str:
     """Return a short-lived token that opens only a cluster's view, with the actor's share of its scopes. One query.
+
+    `identity` has further scopes, which name the member.
 
     Raises:
         NotFound: the audience belongs to another organization.
@@ -374,7 +376,7 @@ def issue_view_token(actor: Actor, audience_id: UUID) -> str:
         "aud": [f"{Audience(pk=audience_id, token_version=version).value}/view"],
         "iat": issued_at,
         "exp": issued_at + VIEW_TOKEN_SECONDS,
-        "scope": " ".join(sorted(actor.permissions & VIEW_SCOPES)),
+        "scope": " ".join([*sorted(actor.permissions & VIEW_SCOPES), *identity]),
     }
     return _encode(kid, claims)
 

@@ -44,6 +44,15 @@ MODEL = """<?xml version="1.0" encoding="UTF-8"?>
   </process>
   <!-- {revision} -->
 </definitions>"""
+TASK_MODEL = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
+    xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
+  <process id="{process_id}" isExecutable="true">
+    <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="approve"/>
+    <userTask id="approve" name="{name}"><extensionElements>{kind}
+      <zeebe:assignmentDefinition assignee="=assignee" candidateGroups="=groups" candidateUsers="=users"/>
+    </extensionElements></userTask>
+  </process>
+</definitions>"""
 # What a monitor of the events order.placed, order.paid and order.shipped is compared with.
 ORDER_MODEL = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL">
   <process id="orders" name="Paid orders">
@@ -150,6 +159,13 @@ class ViewEngine:
         body = {"type": process_id, "worker": "packer", "timeout": 60_000, "maxJobsToActivate": 1}
         (job,) = self.command("jobs/activation", body)["jobs"]
         self.command(f"jobs/{job['jobKey']}/failure", {"retries": 0, "errorMessage": message})
+
+    def add_task(self, name="Approve", *, is_native=True, **variables):
+        """Open a task for the variables `assignee`, `groups` and `users`, and return its key."""
+        model = TASK_MODEL.format(process_id="approvals", name=name, kind="<zeebe:userTask/>" * is_native)
+        self.command("deployments", files={"resources": ("approvals.bpmn", model)})
+        self.start("approvals", **variables)
+        return self.request("GET", "/view/v1/tasks?sort=newest&limit=1").json()["items"][0]["key"]
 
     def add_webhook(self):
         """Make a new webhook the only one, send it a test, and return the ids of both."""

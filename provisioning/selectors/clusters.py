@@ -122,13 +122,15 @@ def _listed_clusters(actor: Actor, page: Page, *, batch: int) -> Iterator[Cluste
         after = rows[-1].created_at, rows[-1].pk
 
 
-def cluster(actor: Actor, cluster_id: UUID) -> ClusterDetail:
+def cluster(actor: Actor, cluster_id: UUID, *, for_tasks: bool = False) -> ClusterDetail:
     """Return one cluster, even if it is being deleted. One prepared statement.
+
+    `for_tasks` admits a task worker, whom the caller may show only its name.
 
     Raises:
         NotFound: no such cluster in the actor's organization, or it is gone.
     """
-    actor.require(Permission.CLUSTERS_READ)
+    actor.require(Permission.TASKS_WORK if for_tasks else Permission.CLUSTERS_READ)
     parameters = {"organization_id": actor.organization, "cluster_id": cluster_id}
     values = sql.fetch(_detail_statement(), parameters)
     if values is None:
@@ -138,7 +140,8 @@ def cluster(actor: Actor, cluster_id: UUID) -> ClusterDetail:
 
 def cluster_names(actor: Actor) -> list[tuple[UUID, str]]:
     """Return the id and name of each of the organization's clusters, newest first. One query."""
-    actor.require(Permission.CLUSTERS_READ)
+    if Permission.TASKS_WORK not in actor.permissions:
+        actor.require(Permission.CLUSTERS_READ)
     rows = Cluster.objects.for_organization(actor.organization).filter(deleted_at=None)
     return list(rows.order_by("-created_at", "-pk").values_list("pk", "name"))
 

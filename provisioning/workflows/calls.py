@@ -21,6 +21,7 @@ from provisioning.domain.enums import OperationKind
 from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, StaleGeneration, ViewUnreachable
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.contract import ViewRoute
+from provisioning.workflows.task_people import identify
 from tenants import tokens
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -97,7 +98,7 @@ def send(
     policy.enforce(refusal)
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
-    token = tokens.issue_view_token(actor, row.audience_id)
+    token = tokens.issue_view_token(actor, row.audience_id, identify(actor) if route.is_about_tasks else ())
     try:
         response = ViewClient(row.endpoint_grpc, authority=authority).request(
             route.method, target, token=token, body=body

@@ -20,6 +20,7 @@ from provisioning.workflows.contract import ROUTES, Json, ViewRoute, members_of
 from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter, list_samples, read_conditions
 from provisioning.workflows.reads import query
+from provisioning.workflows.task_people import check_assignee
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -48,6 +49,8 @@ def change(
         return _start_repair(actor, cluster, route, content)
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
+    if operation == "assign_task":
+        content["assignee"] = check_assignee(actor, content["assignee"])
     if operation == "delete_erasure":
         _check_no_backup_has(actor, cluster, str(name))
     return _run(actor, cluster, route, str(name), content, _check_precondition(cluster, route, if_match))

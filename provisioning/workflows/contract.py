@@ -14,6 +14,7 @@ from pathlib import Path
 from typing import Any, TypeAlias
 
 from common.errors import NotFound
+from tenants.roles import Permission
 
 Json: TypeAlias = dict[str, Any]
 
@@ -53,6 +54,11 @@ class ViewRoute:
     def pattern(self) -> re.Pattern[str]:
         """What its paths match."""
         return re.compile(self.fill("[^/]*"))
+
+    @property
+    def is_about_tasks(self) -> bool:
+        """Whether it is open to task workers, so that the cluster must know the member."""
+        return Permission.TASKS_WORK in self.scopes
 
     def fill(self, part: str) -> str:
         """Return the path with this as its variable part."""

@@ -24,8 +24,8 @@ def query(
         InvalidRequest, NotFound, Conflict: the view refused, and the message is its sentence.
         ViewUnavailable: the cluster has no view, or it cannot be reached now.
     """
-    actor.require(Permission.WORKFLOWS_READ)
     route = find_read_route(path)
+    actor.require(Permission.TASKS_WORK if route.is_about_tasks else Permission.WORKFLOWS_READ)
     check_filter(cluster.situation.release, parameters or {}, route.query)
     encoded = urlencode(parameters or {}, doseq=True, errors="replace")
     response = send(

@@ -31,6 +31,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/documents/deletion"): {"ids": ["unknown"]},
     ("patch", "/api/v1/clusters/<uuid:cluster_id>/view/connectors"): {"is_enabled": True},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/view/secrets/<str:secret_name>"): {"value": "hidden"},
+    ("patch", "/api/v1/clusters/<uuid:cluster_id>/view/tasks/<str:task_key>"): {"priority": 70},
     ("post", _MONITORS): {"name": "More", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>"): {"name": "Renamed", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>/model"): ORDER_MODEL_BODY,
@@ -58,6 +59,8 @@ def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any
         return {"typed_name": acorns.owner.organization.name}
     if (method, route.pattern) == ("post", "/api/v1/me/closure"):
         return {"typed_name": acorns.owner.user.email}
+    if route.pattern.endswith("task_key>/assignment"):
+        return {"assignee": acorns.owner.user.email}
     if route.pattern.endswith("/transfer"):
         return {"member_id": acorns.ids["member_id"]}
     if route.pattern.endswith("/restore-backup"):

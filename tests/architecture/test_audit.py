@@ -148,6 +148,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.add_erasure(waits=True)
         if "monitor" in route.pattern:
             ids |= engine.add_monitor()
+        if "/view/tasks/" in route.pattern:
+            ids |= dict.fromkeys(("task_key", "key"), engine.add_task())
         if "secret_name" in route.pattern:
             engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
         if "source_id" in route.pattern:

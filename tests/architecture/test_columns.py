@@ -38,6 +38,7 @@ REASONS = {
     "tenants.Closure.report": "Flowplane's own sentences, with counts of our own rows",
     "tenants.Membership.role": "one of the roles",
     "tenants.Membership.read_notifications": "hashes of the ids and states of our own rows",
+    "tenants.MemberGroup.name": "chosen by an admin, and never copied from a model",
     "tenants.Invitation.email": "the invitee's address",
     "tenants.Invitation.role": "one of the roles",
     "tenants.Invitation.token_digest": "keyed hash of the link's token",

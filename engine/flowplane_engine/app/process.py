@@ -20,6 +20,7 @@ from flowplane_engine.app.restored_attachments import hold_downloads
 from flowplane_engine.app.seal_keeper import SealKeeper
 from flowplane_engine.app.start_throttle import StartThrottle
 from flowplane_engine.app.status import NodeStatus
+from flowplane_engine.app.task_work import serve_task_work
 from flowplane_engine.app.view_child import Services
 from flowplane_engine.app.view_host import ViewHost
 from flowplane_engine.app.view_keeper import ViewKeeper
@@ -96,7 +97,8 @@ def connect_parts(
     verifier, handlers = _make_verifier(settings), StartThrottle(node).wrap(node_handlers(node))
     authorize = verifier.authorize if verifier else None
     resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
-    commands = Purges(node, events, documents, handlers, RestService(handlers, node).route).route
+    purges = Purges(node, events, documents, handlers, RestService(handlers, node).route)
+    commands = serve_task_work(handlers, purges.route)
     erasures = ErasureCopy(settings, versions)
     keeper = ViewKeeper(node, settings, versions, Services(resources, commands, documents, events, erasures))
     view = ViewHost(node, keeper, events, has_view=settings.has_view)

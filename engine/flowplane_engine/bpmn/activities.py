@@ -27,6 +27,7 @@ MAX_TARGET_PARTS = 100
 USER_TASK_TYPE = "io.camunda.zeebe:userTask"
 # These are meant for a task interface, so ordinary user task workers do not receive them.
 NATIVE_USER_TASK_TYPE = "io.camunda.zeebe:nativeUserTask"
+TASK_TYPES = frozenset({NATIVE_USER_TASK_TYPE, USER_TASK_TYPE})
 FORM_KEY_HEADER = "io.camunda.zeebe:formKey"
 _USER_TASK_HEADERS = {
     "assignmentDefinition": ("assignee", "candidateGroups", "candidateUsers"),

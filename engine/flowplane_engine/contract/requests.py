@@ -26,6 +26,8 @@ class Scope(StrEnum):
     READ = "workflows:read"
     READ_VARIABLES = "variables:read"
     WRITE = "workflows:write"
+    WORK_TASKS = "tasks:work"
+    MANAGE_TASKS = "tasks:manage"
 
 
 class Refused(Exception):

@@ -31,6 +31,7 @@ class Since(NamedTuple):
 
 FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
+FIRST_TASKS: Final = Since("1.7.0", "has no task lists for members")
 
 
 @dataclass(frozen=True)
@@ -38,6 +39,7 @@ class Route(Generic[_Request_contra]):
     """One method at one path, which has at most one variable part, as in "instances/{instance_key}".
 
     Attributes:
+        scope: one instead of that for reading or for writing.
         needs: a scope besides that for reading or for writing.
         own_body: the type of a body that the handler reads itself, or several by the member `kind`.
         checks_etag: the handler honours `If-Match`.
@@ -49,6 +51,7 @@ class Route(Generic[_Request_contra]):
     path: str
     handler: Callable[Concatenate[_Request_contra, ...], Any]
     since: Since
+    scope: Scope | None = None
     needs: Scope | None = None
     own_body: object = None
     checks_etag: bool = False
@@ -68,7 +71,7 @@ class Route(Generic[_Request_contra]):
     @property
     def scopes(self) -> list[Scope]:
         """All that a token needs."""
-        return [Scope.READ if self.method == "GET" else Scope.WRITE, *filter(None, [self.needs])]
+        return [self.scope or (Scope.READ if self.method == "GET" else Scope.WRITE), *filter(None, [self.needs])]
 
     def run(self, request: _Request_contra) -> Any:
         """Check a request, and return the handler's result. Raises `Refused`."""

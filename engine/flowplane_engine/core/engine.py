@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from flowplane_engine.core import attachments, user_tasks
+from flowplane_engine.core import attachments, task_work, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.controls import change_controls, purge_log
@@ -308,8 +308,9 @@ class Engine(EngineBase):
         action: str = "",
     ) -> PendingChange | None:
         """Set attributes of a user task (`bpmn.assignments`); "" removes one."""
+        task = user_tasks.find_user_task(self.state, key)
         change = user_tasks.change_user_task(
-            self._tokens, key, changes, max_format, only_if_unassigned=only_if_unassigned, action=action
+            self._tokens, task, changes, max_format, only_if_unassigned=only_if_unassigned, action=action
         )
         self._execution.run()
         return change
@@ -317,6 +318,12 @@ class Engine(EngineBase):
     def complete_user_task(self, key: int, variables: bytes = NO_VARIABLES, action: str = "") -> PendingChange | None:
         """Complete a user task with its result and continue the process."""
         return self.complete_job(user_tasks.find_user_task(self.state, key).key, variables, action=action)
+
+    def work_on_task(self, key: int, work: task_work.TaskWork, max_format: int = LATEST_FORMAT) -> PendingChange | None:
+        """Claim, change or complete a user task of either kind, if its caller may."""
+        change = task_work.work_on_task(self._tokens, self._jobs, key, work, max_format)
+        self._execution.run()
+        return change
 
     # Attachments ----------------------------------------------------------------------------------------------------
 

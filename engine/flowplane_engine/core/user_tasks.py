@@ -45,10 +45,10 @@ def find_user_task(state: State, key: int) -> Job:
 
 
 def change_user_task(
-    tokens: Tokens, key: int, changes: Mapping[str, str], max_format: int, *, only_if_unassigned: bool, action: str
+    tokens: Tokens, task: Job, changes: Mapping[str, str], max_format: int, *, only_if_unassigned: bool, action: str
 ) -> PendingChange | None:
     """Set attributes of a user task, now or after its listeners; "" removes one. Raises `CommandRejected`."""
-    task = find_user_task(tokens.state, key)
+    key = task.key
     check_unchanging(task)
     headers = decode_headers(task.headers)
     assignee = read_attribute(headers, "assignee")
@@ -60,7 +60,7 @@ def change_user_task(
     if "assignee" in changes:
         event = ListenerEvent.ASSIGNING
         usual_action = "claim" if only_if_unassigned else "assign" if changes["assignee"] else "unassign"
-    if event in task.owner.element.listeners:
+    if event in task.owner.element.listeners and key in tokens.state.user_tasks:
         return begin_change(tokens, task, Listening(event, action=action or usual_action, changes=dict(changes)))
     if (updated := with_attributes(headers, changes)) != headers:
         require_format(tokens, CONDITIONS_FORMAT, max_format)

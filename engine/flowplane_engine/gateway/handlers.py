@@ -71,6 +71,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "SearchUserTaskVariables": tasks.search_variables,
         "ChangeUserTask": tasks.change,
         "CompleteUserTask": tasks.complete,
+        "CheckTask": tasks.check,
+        "WorkOnTask": tasks.work,
         "ApplyModification": instances.apply,
         "CorrelateMessage": events.correlate_message,
         "DeliverMessage": events.deliver_message,

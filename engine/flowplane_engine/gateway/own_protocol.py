@@ -11,6 +11,7 @@ import msgspec
 
 from flowplane_engine.core.attachment_rows import Attachment
 from flowplane_engine.core.modification import Modification
+from flowplane_engine.core.task_work import TaskWork
 from flowplane_engine.gateway.search import Search
 
 
@@ -79,6 +80,13 @@ class VariablesFor(OwnMessage):
     key: int
     variables: bytes
     action: str = ""
+
+
+class WorkFor(OwnMessage):
+    """A member's command for a task. It has calls of its own, because an earlier node would ignore the caller."""
+
+    key: int
+    work: TaskWork
 
 
 class MessageDelivery(OwnMessage):
@@ -252,6 +260,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "SearchUserTaskVariables": (VariableSearch, Matches),
     "ChangeUserTask": (UserTaskChange, Done),
     "CompleteUserTask": (VariablesFor, Done),
+    "CheckTask": (WorkFor, Done),
+    "WorkOnTask": (WorkFor, Done),
     "ApplyModification": (InstanceModification, Done),
     "CorrelateMessage": (MessageCorrelation, Receivers),
     "DeliverMessage": (MessageDelivery, Receivers),

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import msgspec
 
 from flowplane_engine.core.listings import list_user_tasks
+from flowplane_engine.core.task_work import find_task_for
 from flowplane_engine.core.user_tasks import find_user_task
 from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.gateway.definitions import describe_form
@@ -30,6 +31,7 @@ if TYPE_CHECKING:
         UserTaskChange,
         VariableSearch,
         VariablesFor,
+        WorkFor,
     )
     from flowplane_engine.gateway.search import Search
     from flowplane_engine.node.partition import Partition
@@ -87,6 +89,19 @@ class UserTaskCalls:
         """Complete a task with its result."""
         command = self._partition.engine.complete_user_task
         await submit_change(self._partition, command, request.key, request.variables, request.action)
+        return Done()
+
+    async def check(self, request: WorkFor) -> Done:
+        """Refuse as `work` would refuse this caller, and change nothing."""
+        async with self._partition.reading() as state:
+            find_task_for(state, request.key, request.work)
+        return Done()
+
+    async def work(self, request: WorkFor) -> Done:
+        """Claim, change or complete a task for a member."""
+        partition = self._partition
+        max_format = partition.room.find_common_format()
+        await submit_change(partition, partition.engine.work_on_task, request.key, request.work, max_format)
         return Done()
 
 

@@ -31,5 +31,6 @@ FINISHING_COMMANDS = frozenset(
         Engine.broadcast_signal,
         Engine.correlate_message,
         Engine.publish_message,
+        Engine.work_on_task,
     )
 )

@@ -46,7 +46,8 @@ UPDATE tree_sizes SET has_changed = 0, size = (SELECT count(*) * {ROW_BYTES} FRO
     + (SELECT total({WRITE_BYTES}) FROM variable_writes WHERE instance IN {_TREE})
     + (SELECT total({ROW_BYTES} + coalesce(length(message), 0)) FROM attempts WHERE instance IN {_TREE})
     + (SELECT total(size) FROM decision_instances WHERE instance IN {_TREE})
-    + (SELECT total({ROW_BYTES} + length(headers) + {LISTED_BYTES} * (SELECT count(*) FROM task_lists WHERE task = key))
+    + (SELECT total({ROW_BYTES} + length(headers) + {LISTED_BYTES} * (SELECT count(*) FROM task_lists WHERE task = key)
+        + {LISTED_BYTES} * (SELECT count(*) FROM task_inboxes WHERE task = key))
         FROM user_tasks WHERE instance IN {_TREE})
 WHERE root = ?1"""
 _NEXT_SIZES: Final = f"""

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
-from flowplane_engine.projection import search_tables, story_tables, task_tables
+from flowplane_engine.projection import search_tables, story_tables, task_inboxes, task_tables
 from flowplane_engine.projection.gaps import MAX_GAPS
 
 if TYPE_CHECKING:
@@ -97,6 +97,7 @@ MIGRATIONS: Final = {
         ),
     ),
     10: Migration(story_tables.TABLES, statements=story_tables.STATEMENTS),
+    12: Migration(task_inboxes.TABLES, statements=task_inboxes.STATEMENTS),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -9,12 +9,13 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.bpmn.activities import TASK_TYPES
 from flowplane_engine.core import events as e
 from flowplane_engine.core import snapshot_rows as rows
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.decisions import Decisions
-from flowplane_engine.projection.user_tasks import TASK_TYPES, UserTasks
+from flowplane_engine.projection.user_tasks import UserTasks
 from flowplane_engine.storage.records import StoredBatch
 
 if TYPE_CHECKING:

@@ -6,13 +6,14 @@ from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.bpmn import document
-from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE, read_form_id
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, read_form_id
 from flowplane_engine.bpmn.assignments import HEADER_PREFIX, read_attribute, write_time
 from flowplane_engine.core import events as e
 from flowplane_engine.core.user_tasks import decode_headers
 from flowplane_engine.projection.database import key_range
 from flowplane_engine.projection.large_trees import LISTED_BYTES, ROW_BYTES, TreeSampler
 from flowplane_engine.projection.rows import to_json
+from flowplane_engine.projection.task_inboxes import file_task
 
 if TYPE_CHECKING:
     import sqlite3
@@ -20,7 +21,6 @@ if TYPE_CHECKING:
 
     from flowplane_engine.storage.records import StoredBatch
 
-TASK_TYPES: Final = frozenset({NATIVE_USER_TASK_TYPE, USER_TASK_TYPE})
 _NO_FORM: Final = ("", None)
 _PLACE: Final = """
 SELECT e.instance, e.step, s.definition, s.element_id, e.started_at, sd.headers
@@ -35,7 +35,7 @@ SET step = excluded.step, form_id = excluded.form_id, form_tag = excluded.form_t
 _SINGLE_ATTRIBUTES: Final = ("assignee", "dueDate", "followUpDate", "priority", "formKey", "externalReference")
 _SET_ATTRIBUTES: Final = """
 UPDATE user_tasks SET assignee = ?, due = ?, follow_up = ?, priority = ?, form_key = ?, external_form = ?,
-    candidate_groups = ?, candidate_users = ?, headers = ? WHERE key = ?"""
+    candidate_groups = ?, candidate_users = ?, headers = ?, follows_model = ? WHERE key = ?"""
 _LIST: Final = "INSERT INTO task_lists SELECT key, ?, ?, state, created FROM user_tasks WHERE key = ? AND is_native"
 _LIST_OPEN: Final = "SELECT key, owner FROM user_tasks WHERE ended IS NULL AND owner BETWEEN ? AND ?"
 _OUTCOME: Final = """
@@ -44,7 +44,7 @@ SELECT CASE WHEN state = 'completed' OR completed_at THEN 'COMPLETED' ELSE 'CANC
 
 
 class UserTasks:
-    """Writes the tables `user_tasks` and `task_lists`."""
+    """Writes the tables `user_tasks`, `task_lists` and `task_inboxes`."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
@@ -95,29 +95,33 @@ class UserTasks:
         created = read_attribute(headers, "creationDate") if is_native else write_time(started_at)
         form = self._find_forms(definition).get(element_id, _NO_FORM)
         self._execute(_ADD, (event.key, event.owner_key, instance, step, is_native, created, *form))
-        lists = self._set_attributes(event.key, headers)
+        lists = self._set_attributes(event.key, headers, follows_model=not event.headers)
         self._sampler.count(instance, ROW_BYTES + len(event.headers) + LISTED_BYTES * lists)
         return True
 
-    def _set_attributes(self, key: int, headers: dict[str, str]) -> int:
+    def _set_attributes(self, key: int, headers: dict[str, str], *, follows_model: bool = False) -> int:
         """Return on how many lists the task is."""
         assignee, *others = (read_attribute(headers, name) for name in _SINGLE_ATTRIBUTES)
         groups, users = read_attribute(headers, "candidateGroups"), read_attribute(headers, "candidateUsers")
         custom = {name: text for name, text in headers.items() if not name.startswith(HEADER_PREFIX)}
-        self._execute(_SET_ATTRIBUTES, (assignee, *others, *map(to_json, (groups, users, custom)), key))
+        self._execute(_SET_ATTRIBUTES, (assignee, *others, *map(to_json, (groups, users, custom)), follows_model, key))
         lists = {"": [""], "assignee": [assignee] if assignee else [], "candidateGroup": groups, "candidateUser": users}
         self._execute("DELETE FROM task_lists WHERE task = ?", (key,))
         rows = {(kind, name, key) for kind, names in lists.items() for name in names}
-        return self._database.executemany(_LIST, rows).rowcount
+        return self._database.executemany(_LIST, rows).rowcount + file_task(self._database, key)
 
     def _set_state(self, key: int, state: str, ended_at: int | None = None) -> None:
         query = "UPDATE user_tasks SET state = ?, ended = ? WHERE key = ? AND ended IS NULL"
-        self._execute(query, (state, None if ended_at is None else write_time(ended_at), key))
+        ended = None if ended_at is None else write_time(ended_at)
+        if self._execute(query, (state, ended, key)).rowcount and ended:
+            file_task(self._database, key)
 
     def _migrate(self, key: int, owner: int) -> None:
-        _, step, definition, element_id, *_ = self._execute(_PLACE, (owner,)).fetchone()
+        _, step, definition, element_id, _, model_headers = self._execute(_PLACE, (owner,)).fetchone()
         form = self._find_forms(definition).get(element_id, _NO_FORM)
         self._execute("UPDATE user_tasks SET step = ?, form_id = ?, form_tag = ? WHERE key = ?", (step, *form, key))
+        if self._execute("SELECT 1 FROM user_tasks WHERE key = ? AND follows_model", (key,)).fetchone():
+            self._set_attributes(key, decode_headers(model_headers), follows_model=True)
 
     def _read_forms(self, definition: int) -> dict[str, tuple[str, str | None]]:
         (xml,) = self._execute("SELECT xml FROM definitions WHERE key = ?", (definition,)).fetchone()

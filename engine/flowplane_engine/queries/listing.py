@@ -27,6 +27,7 @@ class Listing:
 
     Attributes:
         variants: a row must match one of these. Each is searched alone, so that it can use an index for the order.
+        may_overlap: several variants may find the same item.
     """
 
     table: str
@@ -35,6 +36,7 @@ class Listing:
     conditions: list[str] = field(default_factory=list)
     values: list[Any] = field(default_factory=list)
     variants: Sequence[str] = ("1",)
+    may_overlap: bool = False
 
     def require(self, condition: str, *values: Any) -> None:
         """Add a condition."""
@@ -67,14 +69,14 @@ class Listing:
         queries = (
             f"SELECT {columns} {rows} AND {after} ORDER BY {order} LIMIT {limit}" for rows in self._list_sources()
         )
-        return sorted((row for query in queries for row in database.execute(query, values)), reverse=is_descending)[
+        return sorted({row for query in queries for row in database.execute(query, values)}, reverse=is_descending)[
             :limit
         ]
 
     def read(self, database: sqlite3.Connection, page: PageQuery, query: str) -> Page[Any]:
         """Return a page. `query` gives the item for the unique number of a row."""
         found = self.find(database, page, page.limit + 1)
-        total = len(found) if len(found) <= page.limit and not page.cursor else self._count(database)
+        total = len(found) if len(found) <= page.limit and not page.cursor else self.count(database)
         return {
             "items": [item for _, unique in found[: page.limit] for item in read_rows(database, query, (unique,))],
             "next_cursor": "{}_{}".format(*found[-2]) if len(found) > page.limit else None,
@@ -82,7 +84,12 @@ class Listing:
             "is_total_exact": total <= MAX_TOTAL,
         }
 
-    def _count(self, database: sqlite3.Connection) -> int:
+    def count(self, database: sqlite3.Connection) -> int:
+        """Return the number of items, but at most one more than `MAX_TOTAL`."""
+        if self.may_overlap:
+            found = " UNION ALL ".join(f"SELECT {self.order[1]} {rows}" for rows in self._list_sources())
+            query = f"SELECT count(*) FROM (SELECT DISTINCT * FROM ({found}) LIMIT {MAX_TOTAL + 1})"
+            return int(database.execute(query, self.values * len(self.variants)).fetchone()[0])
         total = 0
         for rows in self._list_sources():
             query = f"SELECT count(*) FROM (SELECT 1 {rows} LIMIT {MAX_TOTAL + 1 - total})"

@@ -11,7 +11,17 @@ from flowplane_engine.exports import routes as exports
 from flowplane_engine.http_connectors import routes as http_connectors
 from flowplane_engine.monitors import case_routes, comparison_routes, key_routes
 from flowplane_engine.monitors import routes as monitors
-from flowplane_engine.queries import attachments, instance, instances, overview, processes, variable_names, waits
+from flowplane_engine.queries import (
+    attachments,
+    instance,
+    instances,
+    overview,
+    processes,
+    task_commands,
+    tasks,
+    variable_names,
+    waits,
+)
 from flowplane_engine.queries.diagram import routes as diagram
 from flowplane_engine.queries.story import routes as story
 from flowplane_engine.repairs import routes as repairs
@@ -32,6 +42,8 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     variable_names.route,
     key_routes.route,
     waits.route,
+    tasks.route,
+    task_commands.route,
     attachments.route,
     events.route,
     repairs.route,

@@ -62,7 +62,8 @@ def _make_handler(route: ViewRoute) -> Callable[..., Response]:
     @extend_schema(**_document(route))
     @accepts(make_query(route), *([_IF_MATCH] if route.if_match_since else []))
     def handle(self: LiveView, request: Request, cluster_id: UUID, **part: str) -> Response:
-        cluster, name = selectors.cluster(self.actor, cluster_id), "".join(part.values())
+        cluster = selectors.cluster(self.actor, cluster_id, for_tasks=route.is_about_tasks)
+        name = "".join(part.values())
         if route.method == "GET":
             for permission in list_permissions(route):
                 self.actor.require(permission)

@@ -21,7 +21,7 @@ from common.errors import Temporary
 from common.zip_stream import stream_zip
 from provisioning.domain.operator_notes import without_notes
 from provisioning.services.closing.tables import ACCOUNT_TABLES, ORGANIZATION_TABLES, OwnedTable
-from tenants.models import Membership, Organization, User
+from tenants.models import GroupMember, Membership, Organization, User
 from tenants.scoping import scope
 
 PAGE_ROWS = 2000
@@ -72,6 +72,8 @@ def _read(table: OwnedTable, rows: QuerySet[Any], organization_id: UUID | None, 
     columns = [field.attname for field in meta.concrete_fields if field.name not in table.hidden]
     if rows.model is Membership:
         columns += ["user__email", "organization__name"]
+    if rows.model is GroupMember:
+        columns.append("group__name")
     rest = rows
     while True:
         with transaction.atomic():

@@ -42,6 +42,8 @@ ORGANIZATION_TABLES = (
     OwnedTable("tenants.OutgoingMail", "", "invitation__organization"),
     OwnedTable("tenants.IdempotencyRecord", ""),
     OwnedTable("tenants.Invitation", "invitations", hidden=("token_digest",)),
+    OwnedTable("tenants.GroupMember", "group members"),
+    OwnedTable("tenants.MemberGroup", "groups"),
     OwnedTable("tenants.Membership", "memberships"),
     OwnedTable("tenants.Credential", "credentials"),
     OwnedTable("tenants.CredentialSecret", "credential secrets", hidden=("digest",)),
@@ -99,6 +101,7 @@ ORGANIZATION_TABLES = (
 
 ACCOUNT_TABLES = (
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions", "membership__user"),
+    OwnedTable("tenants.GroupMember", "group members", "membership__user"),
     OwnedTable("tenants.Membership", "memberships", "user"),
     OwnedTable("tenants.OutgoingMail", "", "user"),
     OwnedTable("tenants.OperatorToken", "", "owner"),

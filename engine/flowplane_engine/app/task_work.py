@@ -1,0 +1,36 @@
+"""Passes the view's commands for members on to their tasks' partitions. Clients cannot reach these paths."""
+
+from __future__ import annotations
+
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.contract.task_callers import CHECK_PATH, WORK_PATH
+from flowplane_engine.gateway.arguments import read_variables
+from flowplane_engine.gateway.own_protocol import WorkFor
+from flowplane_engine.rest.problems import describe_error
+from flowplane_engine.rpc.http import HttpResponse
+
+if TYPE_CHECKING:
+    from flowplane_engine.gateway.handlers import Handlers
+    from flowplane_engine.rpc.http import HttpService
+
+_CALLS: Final = {CHECK_PATH: "CheckTask", WORK_PATH: "WorkOnTask"}
+
+
+def serve_task_work(handlers: Handlers, otherwise: HttpService) -> HttpService:
+    """Return a service that stands before the one that the view's other commands go to."""
+
+    async def respond(path: str, body: bytes) -> HttpResponse:
+        try:
+            call = WorkFor.FromString(body)
+            call.work = msgspec.structs.replace(call.work, variables=read_variables(call.work.variables.decode()))
+            await handlers[_CALLS[path]](call)
+        except Exception as error:  # noqa: BLE001 - the view always gets a response
+            return describe_error(error, path).describe(path)
+        return HttpResponse(HTTPStatus.OK, b"{}")
+
+    return lambda head: partial(respond, head.target) if head.target in _CALLS else otherwise(head)

@@ -1,0 +1,21 @@
+"""Reads who calls a route about tasks. The member is among the token's scopes, which every node passes on."""
+
+from __future__ import annotations
+
+from typing import Final
+from urllib.parse import unquote
+
+from flowplane_engine.contract.requests import Request, Scope
+from flowplane_engine.core.task_access import TaskCaller
+
+# Where the view sends a `TaskWork` to its node.
+CHECK_PATH: Final = "/tasks/check"
+WORK_PATH: Final = "/tasks/work"
+
+
+def read_caller(request: Request) -> TaskCaller:
+    """Return the caller. A cluster's credential manages all tasks."""
+    scopes = request.scopes or ()
+    address = next((unquote(it.partition(":")[2]) for it in scopes if it.startswith("address:")), "")
+    digests = frozenset(it for it in scopes if it.startswith(("user:", "group:")))
+    return TaskCaller(address, digests, request.may(Scope.MANAGE_TASKS))

@@ -1,0 +1,115 @@
+"""The routes that change a task. Its partition decides each of them, however far the view lags."""
+
+from datetime import datetime
+from typing import Annotated, TypedDict
+
+import msgspec
+from msgspec import UNSET, UnsetType
+
+from flowplane_engine.bpmn.assignments import MAX_PRIORITY
+from flowplane_engine.contract.protocol import Command
+from flowplane_engine.contract.requests import Refused, Scope
+from flowplane_engine.contract.routes import FIRST_TASKS, Router
+from flowplane_engine.contract.task_callers import CHECK_PATH, WORK_PATH, read_caller
+from flowplane_engine.contract.types import Input, about
+from flowplane_engine.core.task_work import TaskAction, TaskWork
+from flowplane_engine.queries.request import ViewRequest
+
+route = Router[ViewRequest](FIRST_TASKS)
+
+
+class TaskRelease(Input, kw_only=True):
+    """Takes a task from its assignee."""
+
+    expected_assignee: (
+        Annotated[str, about("Returns 409 if the task has another one by now. Empty for none.", blank=True)] | None
+    ) = None
+
+
+class TaskAssignment(TaskRelease, kw_only=True):
+    """Who gets a task."""
+
+    assignee: Annotated[str, msgspec.Meta(max_length=254), about("A member's verified e-mail address.")]
+
+
+class TaskUpdate(Input, kw_only=True):
+    """What is left out stays as it is."""
+
+    due_at: Annotated[datetime, about("Null removes it.", nullable=True)] | UnsetType | None = UNSET
+    priority: Annotated[int, msgspec.Meta(ge=0, le=MAX_PRIORITY)] | UnsetType = UNSET
+
+
+class TaskCompletion(Input, kw_only=True):
+    """A task's result."""
+
+    variables: dict[str, msgspec.Raw] = {}
+
+
+class ChangedTask(TypedDict):
+    """The change is on disk."""
+
+    key: str
+
+
+async def check_task(request: ViewRequest, *, to_work: bool = False) -> None:
+    """Raise unless the task in the path is open, and the caller may see it or, `to_work`, complete it."""
+    work = TaskWork(read_caller(request), TaskAction.COMPLETE if to_work else TaskAction.READ)
+    await _send(request, work, CHECK_PATH)
+
+
+@route("POST", "tasks/{task_key}/claim", scope=Scope.WORK_TASKS)
+async def claim_task(request: ViewRequest) -> ChangedTask:
+    """Claim an unassigned task.
+
+    Of two members who claim it at once, one gets 409.
+    """
+    if not (caller := read_caller(request)).address:
+        raise Refused("Only a member with a verified e-mail address can claim a task. Assign it to one instead.")
+    return await _send(request, TaskWork(caller, TaskAction.CLAIM))
+
+
+@route("POST", "tasks/{task_key}/release", scope=Scope.WORK_TASKS)
+async def release_task(request: ViewRequest, body: TaskRelease) -> ChangedTask:
+    """Give a task back to its candidates."""
+    return await _change(request, {"assignee": ""}, body.expected_assignee)
+
+
+@route("POST", "tasks/{task_key}/assignment", scope=Scope.WORK_TASKS)
+async def assign_task(request: ViewRequest, body: TaskAssignment) -> ChangedTask:
+    """Hand a task over."""
+    if not body.assignee.strip():
+        raise Refused("The assignee is empty. To unassign a task, release it.")
+    return await _change(request, {"assignee": body.assignee.strip()}, body.expected_assignee)
+
+
+@route("PATCH", "tasks/{task_key}", scope=Scope.WORK_TASKS)
+async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
+    """Change a task's due date or priority."""
+    changes = {} if body.priority is UNSET else {"priority": str(body.priority)}
+    if body.due_at is not UNSET:
+        changes["dueDate"] = body.due_at.isoformat() if body.due_at else ""
+    if not changes:
+        raise Refused("Give due_at, priority or both.")
+    return await _change(request, changes)
+
+
+@route("POST", "tasks/{task_key}/completion", scope=Scope.WORK_TASKS)
+async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTask:
+    """Complete a task.
+
+    A member claims an unassigned one with this, and gets 409 for another person's.
+    """
+    caller, variables = read_caller(request), msgspec.json.encode(body.variables)
+    # A command of its own, because the task's listeners may deny it. Invalid variables refuse it too.
+    if caller.address:
+        await _send(request, TaskWork(caller, TaskAction.CLAIM, variables=variables))
+    return await _send(request, TaskWork(caller, TaskAction.COMPLETE, variables=variables))
+
+
+async def _change(request: ViewRequest, changes: dict[str, str], expected: str | None = None) -> ChangedTask:
+    return await _send(request, TaskWork(read_caller(request), TaskAction.CHANGE, changes, expected_assignee=expected))
+
+
+async def _send(request: ViewRequest, work: TaskWork, path: str = WORK_PATH) -> ChangedTask:
+    await request.view.commands.fetch(Command("POST", path, msgspec.msgpack.encode({"key": request.key, "work": work})))
+    return {"key": str(request.key)}

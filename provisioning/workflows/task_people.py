@@ -1,0 +1,57 @@
+"""Tells a cluster which member calls a route about tasks, and checks who is to get one."""
+
+from __future__ import annotations
+
+import hashlib
+from urllib.parse import quote
+
+from allauth.account.models import EmailAddress
+
+from common.errors import InvalidRequest
+from tenants.actor import Actor, PrincipalKind
+from tenants.models import MemberGroup
+from tenants.naming import fold_name
+from tenants.roles import PERMISSIONS, Permission
+
+# With the most groups that a member can have, a token stays within an engine's 8,192 characters.
+MAX_ADDRESSES = 10
+
+
+def identify(actor: Actor) -> list[str]:
+    """Return the scopes that name a member's verified addresses and groups. Two queries."""
+    if actor.kind is not PrincipalKind.PERSON:
+        return []
+    addresses = _list_addresses(actor.principal_id)
+    groups = MemberGroup.objects.for_organization(actor.organization)
+    names = groups.filter(places__membership__user=actor.principal_id).values_list("name", flat=True)
+    return [
+        *(f"address:{quote(it, safe='@')}" for it in addresses[:1]),
+        *(_digest("user", it) for it in addresses),
+        *(_digest("group", it) for it in names),
+    ]
+
+
+def check_assignee(actor: Actor, address: str) -> str:
+    """Return the address in lower case. Raises `InvalidRequest` if no member would see a task that has it."""
+    address = fold_name(address)
+    owner = EmailAddress.objects.filter(
+        email__iexact=address,
+        verified=True,
+        user__is_active=True,
+        user__closes_at=None,
+        user__memberships__organization=actor.organization,
+        user__memberships__role__in=[role for role, rights in PERMISSIONS.items() if Permission.TASKS_WORK in rights],
+    ).first()
+    if owner is None or owner.email not in _list_addresses(owner.user_id):
+        raise InvalidRequest("No member who can work on tasks has verified this e-mail address.", field="assignee")
+    return str(owner.email).lower()
+
+
+def _list_addresses(user_id: object) -> list[str]:
+    verified = EmailAddress.objects.filter(user_id=user_id, verified=True).order_by("-primary", "pk")
+    return list(verified.values_list("email", flat=True)[:MAX_ADDRESSES])
+
+
+def _digest(kind: str, name: str) -> str:
+    """The engine's `name_digest` computes the same."""
+    return f"{kind}:{hashlib.sha256(fold_name(name).encode()).hexdigest()[:32]}"
