@@ -124,7 +124,9 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
     def decorate(view: _View) -> _View:
         @organization_page
         def signed_in(request: HttpRequest, actor: Actor, /, cluster_id: UUID, **arguments: Any) -> HttpResponse:
-            page = ViewPage(request, actor, selectors.cluster(actor, cluster_id))
+            page = ViewPage(
+                request, actor, selectors.cluster(actor, cluster_id, for_tasks=permission is Permission.TASKS_WORK)
+            )
             actor.require(permission)
             try:
                 return view(page, **arguments)

@@ -76,7 +76,7 @@ class Listing:
     def read(self, database: sqlite3.Connection, page: PageQuery, query: str) -> Page[Any]:
         """Return a page. `query` gives the item for the unique number of a row."""
         found = self.find(database, page, page.limit + 1)
-        total = len(found) if len(found) <= page.limit and not page.cursor else self.count(database)
+        total = len(found) if len(found) <= page.limit and not page.cursor else self._count(database)
         return {
             "items": [item for _, unique in found[: page.limit] for item in read_rows(database, query, (unique,))],
             "next_cursor": "{}_{}".format(*found[-2]) if len(found) > page.limit else None,
@@ -84,8 +84,7 @@ class Listing:
             "is_total_exact": total <= MAX_TOTAL,
         }
 
-    def count(self, database: sqlite3.Connection) -> int:
-        """Return the number of items, but at most one more than `MAX_TOTAL`."""
+    def _count(self, database: sqlite3.Connection) -> int:
         if self.may_overlap:
             found = " UNION ALL ".join(f"SELECT {self.order[1]} {rows}" for rows in self._list_sources())
             query = f"SELECT count(*) FROM (SELECT DISTINCT * FROM ({found}) LIMIT {MAX_TOTAL + 1})"

@@ -13,7 +13,7 @@ from flowplane_engine.contract.types import Page, PageQuery, about
 from flowplane_engine.core.task_access import TaskCaller, TaskPeople
 from flowplane_engine.projection.rows import read_rows, to_json
 from flowplane_engine.projection.task_inboxes import Inbox
-from flowplane_engine.queries.listing import MAX_TOTAL, Listing
+from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import ViewRequest, not_found
 
 _ITEM: Final = """
@@ -34,9 +34,10 @@ route = Router[ViewRequest](FIRST_TASKS)
 class TaskQuery(PageQuery, kw_only=True):
     """Which tasks are wanted."""
 
-    list: Annotated[Inbox, about("`all` open tasks by default. `groups` has those of which you are a candidate.")] = (
-        Inbox.ALL
-    )
+    list: Annotated[
+        Literal["all", "done", "groups", "mine", "unassigned", "waiting"],
+        about("`all` open ones by default. `groups`: you are a candidate. `waiting`: `mine` and `unassigned`."),
+    ] = "all"
     sort: Annotated[
         Literal["", "priority", "due", "newest"],
         about("By default the highest priority and then the earliest due date; for `done`, the newest."),
@@ -71,13 +72,6 @@ class Task(TypedDict):
     may_change: bool
 
 
-class TaskCount(TypedDict):
-    """How many open tasks are the caller's own, or unassigned and visible."""
-
-    total: int
-    is_total_exact: bool
-
-
 def find_task(request: ViewRequest) -> Task:
     """Return the task in the path. Raises `Refused`, in the same way for another person's task as for none."""
     caller = read_caller(request)
@@ -93,7 +87,7 @@ def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
 
     Without `tasks:manage`, these are only those that name you or one of your groups.
     """
-    caller, order = read_caller(request), query.sort or ("newest" if query.list is Inbox.DONE else "priority")
+    caller, order = read_caller(request), query.sort or ("newest" if query.list == Inbox.DONE else "priority")
     page = _open_inboxes(request, _name_inboxes(caller, query.list), order).read(request.database, query, _ITEM)
     page["items"] = [task for row in page["items"] if (task := _describe(row, caller))]
     return page
@@ -105,19 +99,12 @@ def get_task(request: ViewRequest) -> Task:
     return find_task(request)
 
 
-@route("GET", "task-count", scope=Scope.WORK_TASKS)
-def count_tasks(request: ViewRequest) -> TaskCount:
-    """Count the tasks that wait for you."""
-    caller = read_caller(request)
-    inboxes = _name_inboxes(caller, Inbox.MINE) + _name_inboxes(caller, Inbox.UNASSIGNED)
-    count = _open_inboxes(request, inboxes, "newest").count(request.database)
-    return {"total": min(count, MAX_TOTAL), "is_total_exact": count <= MAX_TOTAL}
-
-
-def _name_inboxes(caller: TaskCaller, wanted: Inbox) -> list[str]:
+def _name_inboxes(caller: TaskCaller, wanted: str) -> list[str]:
+    if wanted == "waiting":
+        return _name_inboxes(caller, Inbox.MINE) + _name_inboxes(caller, Inbox.UNASSIGNED)
     if caller.manages_all and wanted not in (Inbox.MINE, Inbox.GROUPS):
         return [wanted]
-    kinds = (Inbox.MINE, Inbox.GROUPS) if wanted is Inbox.ALL else (wanted,)
+    kinds = (Inbox.MINE, Inbox.GROUPS) if wanted == Inbox.ALL else (wanted,)
     return [kind + digest for kind in kinds for digest in caller.digests]
 
 

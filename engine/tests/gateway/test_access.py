@@ -199,8 +199,10 @@ def test_the_token_cache_is_bounded(verifier, issuer, monkeypatch):
 def test_tokens_of_earlier_audiences_open_what_they_did(issuer):
     verifier = TokenVerifier(issuer.path, AUDIENCE, ("a", "b"))
 
-    scopes = [verifier.read_scopes(f"Bearer {issuer.token(aud=it, scope='x')}") for it in (AUDIENCE, "b", "a/view")]
+    scopes = [
+        verifier.read_scopes(f"Bearer {issuer.token(aud=it, scope='x', sub='a')}") for it in (AUDIENCE, "b", "a/view")
+    ]
 
-    assert scopes == [None, None, {"x"}]
+    assert scopes == [None, None, {"x", "sub:a"}]
     with pytest.raises(RpcError, match="another engine"):
         verifier.authorize(f"Bearer {issuer.token(aud='c')}")

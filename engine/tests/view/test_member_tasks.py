@@ -62,7 +62,7 @@ def test_each_list_has_only_the_callers_tasks_once_and_names_match_in_any_case(s
     for caller, lists in expected.items():
         assert [listed(scenario, caller, it) for it in ("mine", "groups", "unassigned", "all")] == lists
         assert scenario.ask("tasks", scopes=scopes_of(caller), limit=1)["total"] == len(lists[3])
-        assert scenario.ask("task-count", scopes=scopes_of(caller))["total"] == len(lists[0] + lists[2])
+        assert listed(scenario, caller, "waiting") == (lists[0] + lists[2])
         for key in scenario.keys("tasks"):
             assert scenario.request(f"tasks/{key}", scopes_of(caller)).status == (200 if key in lists[3] else 404)
     assert scenario.request("tasks", frozenset({"workflows:read", "variables:read"})).status == 403
