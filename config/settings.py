@@ -262,7 +262,8 @@ SPECTACULAR_SETTINGS = {
     },
 }
 DATA_UPLOAD_MAX_MEMORY_SIZE = 1_000_000
-# A monitor's model is workflow state. Django drops a file that is too large for memory, instead of writing it to disk.
+FILE_UPLOAD_MAX_MEMORY_SIZE = 16 * 1024 * 1024  # all that the web server accepts, so that each page can name its limit
+# Uploads are workflow state. Django drops a file that is too large for memory, instead of writing it to disk.
 FILE_UPLOAD_HANDLERS = ["django.core.files.uploadhandler.MemoryFileUploadHandler"]
 
 # --- Engines ---------------------------------------------------------------------------------------------------------

@@ -98,6 +98,8 @@ SENTENCES: dict[str, str] = {
     "cluster.connector_secret_deleted": "Deleted a secret for connectors",
     "cluster.data_erased": "Erased workflow data",
     "cluster.erasure_deleted": "Deleted an erasure’s report",
+    "cluster.models_deployed": "Deployed models",
+    "cluster.model_deleted": "Deleted a version of a model",
     "cluster.process_paused": "Paused a process",
     "cluster.process_resumed": "Resumed a process",
     "cluster.instances_cancelled": "Cancelled the instances of a process",

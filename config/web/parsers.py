@@ -31,10 +31,10 @@ class BoundedJSONParser(BaseParser):
         self, stream: IO[Any], media_type: str | None = None, parser_context: Mapping[str, Any] | None = None
     ) -> Any:
         """Return the body as Python values, or raise `ParseError` or `PayloadTooLarge`."""
-        limit = settings.DATA_UPLOAD_MAX_MEMORY_SIZE
+        limit = (parser_context or {}).get("max_body_bytes") or settings.DATA_UPLOAD_MAX_MEMORY_SIZE
         raw = stream.read(limit + 1)
         if len(raw) > limit:
-            raise PayloadTooLarge
+            raise PayloadTooLarge(f"The body is larger than the limit of {limit} bytes.")
         value = decode_json(raw)
         try:
             # A lone surrogate ("\\ud800") is valid JSON but not valid text, so it cannot be stored or shown.

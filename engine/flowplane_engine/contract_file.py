@@ -24,7 +24,7 @@ def build_contract() -> Json:
     """Return the routes by their operations' ids, and the objects of their requests and responses."""
     requests, responses = Schemas(of_responses=False), Schemas(of_responses=True)
     responses.add(Freshness)
-    routes: list[Route[Any]] = [*ROUTES, *control_routes.route.routes]
+    routes: list[Route[Any]] = [*ROUTES, *control_routes.list_routes()]
     described = {it.handler.__name__: _describe(it, requests, responses) for it in routes}
     assert len(described) == len(routes), "Two handlers have the same name."
     return {"routes": described, "requests": requests.objects, "responses": responses.objects}
@@ -43,6 +43,8 @@ def _describe(route: Route[Any], requests: Schemas, responses: Schemas) -> Json:
         "needs_view": route in ROUTES,
         **_describe_responses(route, responses),
     }
+    if route.max_body_bytes:
+        described["max_body_bytes"] = route.max_body_bytes
     if route.checks_etag:
         described["if_match_since"] = FIRST_CHANGES.release
     if query := route.types.get("query"):

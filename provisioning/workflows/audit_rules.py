@@ -62,6 +62,10 @@ def _count(removed: Json) -> Changes:
     return {"count": (None, int(removed["count"]))}
 
 
+def _count_new(deployment: Json) -> Changes:
+    return {"count": (None, sum(bool(it["is_new"]) for it in deployment["items"]))}
+
+
 def _count_erased(report: Json) -> Changes:
     counts = {
         f"{noun}s": (None, int(report[f"{noun}_count"]))
@@ -108,6 +112,8 @@ RULES = {
     "start_erasure": Rule("cluster.data_erased", of_response=_count_erased, needs=Permission.CLUSTERS_DELETE),
     "delete_erasure": Rule("cluster.erasure_deleted", _id_of("erasure"), needs=Permission.CLUSTERS_DELETE),
     "choose_business_key": Rule("cluster.business_key_chosen"),
+    "deploy_models": Rule("cluster.models_deployed", of_response=_count_new, needs=Permission.MODELS_WRITE),
+    "delete_resource": Rule("cluster.model_deleted", needs=Permission.MODELS_WRITE),
     "pause_process": Rule("cluster.process_paused"),
     "resume_process": Rule("cluster.process_resumed"),
     "cancel_process_instances": Rule("cluster.instances_cancelled", of_response=_count),

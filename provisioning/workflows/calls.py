@@ -112,8 +112,8 @@ def send(
     if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
         return answer
     if response.status == HTTPStatus.FORBIDDEN:
-        # The callers have checked the other two scopes.
-        actor.require(Permission.VARIABLES_READ)
+        # The callers have checked the route's own scopes. These depend on the content.
+        actor.require(Permission.WORKFLOWS_WRITE if route.id == "get_resource" else Permission.VARIABLES_READ)
     failure = _error_of(response, is_change=is_change)
     restart = _explain_restart(cluster, f"the view's endpoint responded with {response.status}")
     is_down = isinstance(failure, ViewUnreachable) and response.status != HTTPStatus.UNAUTHORIZED

@@ -44,6 +44,7 @@ class ViewRoute:
     needs_view: bool
     status: int
     if_match_since: str = ""
+    max_body_bytes: int = 0
     query: str = ""
     body: str = ""
     kinds: dict[str, dict[str, str]] = field(default_factory=dict)

@@ -28,6 +28,9 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/repairs"): {"action": {"type": "cancel"}, "instances": ["1"]},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/view/processes/<str:process_id>/business-key"): {"variable": "order"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/erasures"): {"business_key": "nobody"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/deployments"): {
+        "files": [{"name": "a.form", "content_base64": "eyJpZCI6ImEifQ=="}]
+    },
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/documents/deletion"): {"ids": ["unknown"]},
     ("patch", "/api/v1/clusters/<uuid:cluster_id>/view/connectors"): {"is_enabled": True},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/view/secrets/<str:secret_name>"): {"value": "hidden"},

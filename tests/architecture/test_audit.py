@@ -150,6 +150,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.add_monitor()
         if "/view/tasks/" in route.pattern:
             ids |= dict.fromkeys(("task_key", "key"), engine.add_task())
+        if "/resources/" in route.pattern:
+            ids |= dict.fromkeys(("resource_key", "key"), engine.deploy("unused"))
         if "secret_name" in route.pattern:
             engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
         if "source_id" in route.pattern:

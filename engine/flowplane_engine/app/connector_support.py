@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.settings import Settings
 
 _PAGE_BYTES: Final = 512 * 1024
-_SWITCHED_OFF: Final = ModelWarning(
+SWITCHED_OFF: Final = ModelWarning(
     "",
     WarningCode.CONNECTORS_OFF,
     "The cluster's connectors are switched off, so REST connectors wait for a worker, and no webhook is open. "
@@ -74,13 +74,18 @@ def read_models(node: Node, request: ReadModels) -> Models:
     return models
 
 
+def uses_connectors(file: bytes) -> bool:
+    """Return whether a file names one of the cluster's own connectors."""
+    return REST_TYPE.encode() in file or WEBHOOK_TYPE.encode() in file
+
+
 def warn_while_off(handlers: Handlers, is_on: Callable[[], bool]) -> Handlers:
     """Return handlers whose deployments say so. The core does not know the switch."""
 
     def warn(response: Any, files: list[tuple[str, bytes]]) -> Any:
-        names = [name for name, file in files if REST_TYPE.encode() in file or WEBHOOK_TYPE.encode() in file]
+        names = [name for name, file in files if uses_connectors(file)]
         if names and not is_on():
-            add_warnings(response, ((name, _SWITCHED_OFF) for name in names))
+            add_warnings(response, ((name, SWITCHED_OFF) for name in names))
         return response
 
     async def deploy_resources(request: Any) -> Any:

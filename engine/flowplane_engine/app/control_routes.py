@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 import zlib
-from dataclasses import dataclass
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qs
@@ -13,16 +12,20 @@ import msgspec
 from msgspec import UNSET
 
 from flowplane_engine.app import control_schemas as schemas
-from flowplane_engine.contract.requests import Refused, Request, Scope
-from flowplane_engine.contract.routes import FIRST_ATTACHMENTS, Router, Since, match_path
+from flowplane_engine.app import model_routes
+from flowplane_engine.app.node_requests import GatewayRequest
+from flowplane_engine.contract.requests import Refused, Scope
+from flowplane_engine.contract.routes import FIRST_ATTACHMENTS, Route, Router, Since, match_path
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.gateway.controls import MAX_SAMPLES
 from flowplane_engine.gateway.own_protocol import AttachmentRemoval, NewLimits, ProcessPause, Removal, Removed
 from flowplane_engine.rest.problems import describe_error
-from flowplane_engine.rpc.http import HttpError, HttpResponse
+from flowplane_engine.rpc.http import FileResponder, HttpError, HttpResponse
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.app.resource_use import ResourceMeter
     from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.node.node import Node
@@ -33,33 +36,35 @@ NO_STORE: Final = (("cache-control", "no-store"),)
 _KEYS: Final = "[0-9]{1,18}(-[0-9]{1,18})*"
 
 
-@dataclass(frozen=True, slots=True)
-class _Request(Request):
-    node: Node
-    resources: ResourceMeter
-    handlers: Handlers
+route = Router[GatewayRequest](
+    Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages")
+)
 
 
-route = Router[_Request](Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages"))
+def list_routes() -> list[Route[GatewayRequest]]:
+    """Return all that a node answers itself."""
+    return [*route.routes, *model_routes.route.routes]
 
 
 class ControlRoutes:
     """Serves the routes below."""
 
-    def __init__(self, node: Node, resources: ResourceMeter, handlers: Handlers) -> None:
-        self._parts = node, resources, handlers
+    def __init__(
+        self, node: Node, resources: ResourceMeter, handlers: Handlers, runs_connectors: Callable[[], bool]
+    ) -> None:
+        self._parts = handlers, node, resources, runs_connectors
 
     def find(self, head: HttpHead, scopes: frozenset[str] | None) -> Responder | None:
         """Accept a request if its path is one of these. Raises `HttpError`."""
         path, _, query = head.target.removeprefix(PREFIX).partition("?")
-        by_method, name = match_path(route.routes, path)
+        by_method, name = match_path(list_routes(), path)
         if not by_method:
             return None
         if (found := by_method.get("GET" if head.method == "HEAD" else head.method)) is None:
             raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, f"This path takes {', '.join(by_method)}.")
 
         async def respond(body: bytes) -> HttpResponse:
-            request = _Request(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
+            request = GatewayRequest(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
             try:
                 result = await found.run(request)
             except Refused as error:
@@ -70,11 +75,11 @@ class ControlRoutes:
                 request.resources.forget()
             return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result), headers=NO_STORE)
 
-        return respond
+        return FileResponder(respond, found.max_body_bytes) if found.max_body_bytes else respond
 
 
 @route("GET", "limits")
-async def get_engine_limits(request: _Request) -> schemas.LimitsWithUse:
+async def get_engine_limits(request: GatewayRequest) -> schemas.LimitsWithUse:
     """Read the engine's limits, and what uses its memory and disk."""
     node, resources = request.node, request.resources
     if not node.is_ready:
@@ -84,7 +89,7 @@ async def get_engine_limits(request: _Request) -> schemas.LimitsWithUse:
 
 
 @route("PATCH", "limits")
-async def set_engine_limits(request: _Request, body: schemas.EngineLimits) -> schemas.Limits:
+async def set_engine_limits(request: GatewayRequest, body: schemas.EngineLimits) -> schemas.Limits:
     """Change the engine's limits.
 
     They apply at once.
@@ -112,37 +117,37 @@ def _describe_limits(node: Node, chosen: dict[str, int]) -> schemas.Limits:
 
 
 @route("POST", "processes/{process_id}/pause")
-async def pause_process(request: _Request) -> schemas.Pause:
+async def pause_process(request: GatewayRequest) -> schemas.Pause:
     """Pause a process."""
     return await _pause(request, is_paused=True)
 
 
 @route("POST", "processes/{process_id}/resume")
-async def resume_process(request: _Request) -> schemas.Pause:
+async def resume_process(request: GatewayRequest) -> schemas.Pause:
     """Resume a paused process."""
     return await _pause(request, is_paused=False)
 
 
-async def _pause(request: _Request, *, is_paused: bool) -> schemas.Pause:
+async def _pause(request: GatewayRequest, *, is_paused: bool) -> schemas.Pause:
     await request.handlers["PauseProcess"](ProcessPause(request.name, is_paused))
     return {"process_id": request.name, "is_paused": is_paused}
 
 
 @route("POST", "processes/{process_id}/cancellation")
-async def cancel_process_instances(request: _Request, body: schemas.Removal) -> schemas.Removed:
+async def cancel_process_instances(request: GatewayRequest, body: schemas.Removal) -> schemas.Removed:
     """Cancel all instances of a process."""
     return await _remove("CancelInstances", request, body, request.name, None)
 
 
 @route("POST", "messages/deletion")
-async def delete_messages(request: _Request, body: schemas.MessageDeletion) -> schemas.Removed:
+async def delete_messages(request: GatewayRequest, body: schemas.MessageDeletion) -> schemas.Removed:
     """Delete buffered messages by their name."""
     correlation_key = None if body.correlation_key is UNSET else body.correlation_key
     return await _remove("DeleteMessages", request, body, body.name, correlation_key)
 
 
 @route("POST", "documents/deletion", since=FIRST_ATTACHMENTS)
-async def delete_documents(request: _Request, body: schemas.DocumentDeletion) -> schemas.DeletedDocuments:
+async def delete_documents(request: GatewayRequest, body: schemas.DocumentDeletion) -> schemas.DeletedDocuments:
     """Delete documents.
 
     Logs and backups keep them for a time. An erasure removes them from there too.
@@ -151,7 +156,7 @@ async def delete_documents(request: _Request, body: schemas.DocumentDeletion) ->
 
 
 async def _remove(
-    call: str, request: _Request, body: schemas.Removal, name: str, correlation_key: str | None
+    call: str, request: GatewayRequest, body: schemas.Removal, name: str, correlation_key: str | None
 ) -> schemas.Removed:
     """A preview's id has each partition's last key, so what has come since neither blocks a removal nor is hit."""
     checksum = f"{zlib.crc32(ascii((call, name, correlation_key)).encode()):08x}."

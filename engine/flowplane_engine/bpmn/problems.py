@@ -16,11 +16,15 @@ MAX_PROBLEM_LENGTH = 300
 
 
 class ModelError(ValueError):
-    """A file that cannot be deployed. Each message in `problems` names the element."""
+    """A file that cannot be deployed. Each message in `problems` names the element.
 
-    def __init__(self, problems: list[str]) -> None:
+    `element_ids` has the element of each message, also of those that were too many for `problems`.
+    """
+
+    def __init__(self, problems: list[str], element_ids: dict[str, str] | None = None) -> None:
         super().__init__("\n".join(problems))
         self.problems = problems
+        self.element_ids = element_ids or dict.fromkeys(problems, "")
 
 
 class Problems:
@@ -29,21 +33,22 @@ class Problems:
     def __init__(self, likely_cause: str = "") -> None:
         """Accept a message to show first if there are any problems."""
         self._likely_cause = likely_cause
-        self._messages: dict[str, None] = {}
+        self._messages: dict[str, str] = {}
 
     def add(self, xml: XmlElement, text: str) -> None:
         """Record a problem. `text` follows the element's name: "has no job type"."""
-        self.add_message(f"The {name_element(xml)} {text}.")
+        self.add_message(f"The {name_element(xml)} {text}.", document.attribute(xml, "id"))
 
-    def add_message(self, message: str) -> None:
-        """Record a problem that belongs to no element."""
-        self._messages[shorten(message, MAX_PROBLEM_LENGTH)] = None
+    def add_message(self, message: str, element_id: str = "") -> None:
+        """Record a problem that is a whole sentence."""
+        self._messages[shorten(message, MAX_PROBLEM_LENGTH)] = element_id
 
     def check(self) -> None:
         """Raise `ModelError` if any problem was recorded."""
         if not self._messages:
             return
         messages = [self._likely_cause] if self._likely_cause else []
+        element_ids = dict.fromkeys(messages, "") | self._messages
         room = MAX_CHARACTERS
         for number, message in enumerate(self._messages):
             room -= len(message)
@@ -51,7 +56,7 @@ class Problems:
                 messages.append(f"Further problems: {len(self._messages) - number:,}.")
                 break
             messages.append(message)
-        raise ModelError(messages)
+        raise ModelError(messages, element_ids)
 
 
 def name_element(xml: XmlElement) -> str:

@@ -45,6 +45,7 @@ class Route(Generic[_Request_contra]):
         checks_etag: the handler honours `If-Match`.
         proxy_needs: a scope that only Flowplane's API demands.
         proxy_status: of a success there. The engine responds with 200.
+        max_body_bytes: a higher limit than usual for Flowplane's API, and for a route that a node answers.
     """
 
     method: str
@@ -57,6 +58,7 @@ class Route(Generic[_Request_contra]):
     checks_etag: bool = False
     proxy_needs: Scope | None = None
     proxy_status: HTTPStatus = HTTPStatus.OK
+    max_body_bytes: int = 0
 
     @cached_property
     def types(self) -> dict[str, Any]:

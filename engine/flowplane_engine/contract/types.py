@@ -16,6 +16,7 @@ def about(description: str | None = None, **keywords: Any) -> msgspec.Meta:
         exact: spaces around the text are kept.
         nullable: null is taken.
         invalid: the sentence for a text that does not match `pattern`.
+        max_bytes: how large the files of a list may be together.
         labels: the display text of each choice.
         since: the first release that has it.
         in_query: it is a parameter there, and not in the body.

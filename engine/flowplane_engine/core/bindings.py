@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from flowplane_engine.bpmn.graph import Binding, Element, ResourceKind
 from flowplane_engine.bpmn.warnings import WarningCode, Warnings
 from flowplane_engine.core.events import IncidentReason
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.rejections import ElementRejected
 from flowplane_engine.core.tokens import CannotContinue
 
 if TYPE_CHECKING:
@@ -55,11 +55,8 @@ def list_targets(resource_name: str, process: Process, included: Mapping[str, ob
         if target is not None and name_target(kind, target) in included:
             targets.add(name_target(kind, target))
         elif target is not None and kind is not ResourceKind.FORM:
-            raise CommandRejected(
-                RejectionCode.INVALID_ARGUMENT,
-                f"{resource_name} cannot be deployed:\n{element.id!r} is bound to the {kind} {target!r} of the same "
-                "deployment, which lacks it. Deploy both together.",
-            )
+            problem = f"{element.id!r} is bound to the {kind} {target!r} of the same deployment, which lacks it."
+            raise ElementRejected(resource_name, element.id, f"{problem} Deploy both together.")
     return sorted(targets)
 
 
@@ -80,18 +77,43 @@ def has_bound_calls(process: Process) -> bool:
     return any(it.kind is not ResourceKind.FORM for it in _list_links(process))
 
 
+def warn_of_missing(state: State, process: Process, included: Mapping[str, str]) -> list[ModelWarning]:
+    """Warn of what a process would not find. `included` has the version tag of each name in its deployment."""
+    warnings = Warnings()
+    for element, kind, target, binding in _list_references(process):
+        if not target:
+            continue
+        name, lack = name_target(kind, target), ""
+        if name not in included and not state.catalogue.list_keys(kind, target):
+            lack = "is neither deployed nor among these files"
+        elif binding and binding.tag is None:
+            lack = "" if name in included else "is not in this deployment"
+        elif binding and binding.tag is not None and binding.tag.is_constant:
+            tag = binding.tag.text
+            if included.get(name) != tag and not _find_key(state, process, kind, target, tag):
+                lack = f"has no version with the tag {tag!r}"
+        if lack:
+            message = f"The {kind} {target!r} of {element.id!r} {lack}."
+            warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
+    return warnings.take()
+
+
 def _list_links(process: Process) -> Iterator[_Link]:
-    if process.start_form_binding and process.root.start:
-        yield _Link(process.root.start, ResourceKind.FORM, process.start_form_id, process.start_form_binding)
+    return (_Link(it, kind, target, binding) for it, kind, target, binding in _list_references(process) if binding)
+
+
+def _list_references(process: Process) -> Iterator[tuple[Element, ResourceKind, str | None, Binding | None]]:
+    if process.root.start:
+        yield process.root.start, ResourceKind.FORM, process.start_form_id, process.start_form_binding
     for it in filter(None, process.elements):
-        if it.job and it.job.form_binding:
-            yield _Link(it, ResourceKind.FORM, it.job.form_id, it.job.form_binding)
-        elif it.call and it.call.binding:
+        if it.job:
+            yield it, ResourceKind.FORM, it.job.form_id, it.job.form_binding
+        if it.call:
             target = it.call.process_id
-            yield _Link(it, ResourceKind.PROCESS, target.text if target.is_constant else None, it.call.binding)
-        elif it.decision and it.decision.binding:
+            yield it, ResourceKind.PROCESS, target.text if target.is_constant else None, it.call.binding
+        elif it.decision:
             target = it.decision.decision_id
-            yield _Link(it, ResourceKind.DECISION, target.text if target.is_constant else None, it.decision.binding)
+            yield it, ResourceKind.DECISION, target.text if target.is_constant else None, it.decision.binding
 
 
 # In an instance -------------------------------------------------------------------------------------------------------

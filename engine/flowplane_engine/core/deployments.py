@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import zlib
 from dataclasses import dataclass
 from itertools import compress
@@ -15,10 +16,16 @@ from flowplane_engine.bpmn.reader import ModelError
 from flowplane_engine.core.bindings import has_bound_calls, list_targets, name_target, warn_of_forms
 from flowplane_engine.core.events import ProcessDeployed, ResourceDeployed, WaitEnded
 from flowplane_engine.core.files import Form, read_models
-from flowplane_engine.core.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT, DECISIONS_FORMAT, require_format
+from flowplane_engine.core.formats import (
+    CONDITIONS_FORMAT,
+    CONTROLS_FORMAT,
+    DECISIONS_FORMAT,
+    check_format,
+    require_format,
+)
 from flowplane_engine.core.limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.partitioning import ALL_OTHERS
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.rejections import CommandRejected, ElementRejected, RejectionCode
 from flowplane_engine.core.requests import AddDecisions, AddForm, AddPackedProcess, AddProcess
 from flowplane_engine.core.room import MEGABYTE
 from flowplane_engine.core.tokens import CannotContinue
@@ -42,6 +49,10 @@ CheckedFiles: TypeAlias = dict[bytes, list[DecisionFile]]
 # An id from an expression binds a process to all others of its kind.
 _MAX_BOUND_VERSIONS = 100_000
 _KINDS = {Process: "processes", DecisionFile: "DMN files", Form: "forms"}
+_STALE_PREVIEW = (
+    "Since the preview, a version of these models was deployed or deleted, or the files have changed. "
+    "Nothing was deployed. Check the new preview."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +62,16 @@ class Deployed:
     model: Process | DecisionFile | AddForm
     resource_name: str
     warnings: Sequence[ModelWarning] = ()
+    is_new: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class DeploymentPlan:
+    """What gets a new version, the start events of each such process, and the data format that they need."""
+
+    changed: list[tuple[str, Model]]
+    waits: dict[str, list[PlannedWait]]
+    format: int
 
 
 class Deployments:
@@ -61,37 +82,49 @@ class Deployments:
         self._state = tokens.state
         self._catcher = catcher
 
-    def deploy(self, resources: Sequence[tuple[str, bytes]], max_format: int, checked: CheckedFiles) -> list[Deployed]:
+    def deploy(
+        self, resources: Sequence[tuple[str, bytes]], max_format: int, checked: CheckedFiles, preview_id: str
+    ) -> list[Deployed]:
         """Deploy files atomically. `max_format` is the highest data format that all nodes read.
 
         Raises:
-            CommandRejected: one of them cannot be deployed.
+            CommandRejected: one of them cannot be deployed, or a `preview_id` is out of date.
         """
         read: list[tuple[str, Model]] = []
         checked = list_checked(self._state) | checked
         forms = [form.content for form in self._state.resources.forms.values()]
         for name, content in resources:
             read += [(name, model) for model in checked.get(content) or _read_new(name, content, forms)]
-        changed = self._find_changed(read)
-        _check_deployment(read, [model for _, model in changed])
-        waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
-        if any(isinstance(it, Process) and has_bound_calls(it) for _, it in changed):
-            require_format(self._tokens, CONTROLS_FORMAT, max_format, "Bindings of processes and decisions")
-        for _, model in changed:
-            if not isinstance(model, Form) and model.recent_feature:
-                require_format(self._tokens, CONTROLS_FORMAT, max_format, model.recent_feature)
-        require_format(self._tokens, max((_format_of(model) for _, model in changed), default=1), max_format)
-        for name, model in changed:
+        plan = self.plan(read, max_format)
+        # A repeat of the same request finds nothing to change, and succeeds.
+        if preview_id and plan.changed and preview_id != identify_preview(self._state, [it for _, it in read]):
+            raise CommandRejected(RejectionCode.INVALID_STATE, _STALE_PREVIEW)
+        require_format(self._tokens, plan.format, max_format)
+        last_key = self._state.last_key
+        for name, model in plan.changed:
             if isinstance(model, Process):
-                self._install(name, model, waits[model.id])
+                self._install(name, model, plan.waits[model.id])
             else:
                 self._install_resource(name, model)
-        return [self._describe(name, model) for name, model in read]
+        return [self._describe(name, model, last_key) for name, model in read]
 
-    def _describe(self, name: str, model: Model) -> Deployed:
+    def plan(self, read: list[tuple[str, Model]], max_format: int) -> DeploymentPlan:
+        """Check models as their deployment does, but leave the state as it is. Raises `CommandRejected`."""
+        changed = self._find_changed(read)
+        models = [model for _, model in changed]
+        _check_deployment(read, models)
+        waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
+        feature = next((it.recent_feature for it in models if not isinstance(it, Form) and it.recent_feature), "")
+        if any(isinstance(it, Process) and has_bound_calls(it) for it in models):
+            feature = "Bindings of processes and decisions"
+        needed = CONTROLS_FORMAT if feature else max(map(_format_of, models), default=1)
+        check_format(self._state, needed, max_format, feature)
+        return DeploymentPlan(changed, waits, needed)
+
+    def _describe(self, name: str, model: Model, last_key: int) -> Deployed:
         latest = self._find_latest(model)
         of_forms = warn_of_forms(self._state, latest) if isinstance(latest, Process) else []
-        return Deployed(latest, name, [*of_forms, *model.warnings])
+        return Deployed(latest, name, [*of_forms, *model.warnings], is_new=latest.key > last_key)
 
     def _find_changed(self, read: list[tuple[str, Model]]) -> list[tuple[str, Model]]:
         """Return what gets a new version, and bind the processes. A new version of what one is bound to changes it."""
@@ -186,19 +219,17 @@ class Deployments:
             if start.condition is not None:
                 # A client has it evaluated, on any partition.
                 continue
-            refusal = f"{resource_name} cannot be deployed:\nThe start event {start.id!r}"
+            refusal = f"The start event {start.id!r}"
             try:
                 if start.event.type is not EventType.MESSAGE:
                     waits += self._catcher.plan_waits([start], context)
                     continue
                 name: str = start.event.name.evaluate(context, "string")
             except (EvaluationError, CannotContinue) as error:
-                raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{refusal} cannot wait: {error}.") from None
+                raise ElementRejected(resource_name, start.id, f"{refusal} cannot wait: {error}.") from None
             if name in process.start_messages:
                 other = process.element_ids[process.start_messages[name]]
-                raise CommandRejected(
-                    RejectionCode.INVALID_ARGUMENT, f"{refusal} waits for the same message as {other!r}."
-                )
+                raise ElementRejected(resource_name, start.id, f"{refusal} waits for the same message as {other!r}.")
             process.start_messages[name] = start.index
         return waits
 
@@ -253,6 +284,21 @@ class Deployments:
         if process is None:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {description} is deployed.")
         return process
+
+
+def kind_of(model: Model | AddForm) -> ResourceKind:
+    """Return under which kind the catalogue lists a model."""
+    if isinstance(model, Process):
+        return ResourceKind.PROCESS
+    return ResourceKind.DMN_FILE if isinstance(model, DecisionFile) else ResourceKind.FORM
+
+
+def identify_preview(state: State, models: Sequence[Model]) -> str:
+    """Return a text that changes with the models' files, and with the versions that they would replace."""
+    names = {name for it in models for name in ((kind_of(it), it.id), *_list_callable(it))}
+    keys = sorted(state.catalogue.find_latest(*name) for name in names)
+    files = sorted(hashlib.sha256(it).hexdigest() for it in set(map(_content_of, models)))
+    return hashlib.sha256(repr((keys, files)).encode()).hexdigest()[:32]
 
 
 def list_checked(state: State) -> CheckedFiles:

@@ -11,12 +11,13 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
+from flowplane_engine.bpmn.graph import Process
 from flowplane_engine.core import attachments, task_work, user_tasks
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.controls import change_controls, purge_log
 from flowplane_engine.core.deletions import delete_resource
-from flowplane_engine.core.deployments import CheckedFiles, Deployed
+from flowplane_engine.core.deployments import CheckedFiles, Deployed, DeploymentPlan, Model
 from flowplane_engine.core.documents import NO_VARIABLES, join, merge
 from flowplane_engine.core.due_items import DueItemFailed
 from flowplane_engine.core.engine_base import EngineBase, ReceiptFailed
@@ -74,11 +75,16 @@ class Engine(EngineBase):
         resources: Sequence[tuple[str, bytes]],
         max_format: int = LATEST_FORMAT,
         checked: CheckedFiles | None = None,
+        preview_id: str = "",
     ) -> list[Deployed]:
         """Deploy files atomically. What has not changed keeps its version."""
-        deployed = self._deployments.deploy(resources, max_format, checked or {})
+        deployed = self._deployments.deploy(resources, max_format, checked or {}, preview_id)
         self._execution.run()
         return deployed
+
+    def plan_deployment(self, read: list[tuple[str, Model]], max_format: int = LATEST_FORMAT) -> DeploymentPlan:
+        """Refuse as `deploy` would, but change nothing."""
+        return self._deployments.plan(read, max_format)
 
     def delete_resource(self, key: int, max_format: int = LATEST_FORMAT) -> None:
         """Delete a version of a process, a DMN file or a form."""
@@ -213,6 +219,14 @@ class Engine(EngineBase):
         instance = self._find_process_instance(key)
         self._migrator.migrate(instance, self._deployments.find_process("", -1, target_process_key), element_ids)
         self._execution.run()
+
+    def check_migration(self, instance: ElementInstance, target: Process) -> None:
+        """Refuse as `migrate_instance` would, but change nothing. The target need not be deployed."""
+        try:
+            self._migrator.plan(instance, target, {})
+        finally:
+            # Otherwise the contexts of all checked instances would stay until the next command.
+            self._tokens.contexts.clear()
 
     def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> PendingChange | None:
         """Write variables to this scope, or each to the nearest scope that has one of its name."""

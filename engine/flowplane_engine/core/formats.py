@@ -38,10 +38,14 @@ def require_format(tokens: _Emitter, needed: int, max_format: int, feature: str 
     Raises:
         CommandRejected: a node could not read the data any more.
     """
-    if tokens.state.format >= needed:
-        return
-    if max_format < needed:
+    check_format(tokens.state, needed, max_format, feature)
+    if tokens.state.format < needed:
+        tokens.emit(FormatRaised(needed))
+
+
+def check_format(state: State, needed: int, max_format: int, feature: str = "") -> None:
+    """Refuse as `require_format` does, but change nothing."""
+    if max(state.format, max_format) < needed:
         release, features = _RELEASES[needed]
         reason = f"{feature or features} need release {release} on all nodes. Try again after the upgrade."
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
-    tokens.emit(FormatRaised(needed))

@@ -46,8 +46,10 @@ class Migrator:
         self._state = tokens.state
         self._catcher = catcher
 
-    def migrate(self, process_instance: ElementInstance, process: Process, element_ids: Mapping[str, str]) -> None:
-        """Migrate to another version, preserving jobs, incidents, timers and subscriptions."""
+    def plan(
+        self, process_instance: ElementInstance, process: Process, element_ids: Mapping[str, str]
+    ) -> tuple[list[tuple[ElementInstance, Element, list[PlannedWait]]], list[tuple[int, bytes]]]:
+        """Return the moves and the new variables of a migration. Raises `CommandRejected`."""
         holder = self._state.find_holder(process.id, process_instance.correlation_key)
         if holder not in (None, process_instance.key):
             raise CommandRejected(
@@ -60,7 +62,11 @@ class Migrator:
             descendant for descendant in process_instance.walk() if descendant.process_instance is process_instance
         ]
         plans = [self._plan_move(instance, process, element_ids) for instance in moving]
-        writes = plan_migrated_variables((instance, target) for instance, target, _ in plans)
+        return plans, plan_migrated_variables((instance, target) for instance, target, _ in plans)
+
+    def migrate(self, process_instance: ElementInstance, process: Process, element_ids: Mapping[str, str]) -> None:
+        """Migrate to another version, preserving jobs, incidents, timers and subscriptions."""
+        plans, writes = self.plan(process_instance, process, element_ids)
         if process_instance.correlation_key:
             self._tokens.released_keys.append((process_instance.element.process.id, process_instance.correlation_key))
         for instance, target, waits in plans:

@@ -5,6 +5,7 @@ The tables hold only what is in memory. Whoever is about to look something up th
 
 from __future__ import annotations
 
+from contextlib import contextmanager
 from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING, Final, Protocol
@@ -303,6 +304,20 @@ class Pages:
     def read(self, key: int) -> Page:
         """Return a page that is on disk."""
         return page_rows.decode_page(self.store.read(key)).adjust_times(self.totals.shift)
+
+    @contextmanager
+    def copying_tree(self, key: int) -> Iterator[list[ElementInstance]]:
+        """Lend the active instances of a tree on disk, with their waits, only to be read."""
+        page = self.read(key)
+        active: dict[int, ElementInstance] = {}
+        built = list(row_mapping.build_instances(self._state.processes, active, page.instances))
+        for row in page.waits:
+            active[row.owner_key].waits += (row_mapping.build_wait(active[row.owner_key], row),)
+        try:
+            yield list(active.values())
+        finally:
+            for instance in built:
+                instance.unlink()
 
     def copy_waits(self, key: int) -> dict[int, Wait]:
         """Return the waits of a tree on disk, with their owners and the scopes around them, only to be read."""

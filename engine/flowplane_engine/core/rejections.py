@@ -22,3 +22,13 @@ class CommandRejected(Exception):
         super().__init__(message)
         self.code = code
         self.message = message
+
+
+class ElementRejected(CommandRejected):
+    """An element keeps a valid file from being deployed."""
+
+    def __init__(self, resource_name: str, element_id: str, problem: str) -> None:
+        super().__init__(RejectionCode.INVALID_ARGUMENT, f"{resource_name} cannot be deployed:\n{problem}")
+        self.resource_name = resource_name
+        self.element_id = element_id
+        self.problem = problem

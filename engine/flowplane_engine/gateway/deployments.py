@@ -6,9 +6,10 @@ import asyncio
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Process
-from flowplane_engine.core.deployments import CheckedFiles, check_decisions, list_checked
+from flowplane_engine.core.deployments import CheckedFiles, check_decisions, kind_of, list_checked
 from flowplane_engine.core.requests import AddForm
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
+from flowplane_engine.gateway.own_protocol import DeployedVersion, DeployedVersions, PreviewedDeployment
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.gateway.warnings import attach_warnings
 
@@ -47,14 +48,20 @@ class DeploymentCalls:
         attach_warnings(response, deployed)
         return response
 
-    async def _deploy(self, files: Sequence[tuple[str, bytes]]) -> list[Deployed]:
+    async def deploy_previewed(self, request: PreviewedDeployment) -> DeployedVersions:
+        """Deploy files, unless their preview is out of date."""
+        return DeployedVersions([_describe_version(it) for it in await self._deploy(request.files, request.preview_id)])
+
+    async def _deploy(self, files: Sequence[tuple[str, bytes]], preview_id: str = "") -> list[Deployed]:
         if not files:
             raise invalid_argument("The deployment has no files.")
         for name, _ in files:
             if name.lower().endswith(".rpa"):
                 raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
         partition, checked = self._partition, await self._check_tables(files)
-        return await partition.submit(partition.engine.deploy, files, partition.room.find_common_format(), checked)
+        return await partition.submit(
+            partition.engine.deploy, files, partition.room.find_common_format(), checked, preview_id
+        )
 
     async def _check_tables(self, files: Sequence[tuple[str, bytes]]) -> CheckedFiles:
         """Use a thread, because a node that is silent for over a second loses its partitions."""
@@ -69,6 +76,12 @@ class DeploymentCalls:
 def _key_of(deployed: Sequence[Deployed]) -> int:
     """Return a key for the deployment, of which nothing is kept but its models."""
     return max(item.model.key for item in deployed)
+
+
+def _describe_version(deployed: Deployed) -> DeployedVersion:
+    it = deployed.model
+    model_id, name = (it.form_id, "") if isinstance(it, AddForm) else (it.id, it.name)
+    return DeployedVersion(kind_of(it), model_id, name, it.version, it.key, deployed.resource_name, deployed.is_new)
 
 
 def _describe(deployed: Deployed) -> Iterator[gateway.Deployment]:

@@ -59,6 +59,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         # Those of `own_protocol`.
         **AttachmentCalls(partition).handlers,
         "GetProcessXml": definitions.get_process_xml,
+        "DeployPreviewed": deployments.deploy_previewed,
         "CheckUnused": deletions.check_unused,
         "GetDecisionXml": definitions.get_decision_xml,
         "GetDecisionFileXml": definitions.get_decision_file_xml,

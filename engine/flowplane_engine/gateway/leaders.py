@@ -29,7 +29,7 @@ LEADER_WAIT_SECONDS: Final = 10.0
 _RESPONSE_SECONDS: Final = 45.0
 _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
-_DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess"})
+_DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
 _TYPES: Final[dict[str, tuple[Any, Any]]] = {
     method.name: (getattr(gateway, method.input_type.name), getattr(gateway, method.output_type.name))
     for method in GATEWAY_SERVICE.methods

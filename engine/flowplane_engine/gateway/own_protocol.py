@@ -9,6 +9,7 @@ from typing import Any, Final, Self
 
 import msgspec
 
+from flowplane_engine.bpmn.graph import ResourceKind
 from flowplane_engine.core.attachment_rows import Attachment
 from flowplane_engine.core.modification import Modification
 from flowplane_engine.core.task_work import TaskWork
@@ -42,6 +43,31 @@ class Found(OwnMessage):
     """What a lookup has found, ready for the client. It is empty for a task or process without a form."""
 
     content: bytes
+
+
+class PreviewedDeployment(OwnMessage):
+    """Files with their names. Unless `preview_id` is "", they are deployed only while that preview holds."""
+
+    files: list[tuple[str, bytes]]
+    preview_id: str
+
+
+class DeployedVersion(msgspec.Struct):
+    """The latest version of a model after a deployment."""
+
+    kind: ResourceKind
+    id: str
+    name: str
+    version: int
+    key: int
+    file_name: str
+    is_new: bool
+
+
+class DeployedVersions(OwnMessage):
+    """All models of a deployment."""
+
+    items: list[DeployedVersion]
 
 
 class PartitionSearch(OwnMessage):
@@ -248,6 +274,7 @@ ATTACHMENT_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = 
 OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     **ATTACHMENT_CALLS,
     "GetProcessXml": (Lookup, Found),
+    "DeployPreviewed": (PreviewedDeployment, DeployedVersions),
     "CheckUnused": (Lookup, Done),
     "GetDecisionXml": (Lookup, Found),
     "GetDecisionFileXml": (Lookup, Found),

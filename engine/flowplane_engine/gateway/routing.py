@@ -56,6 +56,7 @@ class Router:
             **dict.fromkeys(ATTACHMENT_CALLS, lambda _: FIRST_PARTITION),
             "DeployResource": lambda _: FIRST_PARTITION,
             "DeployProcess": lambda _: FIRST_PARTITION,
+            "DeployPreviewed": lambda _: FIRST_PARTITION,
             "PauseProcess": lambda _: FIRST_PARTITION,
             "SetLimits": lambda _: FIRST_PARTITION,
             "CreateProcessInstance": self._choose_for_start,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.bpmn.problems import shorten
 from flowplane_engine.core.files import read_form_tag
 from flowplane_engine.core.requests import AddDecisions, AddForm
 from flowplane_engine.dmn.reader import restore_file
@@ -16,11 +17,12 @@ if TYPE_CHECKING:
     from flowplane_engine.core.decision_records import EvaluationRecord
     from flowplane_engine.core.requests import AddResource
 
+_ADD: Final = "REPLACE INTO resources VALUES (?, ?, ?, ?, ?, ?, ?)"
 _PLACE: Final = "SELECT key, instance, definition FROM elements CROSS JOIN steps ON id = step WHERE key = ?"
 
 
 class Decisions:
-    """Writes the tables `forms`, `decision_files`, `decisions` and `decision_instances`."""
+    """Writes the tables `resources`, `forms`, `decision_files`, `decisions` and `decision_instances`."""
 
     def __init__(self, database: sqlite3.Connection) -> None:
         self._execute = database.execute
@@ -30,14 +32,18 @@ class Decisions:
         """Return the keys of the forms and DMN files."""
         return {key for (key,) in self._execute("SELECT key FROM forms UNION ALL SELECT key FROM decision_files")}
 
-    def add_resource(self, resource: AddResource) -> None:
+    def add_resource(self, resource: AddResource, deployed_at: int | None) -> None:
         """Store a version of a form or a DMN file."""
         if isinstance(resource, AddForm):
             # JSON can hold half of a character, which SQLite refuses.
             tag = read_form_tag(resource.content).encode(errors="replace").decode()
             self._execute("REPLACE INTO forms VALUES (?, ?, ?)", (resource.key, resource.form_id, tag))
+            model_id = resource.form_id
+            self._execute(_ADD, (resource.key, "form", model_id, model_id, resource.version, "", deployed_at))
         if isinstance(resource, AddDecisions):
             file = restore_file(resource.content)
+            listed = "dmn", file.id, shorten(file.name or file.id, 200), resource.version, resource.resource_name
+            self._execute(_ADD, (resource.key, *listed, deployed_at))
             row = resource.key, file.id, file.name, resource.version, resource.resource_name
             self._execute("REPLACE INTO decision_files VALUES (?, ?, ?, ?, ?)", row)
             for decision in file.decisions:
@@ -47,7 +53,7 @@ class Decisions:
 
     def delete_resource(self, key: int) -> None:
         """Delete a version. Its evaluations stay."""
-        for table, column in (("forms", "key"), ("decision_files", "key"), ("decisions", "file")):
+        for table, column in (("resources", "key"), ("forms", "key"), ("decision_files", "key"), ("decisions", "file")):
             self._execute(f"DELETE FROM {table} WHERE {column} = ?", (key,))
 
     def add_evaluation(self, key: int, record: EvaluationRecord, now: int) -> None:

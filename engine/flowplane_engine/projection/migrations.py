@@ -98,6 +98,14 @@ MIGRATIONS: Final = {
     ),
     10: Migration(story_tables.TABLES, statements=story_tables.STATEMENTS),
     12: Migration(task_inboxes.TABLES, statements=task_inboxes.STATEMENTS),
+    # The versions of DMN files and forms, for the list that has those of processes too.
+    13: Migration(
+        tables={
+            "resources": """(key INTEGER PRIMARY KEY, kind TEXT, id TEXT, name TEXT, version INT, resource_name TEXT,
+                deployed_at INT)"""
+        },
+        statements=("CREATE INDEX resources_by_id ON resources (kind, id)",),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

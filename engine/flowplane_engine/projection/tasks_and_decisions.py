@@ -60,7 +60,8 @@ class TasksAndDecisions:
                 self._decisions.add_evaluation(event.key, event.evaluation, now)
             # Another partition's log may be read later, and would bring a deleted version back.
             elif isinstance(event, e.ResourceDeployed) and self._partition == FIRST_PARTITION:
-                self._decisions.add_resource(event.resource)
+                # A snapshot has no position, and does not know when that was.
+                self._decisions.add_resource(event.resource, None if position < 0 else now)
             elif isinstance(event, e.ResourceDeleted):
                 self._decisions.delete_resource(event.key)
         self._tasks.apply(batches, creates_tasks=creates_tasks)

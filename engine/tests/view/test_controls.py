@@ -1,5 +1,7 @@
 """On real nodes, people can stop a model and free memory whatever the view does, and an alert tells them to."""
 
+from base64 import b64encode
+
 import pytest
 from tests.bpmn import build as b
 from tests.cluster.client import wait_until
@@ -64,6 +66,18 @@ def test_any_node_of_a_cluster_controls_all_partitions(tmp_path):
 
         post(client, "processes/process/resume")
         assert wait_until(cluster.nodes[1].waiting_instances) == {int(later)}
+        deploy_through_each_node(cluster, running=1 + len([client.start("process") for _ in range(5)]))
+
+
+def deploy_through_each_node(cluster, running):
+    cluster.wait_until_equal()
+    for number in range(3):
+        file = {"name": "a.bpmn", "content_base64": b64encode(b.process(b.start(), PAY, b.end(f"e{number}"))).decode()}
+        with ViewClient(cluster.nodes[number].port, retries=True) as client:
+            preview = post(client, "deployments", files=[file], dry_run=True)
+            assert preview["files"][0]["models"][0]["migration"]["migratable_count"] == running
+            (new,) = post(client, "deployments", files=[file], preview_id=preview["preview_id"])["items"]
+            assert result_of(client.request("GET", f"resources/{new['resource_key']}"))["version"] == number + 2
 
 
 @pytest.mark.faults

@@ -69,6 +69,7 @@ def _make_handler(route: ViewRoute) -> Callable[..., Response]:
                 self.actor.require(permission)
             result = workflows.query(self.actor, cluster, route.fill(quote(name, safe="")), self.query)
             return Response(result, headers=_pass_etag(result))
+        request.parser_context = {**(request.parser_context or {}), "max_body_bytes": route.max_body_bytes}
         content = read_content(route, request) | self.query
         result = workflows.change(
             self.actor, cluster, route.id, name, content, if_match=request.headers.get("If-Match")
