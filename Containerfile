@@ -35,6 +35,13 @@ COPY --from=frontend /opt/frontend/node_modules/@fontsource-variable/recursive n
 COPY --from=frontend /opt/frontend/node_modules/@tabler/icons/LICENSE node_modules/@tabler/icons/LICENSE
 COPY --from=frontend /opt/frontend/node_modules/@tabler/icons/icons/outline node_modules/@tabler/icons/icons/outline
 COPY --from=frontend /opt/frontend/node_modules/htmx.org/dist node_modules/htmx.org/dist
+COPY --from=frontend /opt/frontend/node_modules/@bpmn-io/form-js/dist/assets node_modules/@bpmn-io/form-js/dist/assets
+COPY --from=frontend /opt/frontend/node_modules/@bpmn-io/form-js/dist/form-editor.umd.js node_modules/@bpmn-io/form-js/dist/form-editor.umd.js
+COPY --from=frontend /opt/frontend/node_modules/@bpmn-io/form-js/dist/form-viewer.umd.js node_modules/@bpmn-io/form-js/dist/form-viewer.umd.js
+COPY --from=frontend /opt/frontend/node_modules/camunda-bpmn-js/dist/assets node_modules/camunda-bpmn-js/dist/assets
+COPY --from=frontend /opt/frontend/node_modules/camunda-bpmn-js/dist/camunda-cloud-modeler.production.min.js node_modules/camunda-bpmn-js/dist/camunda-cloud-modeler.production.min.js
+COPY --from=frontend /opt/frontend/node_modules/dmn-js/dist/assets node_modules/dmn-js/dist/assets
+COPY --from=frontend /opt/frontend/node_modules/dmn-js/dist/dmn-modeler.production.min.js node_modules/dmn-js/dist/dmn-modeler.production.min.js
 COPY billing billing
 COPY charts charts
 COPY common common

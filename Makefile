@@ -270,7 +270,7 @@ format: setup-development ## Format the code and apply lint fixes
 lock: setup-development lock-programs ## Regenerate the lock files (UPGRADE=1: with the newest versions)
 	for name in engine log-server conformance runtime embedded development bench peers; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
-	PATH="$(CURDIR)/$(BIN):$$PATH" npm install --package-lock-only --ignore-scripts --no-audit --no-fund
+	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m tools.front_end
 
 lock-programs: setup-wheels ## Add what requirements/programs.lock lacks, such as a platform (UPGRADE=1: take the newest versions)
 	$(BIN)/python -m embedded.conda_forge $(if $(UPGRADE),upgrade,lock) requirements/programs.lock

@@ -141,6 +141,9 @@ FRONTEND_DIR = Path(env.text("FRONTEND_DIR", str(Path(__file__).resolve().parent
 STATICFILES_DIRS = [
     ("recursive", FRONTEND_DIR / "node_modules/@fontsource-variable/recursive/files"),
     ("htmx", FRONTEND_DIR / "node_modules/htmx.org/dist"),
+    ("form-js", FRONTEND_DIR / "node_modules/@bpmn-io/form-js/dist"),
+    ("bpmn-js", FRONTEND_DIR / "node_modules/camunda-bpmn-js/dist"),
+    ("dmn-js", FRONTEND_DIR / "node_modules/dmn-js/dist"),
 ]
 # Pages embed their few icons. As static files, all 5,000 would be listed at every start.
 ICONS_DIR = FRONTEND_DIR / "node_modules/@tabler/icons/icons/outline"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 import sys
 import tomllib
@@ -16,8 +17,9 @@ from packaging.utils import canonicalize_name
 from packaging.version import Version
 
 from embedded.setup import CHECKOUT
-from flowplane.packaging.front_end import ICONS_FOLDER, STATIC_FOLDERS
+from flowplane.packaging.front_end import ICONS_FOLDER, STATIC_FOLDERS, used_files
 from tests.sources import list_imports
+from tools.front_end import LICENCES
 
 # Each project, with its files in requirements/ and its packages.
 PROJECTS = {
@@ -104,3 +106,15 @@ def test_the_build_knows_every_folder_of_front_end_files() -> None:
     modules = settings.FRONTEND_DIR / "node_modules"
     assert {prefix: modules / folder for prefix, folder in STATIC_FOLDERS.items()} == dict(settings.STATICFILES_DIRS)
     assert modules / ICONS_FOLDER == settings.ICONS_DIR
+
+
+def test_the_image_has_every_front_end_file_that_pages_use() -> None:
+    copied = re.findall(r"COPY --from=frontend \S+ node_modules/(\S+)", (CHECKOUT / "Containerfile").read_text())
+    assert [it for it in used_files(CHECKOUT) if not it.startswith(tuple(copied))] == []
+
+
+def test_bundles_are_locked_without_their_dependencies_and_with_their_licences() -> None:
+    root, *locked = json.loads((CHECKOUT / "package-lock.json").read_text())["packages"].values()
+    assert len(locked) == len(root["dependencies"] | root["devDependencies"]), "run `make lock`"
+    for name, version in root["dependencies"].items():
+        assert f"  {name} {version}\n" in LICENCES.read_text(), "run `make lock`"

@@ -145,11 +145,14 @@ def test_wheel_has_only_the_front_end_files_that_pages_use_and_their_licences(wh
     templates = "".join(path.read_text() for path in CHECKOUT.glob("console/templates/**/*.html"))
     icons = re.findall(r'{% icon "(.+?)"', templates)
     assert "copy" in icons
+    bundles = {"form-js": "@bpmn-io/form-js", "bpmn-js": "camunda-bpmn-js", "dmn-js": "dmn-js"}
     assert {name.partition("/node_modules/")[2] for name in contents(wheel) if "/node_modules/" in name} == {
         "@fontsource-variable/recursive/LICENSE",
         "@fontsource-variable/recursive/files/recursive-latin-mono-normal.woff2",
         "@tabler/icons/LICENSE",
         *(f"@tabler/icons/icons/outline/{name}.svg" for name in icons),
+        *(f"{package}/LICENSE" for package in bundles.values()),
+        *(f"{bundles[it]}/dist/{name}" for it, name in re.findall(r"{% static '(\w+-js)/(.+?)'", templates)),
         "htmx.org/LICENSE",
         "htmx.org/dist/htmx.min.js",
     }
