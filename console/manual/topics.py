@@ -32,6 +32,7 @@ TOPICS = {
     "docs/run/console.md": ("clusters", "find", "notifications"),
     "docs/run/erasure.md": ("view_retention", "view_erasure"),
     "docs/run/maintenance.md": ("cluster_maintenance", "maintenance"),
+    "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
     "docs/run/view.md": ("view_",),

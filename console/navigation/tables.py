@@ -63,8 +63,12 @@ _MODELS = (
         "Processes",
         "view_processes",
         _READ,
-        also=("view_process", "view_pause", "view_resume", "view_cancel", "view_deploy", "view_editor", "view_draft"),
+        also=("view_process", "view_pause", "view_resume", "view_cancel", "view_editor", "view_draft"),
         keywords="bpmn",
+    ),
+    NavPage("Forms", "view_forms", _READ, also=("view_form",)),
+    NavPage(
+        "Deployments", "view_deployments", _READ, also=("view_deploy", "view_resource"), keywords="upload versions"
     ),
 )
 _INSTANCES = (

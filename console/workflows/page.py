@@ -90,6 +90,7 @@ class ViewPage:
 
     def render(self, template: str, context: Mapping[str, Any], status: int = HTTPStatus.OK) -> HttpResponse:
         """Render a page, or for a refresh only its main area."""
+        has_resources = supports(self.cluster.situation.release, Feature.RESOURCES)
         shared = {
             "cluster": self.cluster,
             "cluster_id": self.cluster.row.pk,
@@ -100,7 +101,8 @@ class ViewPage:
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",
             "live": SafeString(' hx-swap-oob="true"' if self.is_refresh else ""),
             "tells_errors_apart": self.tells_errors_apart,
-            "may_deploy": Permission.MODELS_WRITE in self.actor.permissions,
+            "has_resources": has_resources,
+            "may_deploy": has_resources and Permission.MODELS_WRITE in self.actor.permissions,
             "may_erase": Permission.CLUSTERS_DELETE in self.actor.permissions,
             "may_repair": Permission.WORKFLOWS_WRITE in self.actor.permissions,
             "may_read_variables": Permission.VARIABLES_READ in self.actor.permissions,

@@ -94,7 +94,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
 def _make_form(
     page: ViewPage, action: str, instance: Json | None, wanted: InstanceFilterForm, now: datetime
 ) -> RepairForm:
-    initial = {name: page.request.GET.get(name, "") for name in ("element", "name", "scope_key")}
+    initial = {name: page.request.GET.get(name, "") for name in ("element", "name", "scope_key", "definition_key")}
     initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
     if not (instance or "stall" in wanted.query):
         # A filter's element may be a subprocess, whose incidents are at the elements inside it.
@@ -125,7 +125,7 @@ def _start(page: ViewPage, action: str, form: RepairForm, selection: Json) -> in
 def _read_filter(page: ViewPage) -> InstanceFilterForm:
     """Return the filter in the address. `selected` says that it comes from a list's checkboxes."""
     query = page.request.GET
-    own = ("instance", "name", "scope_key", "variables") if "instance" in query else ("selected",)
+    own = ("instance", "name", "scope_key", "variables") if "instance" in query else ("selected", "definition_key")
     wanted = InstanceFilterForm(query, own, allows_empty=False)
     if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
         raise InvalidRequest(wanted.problem or "Only open instances can be changed. Choose another filter.")

@@ -30,6 +30,7 @@ class Feature(Enum):
     NODE_LIST = auto()  # a token for the view may list the nodes
     ERASURES = auto()  # also business ids and an adjustable retention
     LIMITS = auto()  # adjustable limits and paused processes
+    RESOURCES = auto()  # the console can deploy, list and download models
     ARCHIVE_STATUS = auto()  # a node says whether its archive is current
     SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
     KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
@@ -84,6 +85,7 @@ TABLE = (
         data_format=5,
         adds=(
             Feature.LIMITS,
+            Feature.RESOURCES,
             Feature.ARCHIVE_STATUS,
             Feature.SEALED_SETTINGS,
             Feature.KEPT_HISTORY,

@@ -265,6 +265,10 @@ def test_console_change_records_one_event(
                 query = {"name": "orders"}
                 preview = client.get(route.address(ids), query).context.get("preview") or {}
                 confirmation = {"preview_id": preview.get("preview_id", "")}
+            if route.pattern.endswith("/view/deploy"):
+                confirmation = {"name": "a.form", "content_base64": "eyJpZCI6ImEifQ=="}
+                preview = client.post(route.address(ids), confirmation).context["preview"]
+                confirmation["preview_id"] = preview["preview_id"]
             confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
             confirmation |= server_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)

@@ -1,16 +1,22 @@
 """Models are previewed, deployed, downloaded and deleted by the console and by REST, with a real engine."""
 
+import re
 from base64 import b64decode, b64encode
+from html import unescape
 
 import pytest
+from django.core.files.uploadedfile import SimpleUploadedFile
 
+from provisioning.models import Cluster
 from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.conftest import set_role
-from tests.console.pages import page
+from tests.console.pages import page, text_of
+from tests.engine_releases import PREVIOUS_RELEASE
 from tests.factories import make_person, unique
 from tests.provisioning.rows import make_healthy
 from tests.views import MODEL, make_webhook_model, view_engine
+from tools.scratch import free_port
 
 __all__ = ["view_engine"]
 
@@ -64,3 +70,71 @@ def test_a_credential_for_repairs_cannot_change_models_and_a_viewer_gets_no_webh
         (deployed,) = send(deployer, view, text.encode("utf-16")).json()["items"]
         address = f"/api/v1{view}/resources/{deployed['resource_key']}"
         assert [it(address).status_code for it in (viewer.get, repairer.get, repairer.delete)] == [status, 200, 403]
+
+
+def submit(user, view, shown=None, files=(), *, confirms=False, **fields):
+    """Send the hidden fields of the page that is shown, as a browser without scripts does."""
+    for name, value in re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', shown.text if shown else ""):
+        fields.setdefault(name, []).append(unescape(value))
+    if confirms:
+        (fields["preview_id"],) = re.findall(r'name="preview_id" value="(\w+)"', shown.text)
+    return user.post(f"{view}/deploy", fields | {"files": [SimpleUploadedFile(*it) for it in dict(files).items()]})
+
+
+def test_a_corrected_file_is_deployed_unchanged_after_another_version_has_arrived(browser, bob, view, view_engine):
+    user, process = browser(bob), unique("orders")
+    old_key = view_engine.deploy(process)
+    view_engine.start(process)
+    text = model(process).replace('id="check"', 'id="check" name="Prüfen &lt;b>"').replace("UTF-8", "ISO-8859-1")
+    content = text.replace("\n", "\r\n").encode("latin-1")
+    files = {"ä.bpmn": content.replace(b'type="check"', b""), "a.form": b'{"id": "<b>"}', "empty.dmn": b""}
+    shown = submit(user, view, files=files)
+    assert re.search(r'data-element="check" class="[^"]*error', shown.text)
+    assert "The file is empty." in shown.text
+    assert "preview_id" not in shown.text
+    shown = submit(user, view, submit(user, view, shown, remove=2), {"ä.bpmn": content})
+    assert "1 of 1 running instance could migrate to version 2." in shown.text
+    assert "Prüfen &lt;b&gt;</ins>" in shown.text
+    view_engine.deploy(process)
+
+    shown = submit(user, view, shown, confirms=True)
+    assert (shown.status_code, "From version 2 to 3" in shown.text) == (409, True)
+    for _click in range(2):
+        done = submit(user, view, shown, confirms=True)
+        assert [it["version"] for it in done.context["items"]] == [1, 3]
+
+    form_key, key = (it["resource_key"] for it in done.context["items"])
+    assert user.get(f"{view}/resources/{key}/file").content == content
+    (link,) = re.findall(r'href="([^"]*)">Migrate instances', done.text)
+    assert f'value="{key}" selected' in text_of(user, unescape(link))
+    assert "Unchanged, stays at version 3" in submit(user, view, shown).text
+    for path in ("forms", f"forms/{form_key}", "deployments"):
+        assert "&lt;b&gt;" in user.get(f"{view}/{path}").text
+    assert user.post(f"{view}/resources/{old_key}/delete").status_code == 409
+    assert "Version 2 becomes the latest" in text_of(user, f"{view}/resources/{key}/delete")
+    assert [user.post(f"{view}/resources/{it}/delete").status_code for it in (key, key, form_key)] == [302] * 3
+    listed = user.get(f"{view}/deployments", {"id": process}).context["found"]["items"]
+    assert [(it["version"], it["is_latest"], it["open_count"]) for it in listed] == [(2, True, 0), (1, False, 1)]
+    assert "No form is deployed" in text_of(user, f"{view}/forms")
+
+
+def test_the_files_outlast_a_refusal_and_an_outage(browser, bob, view):
+    user = browser(bob)
+    shown = submit(user, view, files={"a.form": b'{"id": "kept"}'})
+    shown = submit(user, view, shown, {"large.bpmn": bytes(4 * 2**20)})
+    assert "at most 100 files and 4 MB" in shown.context["refusal"].message
+    set_role("flowplane_system")
+    Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")
+
+    shown = submit(user, view, shown, confirms=True)
+
+    assert (shown.status_code, [it["name"] for it in shown.context["files"]]) == (503, ["a.form"])
+
+
+def test_a_viewer_and_an_earlier_release_cannot_deploy(browser, bob, view):
+    viewer = browser(make_person(bob.organization, role=Role.VIEWER))
+    assert [viewer.post(f"{view}/{it}").status_code for it in ("deploy", "resources/1/delete")] == [403, 403]
+    assert f'{view}/deploy"' not in text_of(viewer, f"{view}/deployments")
+    set_role("flowplane_system")
+    Cluster.objects.update(release=PREVIOUS_RELEASE)
+    assert "1.7.0" in browser(bob).get(f"{view}/deploy").text

@@ -83,10 +83,10 @@ class Customer(UserClient):
         assert response.ok, response.text
         return response.text
 
-    def upload(self, path: str, file: tuple[str, bytes]) -> int:
+    def upload(self, path: str, file: tuple[str, bytes], field: str = "file") -> int:
         """Submit a form with one file, and return the status."""
         url, data = f"{self.public_url}{path}", {"csrfmiddlewaretoken": self._csrf_token}
-        return self._session.post(url, data, files={"file": file}, timeout=60, allow_redirects=False).status_code
+        return self._session.post(url, data, files={field: file}, timeout=60, allow_redirects=False).status_code
 
     def create_cluster(self, **overrides: str | int) -> dict[str, Any]:
         """Request a small cluster. The response contains the cluster and its operation."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.page_checks import PageChecker
 from tools.screenshots.tour import BrowserUser, browser
 
@@ -35,3 +36,7 @@ def checker(ada):
     yield checker
     errors, ada.errors = ada.errors, []
     assert (checker.findings, errors) == ([], [])
+
+
+def test_dropped_files_are_previewed_and_deployed_unchanged(ada, cluster_id, checker):
+    drop_preview_and_download(ada, cluster_id, checker)

@@ -10,6 +10,7 @@ from embedded.http_client import wait_for
 from tests.closing.steps import unzip
 from tests.e2e import monitor_requests
 from tests.e2e.connector_call import call_with_secret
+from tests.e2e.model_requests import deploy_and_delete
 from tools.scratch import free_port
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
@@ -26,6 +27,9 @@ CONSOLE_PAGES = (
     "limits/change",
     "documents?name={REST_traffic}",
     "documents/delete",
+    "deploy",
+    "deployments?name={process_id}",
+    "forms",
     "retention",
     "retention/change",
     "erasures/new?instance={instance_key}",
@@ -78,6 +82,7 @@ QUESTIONS = (
     "jobs?type={job_type}&worker={worker_name}",
     "instances?message={request_text}",
     "job-types",
+    "resources?name={process_id}",
     "timers?process={process_id}",
     "subscriptions?correlation_key={correlation_key}",
     "messages?name={message_name}",
@@ -95,6 +100,7 @@ REFUSED = {
     **monitor_requests.REFUSED,
     "processes/{request_text}": 404,
     "erasures/{request_text}": 404,
+    "resources/{request_text}": 400,
     "instances/{request_text}": 400,
     "instances/{instance_key}/{request_text}": 404,
     "instances?{request_text}=1": 400,
@@ -167,6 +173,7 @@ class ViewRequests:
         self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
         self._use_controls(text)
+        deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text)
         self._use_connectors(shop, text)
         self._erase(text)
         self.expect(200, "POST", "rebuild")
@@ -348,9 +355,9 @@ class ViewRequests:
         """Submit a page's form, and return whether it was accepted."""
         return self._customer.submit(self._address(path), **fields)
 
-    def upload(self, path, file):
+    def upload(self, path, file, field="file"):
         """Submit a file's name and content, and return the status."""
-        return self._customer.upload(self._address(path), file)
+        return self._customer.upload(self._address(path), file, field)
 
     def _wait_for_failed_export(self):
         def find():

@@ -1,0 +1,84 @@
+"""The deployed versions of processes, DMN files and forms."""
+
+from __future__ import annotations
+
+import re
+from base64 import b64decode
+from contextlib import suppress
+from http import HTTPStatus
+
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.utils.http import content_disposition_header
+from django.views.decorators.http import require_GET, require_http_methods
+
+from common.errors import Conflict, NotFound
+from console.workflows.page import ViewPage, view_page
+from tenants.roles import Permission
+
+_SUFFIXES = {"process": ".bpmn", "dmn": ".dmn", "form": ".form"}
+_MAX_NAME_LENGTH = 200
+
+
+@require_GET
+@view_page()
+def deployment_list(page: ViewPage) -> HttpResponse:
+    """List all deployed versions, the newest first."""
+    wanted = {it: page.request.GET.get(it, "") for it in ("kind", "id", "name")}
+    found = page.query_part("resources", **wanted, cursor=page.request.GET.get("cursor"))
+    return page.render_list("models/deployments", {"wanted": wanted, "found": found}, found)
+
+
+@require_GET
+@view_page()
+def form_list(page: ViewPage) -> HttpResponse:
+    """List the latest version of each form."""
+    found = page.query_part("resources", kind="form", versions="latest", cursor=page.request.GET.get("cursor"))
+    return page.render_list("models/forms", {"found": found}, found)
+
+
+@require_GET
+@view_page()
+def form(page: ViewPage, key: int) -> HttpResponse:
+    """Show a version of a form as a task would."""
+    resource = page.query("resources", key)
+    if resource["kind"] != "form":
+        raise NotFound("This cluster has no such form.")
+    return page.render("models/form", {"resource": resource})
+
+
+@require_GET
+@view_page()
+def download(page: ViewPage, key: int) -> HttpResponse:
+    """Send a version's file, byte for byte."""
+    resource = page.query("resources", key)
+    # A client may have deployed it under a whole path, or under any other name.
+    name = "".join(filter(str.isprintable, re.split(r"[/\\]", resource["file_name"])[-1]))[-_MAX_NAME_LENGTH:]
+    if not name.lower().endswith((suffix := _SUFFIXES[resource["kind"]], ".xml")):
+        name = (name or "model") + suffix
+    headers = {"Content-Disposition": str(content_disposition_header(as_attachment=True, filename=name))}
+    return HttpResponse(b64decode(resource["content_base64"]), "application/octet-stream", headers=headers)
+
+
+@require_http_methods(["GET", "POST"])
+@view_page(Permission.MODELS_WRITE)
+def delete(page: ViewPage, key: int) -> HttpResponse:
+    """Delete a version after a confirmation."""
+    refusal = ""
+    if page.request.method == "POST":
+        try:
+            # The second of two clicks finds it deleted.
+            with suppress(NotFound):
+                page.change("delete_resource", key)
+        except Conflict as error:
+            refusal = error.message
+        else:
+            messages.success(page.request, "The version is deleted.")
+            return redirect(page.url("deployments"))
+    resource = page.query("resources", key)
+    running = (
+        page.query_part("instances", definition=key, state="active", limit=1) if resource["kind"] == "process" else {}
+    )
+    context = {"resource": resource, "refusal": refusal, "is_in_use": bool(running.get("items"))}
+    return page.render("models/delete", context, HTTPStatus.CONFLICT if refusal else HTTPStatus.OK)

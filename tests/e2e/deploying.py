@@ -1,0 +1,50 @@
+"""Drops models into the console in a real browser, and follows them to their download."""
+
+import json
+
+from playwright.sync_api import expect
+
+from tests.views import MODEL
+
+_DROP = """(files) => {
+  const dataTransfer = new DataTransfer();
+  for (const [name, text, size] of files) dataTransfer.items.add(new File([text.padEnd(size)], name));
+  document.body.dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true, cancelable: true }));
+}"""
+_FORM = {"id": "parcel", "type": "default", "components": [{"type": "textfield", "key": "zip", "label": "Postcode"}]}
+
+
+def drop_preview_and_download(ada, cluster_id, checker):
+    page, view, model = ada.page, f"/clusters/{cluster_id}/view", MODEL.format(process_id="parcels", revision="ü")
+    ada.open(f"{view}/deploy")
+    page.evaluate(_DROP, [["large.bpmn", model, 20_000_000]])
+    expect(page.get_by_role("alert")).to_contain_text("at most 100 files and 4 MB")
+    with page.expect_navigation():
+        broken = model.replace('type="check"', "")
+        page.evaluate(_DROP, [["parcels.bpmn", broken, 0], ["parcel.form", json.dumps(_FORM), 0]])
+    page.locator("[data-element=check].error").click()
+    expect(page.locator(":target")).to_contain_text("job type")
+    _choose(page, model.encode())
+    page.get_by_role("button", name="Deploy 2 files").click()
+    page.get_by_role("link", name="Deploy more files").click()
+
+    # More than a text field may have.
+    content = model.replace("P1D", "P2D").ljust(500_000).encode("utf-16")
+    _choose(page, content)
+    expect(page.locator("ins")).to_have_text("P2D")
+    checker.check()
+    page.get_by_role("button", name="Deploy 1 file").click()
+    page.get_by_role("heading", name="Deployed").wait_for()
+    ada.open(f"{view}/deployments?name=parcel")
+    with page.expect_download() as download:
+        page.get_by_role("link", name="Download").first.click()
+    assert (download.value.suggested_filename, download.value.path().read_bytes()) == ("parcels.bpmn", content)
+    checker.check()
+
+
+def _choose(page, content):
+    page.wait_for_load_state()
+    with page.expect_navigation():
+        page.get_by_label("Choose files").set_input_files(
+            {"name": "parcels.bpmn", "mimeType": "text/xml", "buffer": content}
+        )
