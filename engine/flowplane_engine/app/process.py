@@ -14,6 +14,7 @@ from flowplane_engine.app.control_routes import ControlRoutes
 from flowplane_engine.app.fence import Fence
 from flowplane_engine.app.history_deletions import serve_history_deletions
 from flowplane_engine.app.inbound_routes import InboundRoutes
+from flowplane_engine.app.manual_steps import serve_manual_steps
 from flowplane_engine.app.purges import Purges
 from flowplane_engine.app.resource_use import ResourceMeter
 from flowplane_engine.app.restored_attachments import hold_downloads
@@ -100,7 +101,12 @@ def connect_parts(
     purges = Purges(node, events, documents, handlers, RestService(handlers, node).route)
     commands = serve_task_work(handlers, purges.route)
     erasures = ErasureCopy(settings, versions)
-    keeper = ViewKeeper(node, settings, versions, Services(resources, commands, documents, events, erasures))
+    keeper = ViewKeeper(
+        node,
+        settings,
+        versions,
+        Services(resources, serve_manual_steps(handlers, commands), documents, events, erasures),
+    )
     view = ViewHost(node, keeper, events, has_view=settings.has_view)
     view_data = ViewData(node, documents, events, BackupSource(node, keeper))
     writer = BackupWriter(node, versions, settings, view_data, erasures)

@@ -42,6 +42,7 @@ from flowplane_engine.core.messages import Correlation
 from flowplane_engine.core.modification import Modification, check_can_end, find_element, find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.seal import Seal
+from flowplane_engine.core.timers import find_waiting_timer
 from flowplane_engine.core.tokens import FinishedInstance
 from flowplane_engine.dmn.evaluation import evaluate
 from flowplane_engine.feel import Context, decode_json
@@ -240,6 +241,11 @@ class Engine(EngineBase):
         self._execution.run()
         return change
 
+    def fire_timer(self, key: int) -> None:
+        """Fire an instance's timer before it is due. A cycle continues with the occurrence after this one."""
+        self._catcher.fire_timer(find_waiting_timer(self.state, key))
+        self._execution.run()
+
     def _find_process_instance(self, key: int) -> ElementInstance:
         instance = self.state.find_instance(key)
         if instance is None or not instance.is_process_instance:
@@ -283,9 +289,11 @@ class Engine(EngineBase):
         retry_back_off_ms: int = 0,
         message: str = "",
         variables: bytes = NO_VARIABLES,
+        *,
+        is_manual: bool = False,
     ) -> None:
-        """Schedule a retry of a job, or raise an incident."""
-        self._jobs.fail(key, retries, retry_back_off_ms, message, variables)
+        """Schedule a retry of a job, or raise an incident. A person may also fail one that no worker has."""
+        self._jobs.fail(key, retries, retry_back_off_ms, message, variables, is_manual=is_manual)
         self._execution.run()
 
     def throw_error(self, key: int, code: str, message: str = "", variables: bytes = NO_VARIABLES) -> None:

@@ -74,10 +74,13 @@ class Jobs:
             self._ad_hoc.complete_job(job, variables, result)
         return None
 
-    def fail(self, key: int, retries: int, retry_back_off_ms: int, message: str, variables: bytes) -> None:
+    def fail(
+        self, key: int, retries: int, retry_back_off_ms: int, message: str, variables: bytes, *, is_manual: bool
+    ) -> None:
         """Schedule a retry of a job, or raise an incident if no retries are left."""
         job = self._find_workable(key)
-        self._check_active(job)
+        if not is_manual:
+            self._check_active(job)
         check_room(self._tokens, job.owner, variables)
         if variables != NO_VARIABLES:
             self._tokens.write(job.owner.key, variables, job.owner.key)

@@ -9,12 +9,15 @@ from flowplane_engine.bpmn.graph import TimerKind
 from flowplane_engine.bpmn.times import Schedule, is_recent_interval, read_cycle, respell
 from flowplane_engine.core.events import IncidentReason
 from flowplane_engine.core.formats import CONTROLS_FORMAT, DECISIONS_FORMAT
+from flowplane_engine.core.instances import Timer
 from flowplane_engine.core.mappings import describe
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue, Tokens
 from flowplane_engine.feel import due_time
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
+    from flowplane_engine.core.state import State
     from flowplane_engine.feel import Context
 
 
@@ -53,3 +56,14 @@ def check_interval(tokens: Tokens, element: Element, interval: str) -> None:
     ):
         reason = f"the cycle of {element.id!r} needs release 1.7.0 on all nodes: try again after the upgrade"
         raise CannotContinue(IncidentReason.EVALUATION, reason)
+
+
+def find_waiting_timer(state: State, key: int) -> Timer:
+    """Return an instance's timer that only waits for its time. Raises `CommandRejected`."""
+    timer = state.find_wait(key)
+    if not isinstance(timer, Timer) or timer.owner.key in state.processes:
+        raise CommandRejected(RejectionCode.NOT_FOUND, f"No instance has the timer {key}: it may have fired.")
+    if not timer.due or state.is_held(timer.owner):
+        reason = "The timer stands still. Resume its process, or resolve the instance's incident."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+    return timer

@@ -1,4 +1,4 @@
-"""Calls for messages, signals and conditions."""
+"""Calls for messages, signals, timers and conditions."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ from flowplane_engine.gateway.arguments import (
 )
 from flowplane_engine.gateway.own_protocol import (
     ConditionEvaluation,
+    Done,
+    Lookup,
     MessageCorrelation,
     MessageDelivery,
     Receivers,
@@ -86,6 +88,11 @@ class EventCalls:
                 break
             await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
+
+    async def fire_timer(self, request: Lookup) -> Done:
+        """Fire a timer early."""
+        await self._partition.submit(self._partition.engine.fire_timer, request.key)
+        return Done()
 
     async def evaluate_conditions(self, request: ConditionEvaluation) -> StartedInstances:
         """Start the processes whose conditional start events hold for these variables."""

@@ -77,6 +77,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ApplyModification": instances.apply,
         "CorrelateMessage": events.correlate_message,
         "DeliverMessage": events.deliver_message,
+        "FailAnyJob": jobs.fail_any,
+        "FireTimer": events.fire_timer,
         "GetVariable": instances.get_variable,
         "EvaluateConditions": events.evaluate_conditions,
         "ActivateAdHocElements": instances.activate_ad_hoc_elements,

@@ -16,6 +16,7 @@ from flowplane_engine.gateway.arguments import (
 )
 from flowplane_engine.gateway.job_fields import NO_EVENT, encode_kind, read_result
 from flowplane_engine.gateway.labels import label_job
+from flowplane_engine.gateway.own_protocol import Done, ManualFailure
 from flowplane_engine.gateway.pending_changes import wait_for_listeners
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.errors import CommandFailed, Unavailable
@@ -86,6 +87,12 @@ class JobCalls:
         except CommandRejected as rejection:
             raise _name_command("FAIL", rejection) from None
         return gateway.FailJobResponse()
+
+    async def fail_any(self, request: ManualFailure) -> Done:
+        """Fail a job for a person."""
+        command = self._partition.engine.fail_job
+        await self._partition.submit(command, request.key, request.retries, message=request.message, is_manual=True)
+        return Done()
 
     async def throw_error(self, request: gateway.ThrowErrorRequest) -> gateway.ThrowErrorResponse:
         """Let the process handle a business error."""

@@ -123,6 +123,14 @@ class MessageDelivery(OwnMessage):
     message_key: int = 0
 
 
+class ManualFailure(OwnMessage):
+    """Fails the job with this key, whether or not a worker has it."""
+
+    key: int
+    retries: int
+    message: str
+
+
 class VariableLookup(OwnMessage):
     """Asks for a variable of the scope with this key."""
 
@@ -292,6 +300,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "ApplyModification": (InstanceModification, Done),
     "CorrelateMessage": (MessageCorrelation, Receivers),
     "DeliverMessage": (MessageDelivery, Receivers),
+    "FailAnyJob": (ManualFailure, Done),
+    "FireTimer": (Lookup, Done),
     "GetVariable": (VariableLookup, Found),
     "EvaluateConditions": (ConditionEvaluation, StartedInstances),
     "ActivateAdHocElements": (AdHocActivation, Done),

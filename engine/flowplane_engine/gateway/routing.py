@@ -26,6 +26,8 @@ _KEY_FIELDS: Final = {
     "ModifyProcessInstance": "processInstanceKey",
     "MigrateProcessInstance": "processInstanceKey",
     "SetVariables": "elementInstanceKey",
+    "FailAnyJob": "key",
+    "FireTimer": "key",
     "GetVariable": "key",
     "ResolveIncident": "incidentKey",
     "CompleteJob": "jobKey",

@@ -71,6 +71,7 @@ class JobQuery(FailureQuery, kw_only=True):
     type: Annotated[str, about("A job type.")] = ""
     state: Literal["", "ready", "activated", "retrying", "blocked"] = ""
     worker: Annotated[str, about("The name of the worker that last activated the job.")] = ""
+    user_tasks: Annotated[Literal["", "excluded"], about("They are listed by default.", since="1.7.0")] = ""
 
 
 class SubscriptionQuery(PlaceQuery, kw_only=True):

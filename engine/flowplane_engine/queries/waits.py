@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page
 from flowplane_engine.projection.aggregates import PRESENCE_MS
@@ -65,6 +65,8 @@ def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.
     """List open jobs."""
     listing = Listing("waits", ("key", "key"), conditions=["kind = 'job'"])
     listing.filter("name = ?", query.type)
+    if query.user_tasks:
+        listing.require("name NOT IN (?, ?)", NATIVE_USER_TASK_TYPE, USER_TASK_TYPE)
     listing.filter("state = ?", query.state)
     listing.filter(f"(SELECT worker FROM {_OF_JOB}) = ?", query.worker)
     listing.filter(f"contains_text((SELECT failure FROM {_OF_JOB}), ?)", query.message)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from itertools import pairwise
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.running import SAMPLE_MESSAGE
 from flowplane_engine.stalls.baselines import MIN_WAIT_MS, find_limit
-from flowplane_engine.stalls.near_misses import diagnose_messages
+from flowplane_engine.stalls.near_misses import are_sent_again, diagnose_messages, list_waiting_keys, pair_keys
 from flowplane_engine.stalls.stall import Reason, Stall, count_of
 from flowplane_engine.support.times import DAY, HOUR, MINUTE, describe_duration
 
@@ -41,7 +42,12 @@ def find_unmatched_messages(database: sqlite3.Connection, now: int) -> Iterator[
         buffered = database.execute(_NEWEST, (name, "buffered", now - patience)).fetchall()
         unmatched = database.execute(_NEWEST, (name, "unmatched", now + 1)).fetchall()
         lost = sorted([*unmatched, *(row for row in buffered if not row[3])], reverse=True, key=lambda row: row[0])
-        if len(lost) < _MIN_MESSAGES:
+        if len(lost) < _MIN_MESSAGES or are_sent_again(
+            [(it[0], it[2]) for it in lost], [(it[0], it[2]) for it in received]
+        ):
+            continue
+        # The sample has no sender to correct, so its stall ends with its orders.
+        if name == SAMPLE_MESSAGE and not pair_keys([it[2] for it in lost], list_waiting_keys(database, name)):
             continue
         newest, oldest = lost[0][0], lost[-1][0]
         # It is over once the pause since the last one is unusual for them, or many have arrived since.

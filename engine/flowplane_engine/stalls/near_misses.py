@@ -26,9 +26,20 @@ def find_similar_name(name: str, others: Iterable[str]) -> str | None:
     return next((by_form[form] for form in get_close_matches(_simplify(name), by_form, 1, 0.8)), None)
 
 
+def list_waiting_keys(database: sqlite3.Connection, name: str) -> list[str]:
+    """Return the first correlation keys with which instances wait for a message."""
+    return [key for (key,) in database.execute(f"SELECT correlation_key {_WAITING} LIMIT 2000", (name,))]
+
+
+def are_sent_again(lost: Iterable[tuple[int, str]], received: Iterable[tuple[int, str]]) -> bool:
+    """Return whether each lost message, as a time and a key, was followed by a received one with a corrected key."""
+    latest = {_simplify(key): (time, key) for time, key in sorted(received)}
+    return all((it := latest.get(_simplify(key))) and it[0] > time and it[1] != key for time, key in lost)
+
+
 def diagnose_messages(database: sqlite3.Connection, name: str, keys: Sequence[str]) -> tuple[str, str, str]:
     """Return the summary, the facts and the advice for messages that reached no instance, the newest key first."""
-    if waiting := [key for (key,) in database.execute(f"SELECT correlation_key {_WAITING} LIMIT 2000", (name,))]:
+    if waiting := list_waiting_keys(database, name):
         return _compare_keys(database, name, list(dict.fromkeys(keys))[:_COMPARED_KEYS], waiting)
     summary = f"Nobody waits for “{name}”"
     if similar := find_similar_name(name, (it for (it,) in database.execute(_NAMES, ("message",)))):
@@ -41,7 +52,7 @@ def diagnose_messages(database: sqlite3.Connection, name: str, keys: Sequence[st
 
 def _compare_keys(database: sqlite3.Connection, name: str, sent: list[str], waiting: list[str]) -> tuple[str, str, str]:
     query = f"SELECT correlation_key {_WAITING} AND correlation_key IN ({', '.join('?' * len(sent))}) LIMIT 1"
-    pairs = [(key, own) for key, own in _pair_keys(sent, waiting) if key != own]
+    pairs = [(key, own) for key, own in pair_keys(sent, waiting) if key != own]
     if not pairs and (same := database.execute(query, (name, *sent)).fetchone()):
         facts = f"An instance now waits with the key {_quote(same[0])}, but that message had expired before."
         return f"“{name}” comes too early", facts, "Publish these messages again, and raise their time to live."
@@ -55,8 +66,8 @@ def _compare_keys(database: sqlite3.Connection, name: str, sent: list[str], wait
     return summary, facts, "Check that the sender and the model use the same id as the key, and check the time to live."
 
 
-def _pair_keys(sent: list[str], waiting: list[str]) -> list[tuple[str, str]]:
-    """Another digit means another order, so only the spelling and a prefix may differ."""
+def pair_keys(sent: list[str], waiting: list[str]) -> list[tuple[str, str]]:
+    """Pair sent keys with awaited ones. Another digit means another order, so only spelling and prefix may differ."""
     for reduce in (_simplify, lambda key: re.sub(r"^\D+", "", _simplify(key))):
         by_form = {reduce(key): key for key in waiting}
         if pairs := [(key, by_form[form]) for key in sent if (form := reduce(key)) and form in by_form]:

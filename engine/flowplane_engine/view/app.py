@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from flowplane_engine.contract.http_connectors import Models
     from flowplane_engine.contract.protocol import Command, Progress, Response, ViewSettings
     from flowplane_engine.replication.replicator import Replicator
+    from flowplane_engine.running.repeats import FirstAttempt
     from flowplane_engine.stalls.stall import Stall
 
 
@@ -84,6 +85,8 @@ class View:
             self._forget_copies,
             key_sources=settings.key_sources,
         )
+        self.attempts: dict[str, FirstAttempt] = {}
+        self.changing_sample = asyncio.Lock()
         self.previews = Previews()
         self.repairs = RepairRunner(
             database,

@@ -26,6 +26,10 @@ from flowplane_engine.queries import (
 from flowplane_engine.queries.diagram import routes as diagram
 from flowplane_engine.queries.story import routes as story
 from flowplane_engine.repairs import routes as repairs
+from flowplane_engine.running import events as sent_events
+from flowplane_engine.running import starts
+from flowplane_engine.running import steps as waiting_steps
+from flowplane_engine.running.sample import routes as sample
 from flowplane_engine.sources import routes as sources
 
 if TYPE_CHECKING:
@@ -49,6 +53,10 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     attachments.route,
     events.route,
     repairs.route,
+    starts.route,
+    sent_events.route,
+    waiting_steps.route,
+    sample.route,
     alerts.route,
     exports.route,
     monitors.route,

@@ -1,0 +1,1 @@
+"""A sample shop that needs no worker, with its models."""

@@ -1,0 +1,78 @@
+"""Starts instances."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.bpmn.graph import EventType
+from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.routes import Router
+from flowplane_engine.queries.interventions import record_intervention
+from flowplane_engine.running import schemas
+from flowplane_engine.running.repeats import RunRequest, identify
+from flowplane_engine.running.suggestions import read_process, suggest_names
+
+if TYPE_CHECKING:
+    from flowplane_engine.bpmn.graph import Element
+
+# The name of a message or signal may be an expression, which the deployment has evaluated.
+_NAMES: Final = """
+SELECT s.name, coalesce(start_message, (SELECT name FROM waits WHERE owner = s.definition AND +step = s.id
+    AND +kind = 'signal'))
+FROM steps s LEFT JOIN step_details USING (id) WHERE s.process_id = ? AND s.element_id = ? AND s.definition = ?"""
+
+route = Router[RunRequest](schemas.FIRST_RUNS)
+
+
+@route("GET", "definitions/{definition_key}/start-options")
+async def get_start_options(request: RunRequest) -> schemas.StartOptions:
+    """Read how a version starts, and which variables it reads."""
+    process = read_process(request, request.key)
+    return {
+        "process_id": process.id,
+        "version": process.version,
+        "start_events": [_describe(request, it) for it in (process.root.start, *process.start_events) if it],
+        "variable_names": await suggest_names(request, process),
+    }
+
+
+def _describe(request: RunRequest, start: Element) -> schemas.StartEvent:
+    label, name = request.database.execute(_NAMES, (start.process.id, start.id, request.key)).fetchone()
+    kind, written = (start.event.type.value, start.event.name.text) if start.event else ("none", "")
+    return {"kind": kind, "element_id": start.id, "element_name": label, "name": name or written}
+
+
+@route("POST", "instances", proxy_status=HTTPStatus.CREATED)
+async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> schemas.AffectedInstance:
+    """Start an instance.
+
+    For a message or signal start event, publish or broadcast instead.
+    """
+    if bool(body.definition_key) == bool(body.process_id):
+        raise Refused("Give either definition_key or process_id.")
+    creation = {
+        "processDefinitionKey": body.definition_key or 0,
+        "processDefinitionId": body.process_id,
+        "variables": body.read_variables(),
+        "businessId": body.business_key,
+        "startInstructions": [{"elementId": it} for it in _list_first_steps(request, body)],
+    }
+    started = await request.view.commands.call("process-instances", creation, idempotency_key=identify(body))
+    record_intervention(request, "start", int(started["processInstanceKey"]))
+    return {"instance_key": started["processInstanceKey"]}
+
+
+def _list_first_steps(request: RunRequest, body: schemas.InstanceStart) -> list[str]:
+    if not body.start_event:
+        return []
+    for start in read_process(request, body.definition_key).start_events if body.definition_key else ():
+        if (
+            start.id == body.start_event
+            and start.event
+            and start.event.type in (EventType.TIMER, EventType.CONDITIONAL)
+        ):
+            if not start.outgoing:
+                raise Refused("No step follows this start event.")
+            return [flow.target.id for flow in start.outgoing]
+    raise Refused("start_event must be a timer or conditional start event of the version in definition_key.")
