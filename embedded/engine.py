@@ -91,7 +91,8 @@ def _version_of(release: Path) -> tuple[int, ...] | None:
 
 
 def _source_files() -> list[Path]:
-    return [SOURCE / "pyproject.toml", *sorted((SOURCE / "flowplane_engine").rglob("*.py"))]
+    files = (it for it in (SOURCE / "flowplane_engine").rglob("*") if it.suffix in (".py", ".bpmn", ".dmn", ".form"))
+    return [SOURCE / "pyproject.toml", *sorted(files)]
 
 
 def _read_sources() -> list[bytes]:

@@ -167,6 +167,10 @@ class ViewEngine:
         self.start("approvals", **variables)
         return self.request("GET", "/view/v1/tasks?sort=newest&limit=1").json()["items"][0]["key"]
 
+    def find_wait(self, instance_key, kind):
+        waits = self.request("GET", f"/view/v1/instances/{instance_key}/waits").json()["items"]
+        return {"wait_key": next(it["key"] for it in waits if it["kind"] == kind)}
+
     def add_webhook(self):
         """Make a new webhook the only one, send it a test, and return the ids of both."""
         for webhook in self.request("GET", "/view/v1/webhooks").json()["items"]:

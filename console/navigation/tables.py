@@ -63,7 +63,7 @@ _MODELS = (
         "Processes",
         "view_processes",
         _READ,
-        also=("view_process", "view_pause", "view_resume", "view_cancel", "view_editor", "view_draft"),
+        also=("view_process", "view_sample", "view_pause", "view_resume", "view_cancel", "view_editor", "view_draft"),
         keywords="bpmn",
     ),
     NavPage("Forms", "view_forms", _READ, also=("view_form",)),

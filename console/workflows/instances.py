@@ -16,6 +16,7 @@ from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.picture import draw_picture
 from console.workflows.timeline import draw_timeline
 from console.workflows.values import present_value
+from console.workflows.waiting_steps import list_waiting_steps
 
 _TIMELINE_LENGTH = "200"
 
@@ -83,6 +84,7 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
         "diagram": diagram,
         "picture": draw_picture(diagram, shown["elements"], link, taken_flows=shown["taken_flows"]),
         "problems": _list_problems(shown),
+        "waiting": list_waiting_steps(page, shown),
         "timeline": timeline | draw_timeline(shown, timeline["items"], shown["view"]["as_of"] or timezone.now()),
         "variables": variables and variables | {"items": [present_value(it) for it in variables["items"]]},
     }

@@ -6,14 +6,21 @@ from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
 from console.workflows.page import Json, ViewPage, view_page
+from provisioning.domain.releases import Feature, supports
+
+_USER_TASKS = ("io.camunda.zeebe:userTask", "io.camunda.zeebe:nativeUserTask")
 
 
 @require_GET
 @view_page()
 def jobs(page: ViewPage) -> HttpResponse:
-    """Show who works on each job type, and list the open jobs."""
-    types = page.query("job-types")["items"]
-    context = _read(page, "jobs", "type", "state", "worker", "process", "message")
+    """Show who works on each job type, and list the open jobs. User tasks show only where a worker handles them."""
+    types = [it for it in page.query("job-types")["items"] if it["type"] not in _USER_TASKS or it["workers"]]
+    # An earlier release has no other page for them.
+    hides_tasks = supports(page.cluster.situation.release, Feature.MANUAL_STEPS) and not page.request.GET.get("type")
+    context = _read(
+        page, "jobs", "type", "state", "worker", "process", "message", user_tasks="excluded" if hides_tasks else ""
+    )
     return page.render_list("jobs", context | {"types": types}, types, context["found"])
 
 
@@ -43,11 +50,11 @@ def _render_events(page: ViewPage, name: str, *filters: str) -> HttpResponse:
     return page.render_list(name, context, context["found"])
 
 
-def _read(page: ViewPage, name: str, *filters: str) -> Json:
+def _read(page: ViewPage, name: str, *filters: str, **fixed: str) -> Json:
     wanted = {it: page.request.GET.get(it, "") for it in filters}
     processes = page.query("processes")["items"] if "process" in filters else []
     return {
         "wanted": wanted,
         "processes": sorted(processes, key=lambda it: it["name"].casefold()),
-        "found": page.query_part(name, **wanted, cursor=page.request.GET.get("cursor")),
+        "found": page.query_part(name, **wanted, **fixed, cursor=page.request.GET.get("cursor")),
     }

@@ -56,6 +56,12 @@ class ViewPage:
         """Whether the engine groups incidents by their error, and filters by messages and keys."""
         return tells_errors_apart(self.cluster.situation.release)
 
+    @property
+    def may_run(self) -> bool:
+        """Whether the reader can start instances and continue their steps, and the engine too."""
+        is_supported = supports(self.cluster.situation.release, Feature.MANUAL_STEPS)
+        return is_supported and Permission.WORKFLOWS_WRITE in self.actor.permissions
+
     def query(self, *path: object, **parameters: Any) -> Json:
         """Return the view's answer. Empty parameters are left out."""
         target = "/".join(quote(str(part), safe="") for part in path)
@@ -104,6 +110,7 @@ class ViewPage:
             "has_resources": has_resources,
             "may_deploy": has_resources and Permission.MODELS_WRITE in self.actor.permissions,
             "may_erase": Permission.CLUSTERS_DELETE in self.actor.permissions,
+            "may_run": self.may_run,
             "may_repair": Permission.WORKFLOWS_WRITE in self.actor.permissions,
             "may_read_variables": Permission.VARIABLES_READ in self.actor.permissions,
         }

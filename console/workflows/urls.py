@@ -17,10 +17,14 @@ from console.workflows import (
     instances,
     lists,
     overview,
+    publishing,
     repairs,
     resources,
+    sample_shop,
     sources,
+    starts,
     uploads,
+    waiting_steps,
 )
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
@@ -82,6 +86,12 @@ urlpatterns = [
     path(f"{_VIEW}/connectors/off", connectors.switch, {"is_enabled": False}, name="view_connectors_off"),
     path(f"{_VIEW}/secrets/new", connectors.secret_store, name="view_connector_secret"),
     path(f"{_VIEW}/secrets/<str:secret_name>/delete", connectors.secret_delete, name="view_connector_secret_delete"),
+    path(f"{_VIEW}/start", starts.start, name="view_start"),
+    path(f"{_VIEW}/publish", publishing.publish, {"kind": "message"}, name="view_publish"),
+    path(f"{_VIEW}/broadcast", publishing.publish, {"kind": "signal"}, name="view_publish_signal"),
+    path(f"{_VIEW}/waits/<int:wait_key>/<slug:verb>", waiting_steps.act, name="view_step_action"),
+    path(f"{_VIEW}/sample", sample_shop.sample, name="view_sample"),
+    path(f"{_VIEW}/sample/remove", sample_shop.sample_remove, name="view_sample_remove"),
     path(f"{_VIEW}/timers", lists.timers, name="view_timers"),
     path(f"{_VIEW}/subscriptions", lists.subscriptions, name="view_subscriptions"),
     path(f"{_VIEW}/messages", lists.messages, name="view_messages"),

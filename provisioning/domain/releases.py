@@ -35,6 +35,7 @@ class Feature(Enum):
     SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
     KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
     STORE_KEY_FILE = auto()  # the key for the store is in a file, and may be temporary and scoped
+    MANUAL_STEPS = auto()  # a person can start instances and continue their steps
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
     MOVES = auto()  # it can be sealed and continued elsewhere, and stops when it has been replaced
     CONNECTORS = auto()
@@ -91,6 +92,7 @@ TABLE = (
             Feature.KEPT_HISTORY,
             Feature.ERASURES,
             Feature.STORE_KEY_FILE,
+            Feature.MANUAL_STEPS,
             Feature.GROWTH,
             Feature.MOVES,
             Feature.CONNECTORS,

@@ -64,8 +64,7 @@ _NOT_ACCEPTED = (
     "are being revoked. Try again soon. If this goes on, an operator has to check the engine’s clock."
 )
 _UNCONFIRMED = (
-    "The cluster did not confirm this request, but may have carried it out. Check its batch operations, alerts, "
-    "exports, sources, connectors, monitors, erasures or limits before you send it again."
+    "The cluster did not confirm this request, but may have carried it out. Check that before you send it again."
 )
 
 

@@ -89,6 +89,8 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
     "/clusters/<uuid:cluster_id>/view/documents/delete": {"id": "unknown", "confirmed": "yes"},
     "/clusters/<uuid:cluster_id>/view/erasures/new": {"business_key": "nobody", "confirmed": 0},
+    "/clusters/<uuid:cluster_id>/view/publish": {"name": "other", "time_to_live_seconds": 0},
+    "/clusters/<uuid:cluster_id>/view/broadcast": {"name": "other"},
     "/clusters/<uuid:cluster_id>/view/secrets/new": {"name": "KEY", "value": "hidden"},
     "/clusters/<uuid:cluster_id>/view/retention/change": {
         f"{kind}_days": 100 for kind in ("completed", "troubled", "message", "event")
@@ -152,6 +154,9 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= dict.fromkeys(("task_key", "key"), engine.add_task())
         if "/resources/" in route.pattern:
             ids |= dict.fromkeys(("resource_key", "key"), engine.deploy("unused"))
+        if "wait_key" in route.pattern or action == "instances":
+            engine.deploy("orders")
+            ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
         if "secret_name" in route.pattern:
             engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
         if "source_id" in route.pattern:
@@ -261,6 +266,8 @@ def test_console_change_records_one_event(
             cluster = Cluster.objects.get(pk=ready.cluster.pk)
             confirmation = {"generation": cluster.spec_generation, "typed_name": cluster.name}
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
+            if route.pattern.endswith("/view/start"):
+                query = {"definition": view_engine.deploy("orders")}
             if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):
                 query = {"name": "orders"}
                 preview = client.get(route.address(ids), query).context.get("preview") or {}

@@ -11,6 +11,7 @@ from tests.closing.steps import unzip
 from tests.e2e import monitor_requests
 from tests.e2e.connector_call import call_with_secret
 from tests.e2e.model_requests import deploy_and_delete
+from tests.e2e.run_requests import run_by_hand
 from tools.scratch import free_port
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
@@ -25,6 +26,12 @@ CONSOLE_PAGES = (
     "exports/new",
     "limits",
     "limits/change",
+    "start",
+    "start?like={instance_key}",
+    "publish?name={message_name}&key={correlation_key}",
+    "broadcast?name={request_text}",
+    "sample",
+    "sample/remove",
     "documents?name={REST_traffic}",
     "documents/delete",
     "deploy",
@@ -83,6 +90,9 @@ QUESTIONS = (
     "instances?message={request_text}",
     "job-types",
     "resources?name={process_id}",
+    "instances/{instance_key}/waits",
+    "awaited-events?name={message_name}",
+    "sample",
     "timers?process={process_id}",
     "subscriptions?correlation_key={correlation_key}",
     "messages?name={message_name}",
@@ -172,6 +182,7 @@ class ViewRequests:
         self.expect(400, "POST", "repairs", change, {"Idempotency-Key": "k"})
         self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
+        run_by_hand(self, shop, text)
         self._use_controls(text)
         deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text)
         self._use_connectors(shop, text)

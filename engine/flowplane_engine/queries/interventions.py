@@ -58,6 +58,12 @@ def record_intervention(request: ViewRequest, kind: str, instance: int, element:
     _add(request.database, instance, element, kind, request.actor_id, request.view.follower.progress.now, None)
 
 
+def has_starter(database: sqlite3.Connection, instance: int) -> bool:
+    """Return whether an instance's start is noted. The engine answers a repeated request like the first."""
+    query = f"SELECT 1 FROM interventions WHERE instance = ? AND kind = 'start' AND NOT {_IS_UNDONE}"
+    return bool(database.execute(query, (instance,)).fetchone())
+
+
 def record_repair(request: ViewRequest, repair: int) -> None:
     """Note who has started a repair."""
     _add(request.database, None, None, "repair", request.actor_id, request.view.follower.progress.now, repair)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.bpmn.graph import EventType
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Router
-from flowplane_engine.queries.interventions import record_intervention
+from flowplane_engine.queries.interventions import has_starter, record_intervention
 from flowplane_engine.running import schemas
 from flowplane_engine.running.repeats import RunRequest, identify
 from flowplane_engine.running.suggestions import read_process, suggest_names
@@ -59,8 +59,10 @@ async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> sc
         "startInstructions": [{"elementId": it} for it in _list_first_steps(request, body)],
     }
     started = await request.view.commands.call("process-instances", creation, idempotency_key=identify(body))
-    record_intervention(request, "start", int(started["processInstanceKey"]))
-    return {"instance_key": started["processInstanceKey"]}
+    key = int(started["processInstanceKey"])
+    if not has_starter(request.database, key):
+        record_intervention(request, "start", key)
+    return {"instance_key": str(key)}
 
 
 def _list_first_steps(request: RunRequest, body: schemas.InstanceStart) -> list[str]:

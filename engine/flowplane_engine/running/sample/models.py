@@ -20,7 +20,8 @@ _FILES: Final = {PROCESS_ID: "sample-shop.bpmn", _DECISION_ID: "sample-risk.dmn"
 _DEFINITIONS: Final = "FROM definitions LEFT JOIN definition_details USING (key)"
 _VERSIONS: Final = {
     PROCESS_ID: f"SELECT key {_DEFINITIONS} WHERE process_id = ? AND deleted_at IS NULL",
-    _DECISION_ID: "SELECT file FROM decisions WHERE id = ?1 UNION SELECT key FROM decision_files WHERE id = ?1 || '-file'",
+    _DECISION_ID: """SELECT file FROM decisions WHERE id = ?1
+        UNION SELECT key FROM decision_files WHERE id = ?1 || '-file'""",
     _FORM_ID: "SELECT key FROM forms WHERE id = ?",
 }
 

@@ -31,7 +31,8 @@ _ORDERS: Final = (
     _Order("A-1008", "Noah Clarke", 2400, "review"),
 )
 _INSTANCE: Final = """
-SELECT min(i.key) FROM business_ids b CROSS JOIN instances i ON i.key = b.instance WHERE b.id = ? AND i.definition = ?"""
+SELECT min(i.key) FROM business_ids b CROSS JOIN instances i ON i.key = b.instance
+WHERE b.id = ? AND i.definition = ?"""
 _WAIT: Final = f"""
 SELECT w.key, w.since FROM elements e CROSS JOIN waits w ON w.owner = e.key
 WHERE e.instance = ({_INSTANCE}) AND +w.kind = ? AND w.state IS NOT 'blocked'"""

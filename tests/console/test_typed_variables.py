@@ -1,0 +1,51 @@
+"""Variables are read as people type them, exactly or not at all."""
+
+import json
+from decimal import Decimal
+
+import pytest
+from django.forms import ValidationError
+
+from console.workflows.typed_variables import read_variables, write_variables
+
+
+@pytest.mark.parametrize(
+    ("text", "wanted"),
+    [
+        (" ", {}),
+        ("\ufeffa = 1\r\n\r\nb: True\r\nunused = \r\nc=Köln, Altstadt", {"a": 1, "b": True, "c": "Köln, Altstadt"}),
+        ("zip = 01067\nid = 1e5\nday = 2026-01-02", {"zip": "01067", "id": "1e5", "day": "2026-01-02"}),
+        ("a = “7”\nb = O'Neil\nc = https://a.test/?b=1&c=2", {"a": "7", "b": "O'Neil", "c": "https://a.test/?b=1&c=2"}),
+        ('order = {\n  id: "}",\n  items: [1, 2,],\n}\nb = -2.5', {"order": {"id": "}", "items": [1, 2]}, "b": -2.5}),
+        ("{'a': None, b: \"True, c: ]\", „d“: 1e3}", {"a": None, "b": "True, c: ]", "d": 1000}),
+    ],
+)
+def test_what_is_clear_is_read(text, wanted):
+    assert json.loads(read_variables(text)) == wanted
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("a = 1,50", "a = 1.234,50", "a = 1 000", "a = 1, b = 2", "a=1 b=2", "a: 1, b: 2", "a = 1,", "a == 1"),
+        *("a = 1\na = 2", '{"a": 1, "a": 2}', '{"a": NaN}', "[1]", "Bonn", "a.b = 1", 'a = "x', "a = [1", "{a: b}"),
+        'a = "x", "b": 1',
+        pytest.param("a = " + "[" * 200_000, id="deep"),
+    ],
+)
+def test_what_is_unclear_is_refused(text):
+    with pytest.raises(ValidationError):
+        read_variables(text)
+
+
+@pytest.mark.parametrize(
+    "document",
+    [
+        "{}",
+        '{"a":1E+30}',
+        '{"a = b":"","":"7","c":0.12345678901234567890123, "d" : {"e":["“x”\\n\\"\\\\",{}]},"f":null}',
+    ],
+)
+def test_earlier_variables_come_back_exactly(document):
+    again = read_variables(write_variables(document))
+    assert json.loads(again, parse_float=Decimal) == json.loads(document, parse_float=Decimal)
