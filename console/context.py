@@ -43,7 +43,8 @@ class PageFrame:
         with transaction.atomic(savepoint=False):
             self.actor: Actor = request.META.get(VIEW_ACTOR_KEY) or actor_of(request)
             self.organizations = _disambiguate_names(selectors.organizations_of(self.actor))
-            self.arrears = self.actor.organization_id and load_arrears_notice(self.actor.organization_id)
+            concerned = None if self.actor.sees_only_tasks else self.actor.organization_id
+            self.arrears = concerned and load_arrears_notice(concerned)
 
     @property
     def organization(self) -> Any:
@@ -53,6 +54,8 @@ class PageFrame:
     @property
     def notices(self) -> Sequence[NoticeDetail]:
         """The service notices that concern the organization."""
+        if self.actor.sees_only_tasks:
+            return ()
         with transaction.atomic(savepoint=False):
             if VIEW_ACTOR_KEY not in self._request.META:
                 scope(organization_id=self.actor.organization_id)

@@ -18,6 +18,7 @@ from console.views import (
     connect,
     credentials,
     finder,
+    groups,
     mailbox,
     maintenance,
     operations,
@@ -26,6 +27,7 @@ from console.views import (
     support_access,
 )
 from console.workflows import urls as workflows
+from console.workflows.tasks import task_home
 
 app_name = "console"
 
@@ -132,5 +134,10 @@ urlpatterns = [
     path("members/<uuid:membership_id>/transfer", organization.ownership_transfer, name="ownership_transfer"),
     path("member-invitations/<uuid:invitation_id>/resend", organization.invitation_resend, name="invitation_resend"),
     path("member-invitations/<uuid:invitation_id>/revoke", organization.invitation_revoke, name="invitation_revoke"),
+    path("groups", groups.group_list, name="groups"),
+    path("groups/<uuid:group_id>", groups.group_page, name="group"),
+    path("groups/<uuid:group_id>/members", groups.group_members, name="group_members"),
+    path("groups/<uuid:group_id>/delete", groups.group_delete, name="group_delete"),
+    path("tasks", task_home, name="tasks"),
     path("audit", organization.audit, name="audit"),
 ]

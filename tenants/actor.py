@@ -52,9 +52,14 @@ class Actor:
         if self.is_closing and permission not in KEPT_WHILE_CLOSING:
             raise BeingClosed.of("organization")
         if self.suspension_reason and permission not in KEPT_WHILE_SUSPENDED:
-            raise OrganizationSuspended.because(self.suspension_reason)
+            raise OrganizationSuspended.because("Ask an admin." if self.sees_only_tasks else self.suspension_reason)
         if permission not in self.permissions:
             raise NotPermitted(self._explain_missing(permission), permission=str(permission))
+
+    @property
+    def sees_only_tasks(self) -> bool:
+        """Whether this is a task worker, even while the organization is suspended."""
+        return self.permissions | self.withheld == {Permission.TASKS_WORK}
 
     def for_revoking(self) -> Actor:
         """Return the actor with its whole role. A suspended team must be able to take an intruder's access away."""

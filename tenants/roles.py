@@ -98,11 +98,12 @@ PERMISSIONS: dict[Role, frozenset[Permission]] = {
     Role.VIEWER: _VIEWER,
     Role.TASK_WORKER: frozenset({Permission.TASKS_WORK}),
 }
+TASK_ROLES = frozenset(role for role in Role if Permission.TASKS_WORK in PERMISSIONS[role])
 
 # The scopes that an API credential can have. Each is a permission that the REST API checks.
 SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.ORGANIZATION_READ: "Read the organization and its plan.",
-    Permission.MEMBERS_READ: "List members and invitations.",
+    Permission.MEMBERS_READ: "List members, groups and invitations.",
     Permission.CLUSTERS_READ: "Read clusters, operations, backups and env files. Changes to them need this scope too.",
     Permission.CLUSTERS_WRITE: "Create, change, suspend, resume and back up clusters.",
     Permission.CLUSTERS_DELETE: (

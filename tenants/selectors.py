@@ -9,14 +9,14 @@ from typing import Any
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
-from django.db.models import F, Prefetch, Q, QuerySet
+from django.db.models import Count, F, Prefetch, Q, QuerySet
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
 
 from common.errors import InvalidRequest, NotFound
 from tenants import tokens
 from tenants.actor import Actor, PrincipalKind
-from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, Membership, Organization
+from tenants.models import AuditEvent, Credential, CredentialSecret, Invitation, MemberGroup, Membership, Organization
 from tenants.paging import MAX_LIMIT, Page, Slice, slice_newest_first
 from tenants.roles import Permission, Role, grantable_with
 from tenants.scoping import scope
@@ -101,6 +101,39 @@ def members_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Membership]:
     actor.require(Permission.MEMBERS_READ)
     members = Membership.objects.for_organization(actor.organization).select_related("user")
     return slice_newest_first(members, page)
+
+
+def own_membership(actor: Actor) -> Membership:
+    """Return the user's own membership with `.user`, which needs no permission. One query. Raises `NotFound`."""
+    members = Membership.objects.for_organization(actor.organization).select_related("user")
+    membership = members.filter(user_id=actor.principal_id).first() if actor.kind is PrincipalKind.PERSON else None
+    if membership is None:
+        raise NotFound("You are not a member of this organization.")
+    return membership
+
+
+def groups_of(actor: Actor, page: Page) -> Slice[MemberGroup]:
+    """Return the organization's groups with `.member_count`, newest first. One query."""
+    return slice_newest_first(_groups(actor), page)
+
+
+def group(actor: Actor, group_id: UUID) -> MemberGroup:
+    """Return a group with `.member_count`. One query. Raises `NotFound`."""
+    if (row := _groups(actor).filter(pk=group_id).first()) is None:
+        raise NotFound("There is no such group in this organization.")
+    return row
+
+
+def _groups(actor: Actor) -> QuerySet[MemberGroup]:
+    actor.require(Permission.MEMBERS_READ)
+    return MemberGroup.objects.for_organization(actor.organization).annotate(member_count=Count("places"))
+
+
+def split_members(actor: Actor, group_id: UUID) -> tuple[list[Membership], list[Membership]]:
+    """Return the members in a group and the others, with `.user` and ordered by address. Two queries."""
+    actor.require(Permission.MEMBERS_READ)
+    members = Membership.objects.for_organization(actor.organization).select_related("user").order_by("user__email")
+    return list(members.filter(places__group=group_id)), list(members.exclude(places__group=group_id))
 
 
 def read_notifications(actor: Actor) -> set[UUID]:

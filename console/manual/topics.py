@@ -35,6 +35,7 @@ TOPICS = {
     "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
+    "docs/run/tasks.md": ("view_task", "tasks", "group"),
     "docs/run/view.md": ("view_",),
     "docs/run/view.md#what-is-stuck": ("view_attention",),
     "docs/start/tutorial.md": ("cluster_new", "organization_new"),

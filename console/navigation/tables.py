@@ -84,6 +84,13 @@ _INSTANCES = (
     NavPage("Subscriptions", "view_subscriptions", _READ, section="Messages", keywords="signals"),
     NavPage("Timers", "view_timers", _READ),
 )
+_TASKS = (
+    NavPage("Mine", "view_tasks", Permission.TASKS_WORK, also=("view_task",), finder="Tasks"),
+    *(
+        NavPage(title, "view_tasks", Permission.TASKS_WORK, query=("list", name), finder=f"{title} tasks")
+        for name, title in (("groups", "My groups’"), ("unassigned", "Unassigned"), ("all", "All"), ("done", "Done"))
+    ),
+)
 _MONITORS = (
     NavPage("Monitors", "view_monitors", _READ, also=("view_monitor",)),
     NavPage("Received events", "view_received_events", _READ),
@@ -137,6 +144,7 @@ CLUSTER_TABS = (
     NavTab("Problems", _PROBLEMS, count="problems", is_on_phone=True),
     NavTab("Models", _MODELS),
     NavTab("Instances", _INSTANCES),
+    NavTab("Tasks", _TASKS, count="tasks", is_on_phone=True),
     NavTab("Monitors", _MONITORS),
     NavTab("Manage", _MANAGE),
 )
@@ -155,6 +163,7 @@ _MONEY = (
 )
 _ACCESS = (
     NavPage("Members", "members", Permission.MEMBERS_READ, also=("member", "ownership", "invitation_")),
+    NavPage("Groups", "groups", Permission.MEMBERS_READ, also=("group",)),
     NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
 )
 _ACTIVITY = (

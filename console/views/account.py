@@ -30,6 +30,8 @@ def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
         return redirect("console:invitation", tokens[0])
     if actor.organization_id is None:
         return redirect("console:organization_new")
+    if actor.sees_only_tasks:
+        return redirect("console:tasks")
     return redirect("console:usage" if actor.permissions == permissions_of(Role.BILLING) else "console:clusters")
 
 

@@ -17,8 +17,17 @@ from tenants import auth
 from tenants import selectors as tenancy
 from tenants.actor import Actor
 
+
+def _find_cluster(actor: Actor, cluster_id: UUID) -> object:
+    if actor.sees_only_tasks:
+        return selectors.cluster(actor, cluster_id, for_tasks=True)
+    # A deleted cluster still has pages for its archive.
+    return selectors.archive_source(actor, cluster_id)
+
+
 _FINDERS: dict[str, Callable[[Actor, UUID], object]] = {
-    "cluster_id": selectors.archive_source,  # a deleted cluster still has pages for its archive
+    "cluster_id": _find_cluster,
+    "group_id": tenancy.group,
     "backup_id": selectors.backup,
     "operation_id": selectors.operation,
     "credential_id": tenancy.credential,
@@ -56,5 +65,6 @@ def _switch_to(request: HttpRequest, actor: Actor) -> Actor:
     # Polling in one window must not switch the organization in other windows.
     if "HX-Request" not in request.headers:
         auth.switch_organization(request, actor.organization)
-        messages.info(request, f"You are now in the organization “{tenancy.organization(actor).name}”.")
+        name = next(it.name for it in tenancy.organizations_of(actor) if it.id == actor.organization)
+        messages.info(request, f"You are now in the organization “{name}”.")
     return actor

@@ -145,7 +145,9 @@ def audit(request: HttpRequest, actor: Actor) -> HttpResponse:
 
 
 def _member(actor: Actor, membership_id: UUID) -> Any:
-    """Return a membership with its `user` loaded."""
+    """Return a membership with its `user` loaded. A task worker finds only their own, to leave."""
+    if actor.sees_only_tasks and (own := selectors.own_membership(actor)).pk == membership_id:
+        return own
     for member in selectors.members_of(actor).items:
         if member.pk == membership_id:
             return member

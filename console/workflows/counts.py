@@ -28,4 +28,5 @@ def _counter(permission: Permission, mark: str, route: str, **filters: str) -> C
 
 COUNTS = {
     "problems": _counter(Permission.WORKFLOWS_READ, "waits", "stalls"),
+    "tasks": _counter(Permission.TASKS_WORK, "moves", "tasks", list="waiting", limit="1"),
 }

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from typing import Any
 
 # What says which rows there are and how they stand. Times and sentences are left out, because many follow the clock.
-_WATCHED = ("id", "key", "name", "type", "state", "retries", "version", "count", "total")
+_WATCHED = ("id", "key", "name", "type", "state", "retries", "version", "count", "total", "assignee", "priority")
 
 
 def fingerprint_of(answers: Any) -> str:

@@ -11,7 +11,7 @@ from common.errors import InvalidRequest
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import MemberGroup
 from tenants.naming import fold_name
-from tenants.roles import PERMISSIONS, Permission
+from tenants.roles import TASK_ROLES
 
 # With the most groups that a member can have, a token stays within an engine's 8,192 characters.
 MAX_ADDRESSES = 10
@@ -40,7 +40,7 @@ def check_assignee(actor: Actor, address: str) -> str:
         user__is_active=True,
         user__closes_at=None,
         user__memberships__organization=actor.organization,
-        user__memberships__role__in=[role for role, rights in PERMISSIONS.items() if Permission.TASKS_WORK in rights],
+        user__memberships__role__in=TASK_ROLES,
     ).first()
     if owner is None or owner.email not in _list_addresses(owner.user_id):
         raise InvalidRequest("No member who can work on tasks has verified this e-mail address.", field="assignee")

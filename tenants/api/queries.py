@@ -84,6 +84,7 @@ class MemberQuery(PageQuery):
     """Filters for members."""
 
     email = serializers.EmailField(required=False, source="user__email__iexact")
+    group = serializers.UUIDField(required=False, source="places__group")
     role = ChoiceParameter(Role)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from tenants.api import support_access, views
+from tenants.api import groups, support_access, views
 from tenants.api.views import PlanLookup, PlanOf
 from tenants.services.ownership_limit import CountFree
 
@@ -21,6 +21,9 @@ def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
         path("organizations/current/support-access", support_access.SupportAccessView.as_view()),
         path("members", views.MembersView.as_view()),
         path("members/<uuid:member_id>", views.MemberView.as_view()),
+        path("groups", groups.GroupsView.as_view()),
+        path("groups/<uuid:group_id>", groups.GroupView.as_view()),
+        path("groups/<uuid:group_id>/members/<uuid:member_id>", groups.GroupMemberView.as_view()),
         path("invitations", views.InvitationsView.as_view(plans=plans)),
         path("invitations/accept", views.AcceptInvitationView.as_view(plans=plans)),
         path("invitations/<uuid:invitation_id>", views.InvitationView.as_view()),

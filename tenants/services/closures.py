@@ -96,8 +96,9 @@ def restart_windows() -> None:
 
 
 def announce(closure: Closure) -> None:
-    """Mail a closure's state and its link to the organization's members, or to the account."""
-    concerned = Q(pk=closure.account_id) if closure.account_id else Q(memberships__organization=closure.subject_id)
+    """Mail a closure's state and its link to the organization's members except task workers, or to the account."""
+    readers = Q(memberships__organization=closure.subject_id, memberships__role__in=set(Role) - {Role.TASK_WORKER})
+    concerned = Q(pk=closure.account_id) if closure.account_id else readers
     for user in User.objects.filter(concerned):
         if user.is_active or closure.account_id:
             queue_mail(kind=MailKind.CLOSURE, address=user.email, user=user, subject_id=str(closure.pk))

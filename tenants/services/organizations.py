@@ -15,6 +15,7 @@ from tenants.models import Membership, Organization
 from tenants.naming import clean_name
 from tenants.roles import Permission, Role, grantable_with
 from tenants.scoping import acting_in
+from tenants.selectors import own_membership
 from tenants.services.ownership_limit import CountFree, within_ownership_limit
 
 
@@ -64,7 +65,7 @@ def change_role(*, actor: Actor, membership_id: UUID, role: str) -> Membership:
     """
     actor.require(Permission.MEMBERS_WRITE)
     new_role = grantable_role(actor, role)
-    membership = _lock_member(actor, membership_id)
+    membership = lock_member(actor, membership_id)
     _refuse_owner(membership)
     _set_role(actor, membership, new_role)
     return membership
@@ -78,7 +79,7 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
         LastOwner: the owner must transfer ownership first.
         NotFound, NotPermitted.
     """
-    membership = _lock_member(actor, membership_id)
+    membership = lock_member(actor, membership_id)
     if str(membership.user_id) != actor.principal_id:
         actor.for_revoking().require(Permission.MEMBERS_WRITE)
     _refuse_owner(membership)
@@ -93,7 +94,7 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
 
 def leave_organization(*, actor: Actor) -> None:
     """Remove the actor's own membership. Raises `LastOwner`."""
-    membership = _own_membership(actor)
+    membership = own_membership(actor)
     remove_member(actor=actor, membership_id=membership.pk)
 
 
@@ -108,7 +109,7 @@ def transfer_ownership(*, actor: Actor, membership_id: UUID, count_free: CountFr
     """
     actor.require(Permission.ORGANIZATION_TRANSFER)
     lock_organization(actor.organization)
-    new_owner = _lock_member(actor, membership_id)
+    new_owner = lock_member(actor, membership_id)
     owner = Membership.objects.for_organization(actor.organization).get(role=Role.OWNER.value)
     if str(owner.user_id) != actor.principal_id:
         raise NotPermitted("Only the owner can transfer ownership, and you are no longer the owner.")
@@ -181,20 +182,12 @@ def grantable_role(actor: Actor, role: str) -> Role:
     return Role(role)
 
 
-def _lock_member(actor: Actor, membership_id: UUID) -> Membership:
+def lock_member(actor: Actor, membership_id: UUID) -> Membership:
+    """Lock a member's row until the transaction ends. Raises `NotFound`."""
     members = Membership.objects.for_organization(actor.organization)
     membership = members.select_for_update(of=("self",)).select_related("user").filter(pk=membership_id).first()
     if membership is None:
         raise NotFound("There is no such member in this organization.")
-    return membership
-
-
-def _own_membership(actor: Actor) -> Membership:
-    membership = None
-    if actor.kind is PrincipalKind.PERSON:
-        membership = Membership.objects.for_organization(actor.organization).filter(user_id=actor.principal_id).first()
-    if membership is None:
-        raise NotFound("You are not a member of this organization.")
     return membership
 
 

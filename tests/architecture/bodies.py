@@ -18,6 +18,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/organizations/current"): {"name": "Elm"},
     ("put", "/api/v1/organizations/current/support-access"): {"hours": 1},
     ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
+    ("post", "/api/v1/groups"): {"name": "more"},
+    ("patch", "/api/v1/groups/<uuid:group_id>"): {"name": "renamed"},
     ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},
     ("post", "/api/v1/clusters"): cluster_body(name="more"),
     ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},

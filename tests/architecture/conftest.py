@@ -18,6 +18,7 @@ from provisioning.models import Cluster
 from provisioning.services import access
 from tenants import services as tenancy
 from tenants.models import Organization
+from tenants.services import groups
 from tests.billing.budget_rows import make_calendar, make_question
 from tests.billing.invoice_rows import make_invoice
 from tests.conftest import set_role
@@ -72,7 +73,10 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     backup = make_backup(operation.cluster)
     make_calendar(owner, operation.cluster)
     make_question(owner)
+    group = groups.create_group(actor=owner.actor, name=unique("sales"))
+    groups.add_to_group(actor=owner.actor, group_id=group.pk, membership_id=developer.membership.pk)
     ids = {
+        "group_id": str(group.pk),
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),
         "maintenance_id": str(make_maintenance(operation.cluster).pk),

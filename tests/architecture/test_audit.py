@@ -111,6 +111,9 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/maintenance": OFFICE_HOURS,
     "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
     "/billing/prices": {"code": "WELCOME20"},
+    "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/change": {"priority": 70},
+    "/groups": {"name": "more"},
+    "/groups/<uuid:group_id>": {"name": "renamed"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
     "/organization": {"name": "Elm"},
@@ -180,6 +183,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             close(actor=actor, kind="organization", typed_name="Acorn")
         if is_undo and is_account:
             close(actor=actor, kind="account", typed_name=actor.label)
+    elif method == "put" and "/groups/" in route.pattern:
+        ids |= {"member_id": str(acorns.owner.membership.pk)}
     elif action == "disarm":
         Budget.objects.update(armed_at=acorns.cluster.created_at)
     elif action == "retry":
@@ -277,6 +282,8 @@ def test_console_change_records_one_event(
                 preview = client.post(route.address(ids), confirmation).context["preview"]
                 confirmation["preview_id"] = preview["preview_id"]
             confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
+            if route.pattern.startswith("/groups/"):
+                confirmation |= {"add": alice.membership.pk}
             confirmation |= server_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
             if response.status_code != 405:  # 405: a read-only page

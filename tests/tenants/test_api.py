@@ -302,9 +302,9 @@ def test_session_requests_need_a_csrf_token(alice: Person) -> None:
 
 
 ROLE_TABLE: dict[str, set[Role]] = {
-    "/api/v1/organizations/current": set(Role),
-    "/api/v1/members": set(Role),
-    "/api/v1/invitations": set(Role),
+    "/api/v1/organizations/current": set(Role) - {Role.TASK_WORKER},
+    "/api/v1/members": set(Role) - {Role.TASK_WORKER},
+    "/api/v1/invitations": set(Role) - {Role.TASK_WORKER},
     "/api/v1/audit-events": {Role.OWNER, Role.ADMIN},
     "/api/v1/api-credentials": {Role.OWNER, Role.ADMIN, Role.DEVELOPER, Role.VIEWER},
 }

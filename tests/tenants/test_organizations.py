@@ -186,7 +186,13 @@ def test_reading_needs_the_permission_too(alice: Person) -> None:
 
 
 def test_grantable_roles_never_exceed_the_actors_permissions(alice: Person, bob: Person) -> None:
-    assert selectors.grantable_roles(alice.actor) == [Role.ADMIN, Role.DEVELOPER, Role.BILLING, Role.VIEWER]
+    assert selectors.grantable_roles(alice.actor) == [
+        Role.ADMIN,
+        Role.DEVELOPER,
+        Role.BILLING,
+        Role.VIEWER,
+        Role.TASK_WORKER,
+    ]
     assert selectors.grantable_roles(bob.actor) == []
     manager = make_actor(bob.membership, permissions=bob.actor.permissions | {Permission.MEMBERS_WRITE})
-    assert selectors.grantable_roles(manager) == [Role.DEVELOPER, Role.VIEWER]
+    assert selectors.grantable_roles(manager) == [Role.DEVELOPER, Role.VIEWER, Role.TASK_WORKER]

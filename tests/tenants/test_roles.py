@@ -40,8 +40,8 @@ def test_api_scopes_cannot_manage_members_api_credentials_or_billing() -> None:
 @pytest.mark.parametrize(
     ("role", "grantable"),
     [
-        (Role.OWNER, {Role.ADMIN, Role.DEVELOPER, Role.BILLING, Role.VIEWER}),
-        (Role.ADMIN, {Role.ADMIN, Role.DEVELOPER, Role.BILLING, Role.VIEWER}),
+        (Role.OWNER, {Role.ADMIN, Role.DEVELOPER, Role.BILLING, Role.VIEWER, Role.TASK_WORKER}),
+        (Role.ADMIN, {Role.ADMIN, Role.DEVELOPER, Role.BILLING, Role.VIEWER, Role.TASK_WORKER}),
         (Role.DEVELOPER, set()),
         (Role.BILLING, set()),
         (Role.VIEWER, set()),

@@ -40,7 +40,12 @@ def show_identity(request: ViewRequest, instance: Instance) -> None:
 def show_business_keys(request: ViewRequest, rows: Iterable[Any]) -> None:
     """Add the business key to rows with an `instance_key`, if the caller may read variables."""
     for row in rows if request.may(Scope.READ_VARIABLES) else ():
-        row["business_key"] = _identify(request, int(row["instance_key"] or 0))[1]
+        row["business_key"] = read_business_key(request, int(row["instance_key"] or 0))
+
+
+def read_business_key(request: ViewRequest, instance: int) -> str | None:
+    """Return an instance's business key, whoever asks."""
+    return _identify(request, instance)[1]
 
 
 def _identify(request: ViewRequest, instance: int) -> tuple[str | None, str | None]:

@@ -13,6 +13,7 @@ from flowplane_engine.contract.routes import FIRST_TASKS, Router
 from flowplane_engine.contract.task_callers import CHECK_PATH, WORK_PATH, read_caller
 from flowplane_engine.contract.types import Input, about
 from flowplane_engine.core.task_work import TaskAction, TaskWork
+from flowplane_engine.queries.interventions import record_intervention
 from flowplane_engine.queries.request import ViewRequest
 
 route = Router[ViewRequest](FIRST_TASKS)
@@ -54,7 +55,7 @@ class ChangedTask(TypedDict):
 async def check_task(request: ViewRequest, *, to_work: bool = False) -> None:
     """Raise unless the task in the path is open, and the caller may see it or, `to_work`, complete it."""
     work = TaskWork(read_caller(request), TaskAction.COMPLETE if to_work else TaskAction.READ)
-    await _send(request, work, CHECK_PATH)
+    await _ask_node(request, work, CHECK_PATH)
 
 
 @route("POST", "tasks/{task_key}/claim", scope=Scope.WORK_TASKS)
@@ -102,7 +103,7 @@ async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTa
     caller, variables = read_caller(request), msgspec.json.encode(body.variables)
     # A command of its own, because the task's listeners may deny it. Invalid variables refuse it too.
     if caller.address:
-        await _send(request, TaskWork(caller, TaskAction.CLAIM, variables=variables))
+        await _ask_node(request, TaskWork(caller, TaskAction.CLAIM, variables=variables))
     return await _send(request, TaskWork(caller, TaskAction.COMPLETE, variables=variables))
 
 
@@ -110,6 +111,21 @@ async def _change(request: ViewRequest, changes: dict[str, str], expected: str |
     return await _send(request, TaskWork(read_caller(request), TaskAction.CHANGE, changes, expected_assignee=expected))
 
 
-async def _send(request: ViewRequest, work: TaskWork, path: str = WORK_PATH) -> ChangedTask:
+async def _ask_node(request: ViewRequest, work: TaskWork, path: str = WORK_PATH) -> None:
     await request.view.commands.fetch(Command("POST", path, msgspec.msgpack.encode({"key": request.key, "work": work})))
+
+
+async def _send(request: ViewRequest, work: TaskWork) -> ChangedTask:
+    await _ask_node(request, work)
+    _record(request, work)
     return {"key": str(request.key)}
+
+
+def _record(request: ViewRequest, work: TaskWork) -> None:
+    kind = f"{work.action}_task"
+    if work.action is TaskAction.CHANGE:
+        kind = {None: "update_task", "": "unassign_task"}.get(work.changes.get("assignee"), "assign_task")
+    if place := request.database.execute(
+        "SELECT instance, owner FROM user_tasks WHERE key = ?", (request.key,)
+    ).fetchone():
+        record_intervention(request, kind, *place)

@@ -5,7 +5,6 @@ from typing import Annotated, Any, Final, Literal, TypedDict, cast
 
 import msgspec
 
-from flowplane_engine.contract.business_ids import write_business_id
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.contract.routes import FIRST_TASKS, Router
 from flowplane_engine.contract.task_callers import read_caller
@@ -13,14 +12,15 @@ from flowplane_engine.contract.types import Page, PageQuery, about
 from flowplane_engine.core.task_access import TaskCaller, TaskPeople
 from flowplane_engine.projection.rows import read_rows, to_json
 from flowplane_engine.projection.task_inboxes import Inbox
+from flowplane_engine.queries.business_keys import read_business_key
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import ViewRequest, not_found
+from flowplane_engine.support.times import to_datetime, to_ms
 
 _ITEM: Final = """
 SELECT t.key, coalesce(nullif(sd.name, ''), sd.element_id) AS name, sd.element_id, t.owner AS element_key,
     t.instance AS instance_key, s.definition AS definition_key, s.process_id,
     coalesce(nullif(dd.name, ''), s.process_id) AS process_name,
-    (SELECT id FROM business_ids WHERE instance = t.instance) AS business_id,
     CASE t.state WHEN 'COMPLETED' THEN 'completed' WHEN 'CANCELED' THEN 'cancelled' ELSE 'open' END AS state,
     is_native, assignee, candidate_groups, candidate_users, t.priority, created, due, follow_up, ended
 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step CROSS JOIN step_details sd ON sd.id = s.id
@@ -55,7 +55,7 @@ class Task(TypedDict):
     definition_key: str
     process_id: str
     process_name: str
-    business_id: str | None
+    business_key: Annotated[str | None, about("Of its instance. Whoever sees the task sees this too.")]
     state: Annotated[str, about("`open`, `completed` or `cancelled`.")]
     is_native: Annotated[bool, about("Otherwise it is a job, which a worker can also complete.")]
     assignee: str | None
@@ -76,7 +76,7 @@ def find_task(request: ViewRequest) -> Task:
     """Return the task in the path. Raises `Refused`, in the same way for another person's task as for none."""
     caller = read_caller(request)
     for row in read_rows(request.database, _ITEM, (request.key,)):
-        if task := _describe(row, caller):
+        if task := _describe(request, row, caller):
             return task
     raise not_found("You have no such task. It may have been handed over, or its history deleted.")
 
@@ -89,7 +89,7 @@ def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     """
     caller, order = read_caller(request), query.sort or ("newest" if query.list == Inbox.DONE else "priority")
     page = _open_inboxes(request, _name_inboxes(caller, query.list), order).read(request.database, query, _ITEM)
-    page["items"] = [task for row in page["items"] if (task := _describe(row, caller))]
+    page["items"] = [task for row in page["items"] if (task := _describe(request, row, caller))]
     return page
 
 
@@ -113,7 +113,7 @@ def _open_inboxes(request: ViewRequest, inboxes: list[str], order: str) -> Listi
     return Listing("task_inboxes", (order, "task"), variants=variants, may_overlap=len(variants) > 1)
 
 
-def _describe(row: dict[str, Any], caller: TaskCaller) -> Task | None:
+def _describe(request: ViewRequest, row: dict[str, Any], caller: TaskCaller) -> Task | None:
     """Return None if the caller may not see the task. Once it has ended, its candidates no longer may."""
     for name in ("candidate_groups", "candidate_users"):
         row[name] = msgspec.json.decode(row[name])
@@ -122,9 +122,9 @@ def _describe(row: dict[str, Any], caller: TaskCaller) -> Task | None:
     if not (caller.may_see(people) if is_open else is_mine or caller.manages_all):
         return None
     for name in ("created", "due", "follow_up", "ended"):
-        row[f"{name}_at"] = datetime.fromisoformat(text) if (text := row.pop(name)) else None
+        row[f"{name}_at"] = to_datetime(to_ms(datetime.fromisoformat(text))) if (text := row.pop(name)) else None
     row |= {
-        "business_id": write_business_id(row["business_id"] or ""),
+        "business_key": read_business_key(request, int(row["instance_key"])),
         "is_mine": is_mine,
         "may_claim": is_open and not people.assignee and bool(caller.address),
         "may_complete": is_open and caller.may_complete(people),

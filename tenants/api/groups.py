@@ -1,0 +1,96 @@
+"""REST views for groups of members."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from drf_spectacular.utils import extend_schema
+from rest_framework import serializers, status
+from rest_framework.request import Request
+from rest_framework.response import Response
+
+from tenants import selectors
+from tenants.api.base import StrictSerializer, actor_in, page_response, page_serializer, read_body
+from tenants.api.fields import documented
+from tenants.api.idempotency import idempotent
+from tenants.api.queries import NameQuery
+from tenants.api.serializers import EmptyBody, Shape
+from tenants.api.strict import StrictView, accepts
+from tenants.naming import MAX_GROUP_NAME_LENGTH
+from tenants.services import groups
+
+_GroupName = documented(serializers.CharField, type="string", minLength=1, maxLength=MAX_GROUP_NAME_LENGTH)
+
+
+class GroupBody(StrictSerializer):
+    """A new group, or a new name for one."""
+
+    name = _GroupName(allow_blank=True)
+
+
+class GroupShape(Shape):
+    """A group of members. Tasks name it as a candidate group, in any case."""
+
+    id = serializers.UUIDField()
+    name = serializers.CharField()
+    member_count = serializers.IntegerField(help_text="`GET /members?group=ID` lists them.")
+    created_at = serializers.DateTimeField()
+
+
+class GroupsView(StrictView):
+    """The organization's groups."""
+
+    @extend_schema(operation_id="list_groups", responses=page_serializer("Group", GroupShape))
+    @accepts(NameQuery)
+    def get(self, request: Request) -> Response:
+        """List groups, newest first."""
+        return page_response(selectors.groups_of(actor_in(request), self.page), lambda it: dict(GroupShape(it).data))
+
+    @extend_schema(operation_id="create_group", request=GroupBody, responses={201: GroupShape})
+    @idempotent()
+    def post(self, request: Request) -> Response:
+        """Create a group."""
+        group = groups.create_group(actor=actor_in(request), **read_body(GroupBody, request))
+        return Response(GroupShape(group).data, status=status.HTTP_201_CREATED)
+
+
+class GroupView(StrictView):
+    """One group."""
+
+    @extend_schema(operation_id="get_group", responses=GroupShape)
+    def get(self, request: Request, group_id: UUID) -> Response:
+        """Get a group."""
+        return Response(GroupShape(selectors.group(actor_in(request), group_id)).data)
+
+    @extend_schema(operation_id="rename_group", request=GroupBody, responses=GroupShape)
+    @idempotent()
+    def patch(self, request: Request, group_id: UUID) -> Response:
+        """Rename the group. Its members then see the tasks that have the new name."""
+        group = groups.rename_group(actor=actor_in(request), group_id=group_id, **read_body(GroupBody, request))
+        return Response(GroupShape(group).data)
+
+    @extend_schema(operation_id="delete_group", request=None, responses={204: None})
+    @idempotent()
+    def delete(self, request: Request, group_id: UUID) -> Response:
+        """Delete the group. Its members keep the tasks that are assigned to them."""
+        groups.delete_group(actor=actor_in(request), group_id=group_id)
+        return Response(status=status.HTTP_204_NO_CONTENT)
+
+
+class GroupMemberView(StrictView):
+    """A member's place in a group."""
+
+    @extend_schema(operation_id="add_group_member", request=EmptyBody, responses={204: None})
+    @idempotent()
+    def put(self, request: Request, group_id: UUID, member_id: UUID) -> Response:
+        """Add the member to the group."""
+        read_body(EmptyBody, request)
+        groups.add_to_group(actor=actor_in(request), group_id=group_id, membership_id=member_id)
+        return Response(status=status.HTTP_204_NO_CONTENT)
+
+    @extend_schema(operation_id="remove_group_member", request=None, responses={204: None})
+    @idempotent()
+    def delete(self, request: Request, group_id: UUID, member_id: UUID) -> Response:
+        """Remove the member from the group."""
+        groups.remove_from_group(actor=actor_in(request), group_id=group_id, membership_id=member_id)
+        return Response(status=status.HTTP_204_NO_CONTENT)

@@ -1,0 +1,96 @@
+"""Groups of members. Each change locks the organization, so that counts and names are checked one at a time."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import Value
+from django.db.models.functions import Lower
+
+from common.errors import Conflict
+from tenants import audit, selectors
+from tenants.actor import Actor
+from tenants.errors import NameTaken
+from tenants.models import GroupMember, MemberGroup
+from tenants.naming import MAX_GROUP_NAME_LENGTH, clean_name, fold_name
+from tenants.roles import Permission
+from tenants.services.organizations import lock_member, lock_organization
+
+MAX_GROUPS = 1000
+# Each of them is in the member's token for a cluster.
+MAX_GROUPS_OF_MEMBER = 100
+
+
+@transaction.atomic
+def create_group(*, actor: Actor, name: str) -> MemberGroup:
+    """Create an empty group. Raises `Conflict`, `InvalidName`, `NotPermitted`."""
+    _begin(actor)
+    if MemberGroup.objects.for_organization(actor.organization).count() >= MAX_GROUPS:
+        raise Conflict(f"An organization can have {MAX_GROUPS:,} groups. Delete one first.")
+    group = MemberGroup(organization_id=actor.organization)
+    _set_name(group, name)
+    group.save(force_insert=True)
+    audit.record(actor, action="group.created", target=group, changes={"name": (None, group.name)})
+    return selectors.group(actor, group.pk)
+
+
+@transaction.atomic
+def rename_group(*, actor: Actor, group_id: UUID, name: str) -> MemberGroup:
+    """Rename a group. Raises `InvalidName`, `NameTaken`, `NotFound`, `NotPermitted`."""
+    _begin(actor)
+    group = selectors.group(actor, group_id)
+    before = group.name
+    _set_name(group, name)
+    if group.name != before:
+        group.save(update_fields=["name"])
+        audit.record(actor, action="group.renamed", target=group, changes={"name": (before, group.name)})
+    return group
+
+
+@transaction.atomic
+def delete_group(*, actor: Actor, group_id: UUID) -> None:
+    """Delete a group. Its members stay in the organization. Raises `NotFound`, `NotPermitted`."""
+    _begin(actor.for_revoking())
+    group = selectors.group(actor, group_id)
+    audit.record(actor, action="group.deleted", target=group, changes={"name": (group.name, None)})
+    group.delete()
+
+
+@transaction.atomic
+def add_to_group(*, actor: Actor, group_id: UUID, membership_id: UUID) -> None:
+    """Put a member into a group, if they are not in it. Raises `Conflict`, `NotFound`, `NotPermitted`."""
+    _begin(actor)
+    group, member = selectors.group(actor, group_id), lock_member(actor, membership_id)
+    joined = set(member.places.values_list("group", flat=True))
+    if group.pk in joined:
+        return
+    if len(joined) >= MAX_GROUPS_OF_MEMBER:
+        raise Conflict(f"A member can be in {MAX_GROUPS_OF_MEMBER} groups. Remove this member from another one first.")
+    GroupMember.objects.create(organization_id=actor.organization, group=group, membership=member)
+    changes = {"group": (None, group.name), "email": (None, member.user.email)}
+    audit.record(actor, action="group.member_added", target=group, changes=changes)
+
+
+@transaction.atomic
+def remove_from_group(*, actor: Actor, group_id: UUID, membership_id: UUID) -> None:
+    """Take a member out of a group, if they are in it. Raises `NotFound`, `NotPermitted`."""
+    _begin(actor.for_revoking())
+    group, member = selectors.group(actor, group_id), lock_member(actor, membership_id)
+    if member.places.filter(group=group).delete()[0]:
+        changes = {"group": (group.name, None), "email": (member.user.email, None)}
+        audit.record(actor, action="group.member_removed", target=group, changes=changes)
+
+
+def _begin(actor: Actor) -> None:
+    actor.require(Permission.MEMBERS_WRITE)
+    lock_organization(actor.organization)
+
+
+def _set_name(group: MemberGroup, name: str) -> None:
+    group.name = clean_name(name, max_length=MAX_GROUP_NAME_LENGTH)
+    others = MemberGroup.objects.for_organization(group.organization_id).exclude(pk=group.pk)
+    # The database's lower case depends on its locale, and may differ from an engine's.
+    for other, lowered, own in others.values_list("name", Lower("name"), Lower(Value(group.name))):
+        if lowered == own or fold_name(other) == fold_name(group.name):
+            raise NameTaken(f"The group “{other}” already has this name. Choose another.", field="name")
