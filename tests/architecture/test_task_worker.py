@@ -51,7 +51,7 @@ def test_every_other_route_refuses_and_none_shows_or_changes_anything(resources,
                     assert fingerprint_rows(worker.organization) == before, route.pattern
                 # A button's refusal is a message on the next page.
                 is_refused |= (method, response.status_code) == ("post", 302)
-            shown = [it for it in private if it in response.text and it not in address]
+            shown = [it for it in private if it.encode() in response.content and it not in address]
             if shown or not (is_refused or OPEN.search(route.pattern)):
                 findings.append((method, route.pattern, response.status_code, shown))
     assert findings == []

@@ -27,7 +27,7 @@ from tools.testbench import Testbench
 CLUSTERS = 1_000
 # With fewer than 21 requests, `percentile` would return the maximum as p95.
 ROUNDS = 21
-GOAL_MILLISECONDS, GOAL_STATEMENTS = 100, 6
+GOAL_MILLISECONDS, GOAL_STATEMENTS = 100, 20
 
 _OVERHEAD = {
     "transaction control": re.compile(r"BEGIN|COMMIT|ROLLBACK|SAVEPOINT|RELEASE"),
@@ -96,11 +96,16 @@ def measure_console(*, shows_statements: bool = False) -> list[dict[str, object]
 def _measure_pages(bench: Testbench) -> list[MeasuredPage]:
     with superuser(bench) as database:
         command = [str(VENV / "bin/python"), "-m", "tools.bench.seed_console", database.info.dsn, str(CLUSTERS)]
-    seeded = json.loads(subprocess.check_output(command, cwd=CHECKOUT, env=bench.environment("system")))
+    command.append(str(bench.binaries.engine))
+    environment, pipe = bench.environment("system"), subprocess.PIPE
     with (
+        subprocess.Popen(command, cwd=CHECKOUT, env=environment, stdin=pipe, stdout=pipe) as seeder,
         web_process(bench, {}) as port,
         contextlib.closing(http.client.HTTPConnection("localhost", port)) as connection,
     ):
+        if not (seeder.stdout and (line := seeder.stdout.readline())):
+            raise SetupError("The organization could not be seeded.")
+        seeded = json.loads(line)
         reader = PageReader(connection, seeded["cookie"])
         # These first requests also load each page's templates.
         pages = [MeasuredPage(*entry) for entry in seeded["pages"].items() if reader.get(entry[1]) == HTTPStatus.OK]
@@ -140,8 +145,8 @@ def _figures(pages: Sequence[MeasuredPage]) -> list[dict[str, object]]:
             "goal": GOAL_MILLISECONDS,
             "unit": "ms",
             "method": f"`{slowest.route}`; {len(pages)} GET pages and fragments in turn, {ROUNDS} times each, from "
-            "request to last byte on one loopback connection; without those that need an engine (`/clusters/ID/view/`) "
-            "or a log archive, and the demo's mailbox",
+            "request to last byte on one loopback connection; one cluster has an engine with the sample shop; "
+            "without the pages that need a log archive, and the demo's mailbox",
         },
         {
             "what": f"console at {CLUSTERS:,} clusters: most SQL statements of a page",

@@ -1,6 +1,8 @@
 """Seed an organization for `tools.bench.console_pages`, and print its owner's cookie and each page's path as JSON.
 
-python -m tools.bench.seed_console SUPERUSER_DSN CLUSTERS
+python -m tools.bench.seed_console SUPERUSER_DSN CLUSTERS ENGINE_RELEASE
+
+One cluster's engine then runs until the input ends.
 """
 
 from __future__ import annotations
@@ -12,6 +14,7 @@ import secrets
 import sys
 from collections.abc import Mapping
 from datetime import time
+from pathlib import Path
 from uuid import UUID
 
 import django
@@ -32,7 +35,7 @@ from billing.pricing.thresholds import BudgetRules, Threshold  # noqa: E402
 from billing.services import budgets, corrections, drafts  # noqa: E402
 from console.manual.pages import INDEX  # noqa: E402
 from console.urls import urlpatterns  # noqa: E402
-from provisioning.models import Backup, Operation  # noqa: E402
+from provisioning.models import Backup, Cluster, Operation  # noqa: E402
 from provisioning.services import access  # noqa: E402
 from provisioning.services.starting_prices import publish_starting_prices  # noqa: E402
 from tenants import services, tokens  # noqa: E402
@@ -40,12 +43,17 @@ from tenants.actor import Actor, PrincipalKind  # noqa: E402
 from tenants.db_time import database_now  # noqa: E402
 from tenants.models import Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
+from tenants.services.groups import create_group  # noqa: E402
 from tools.bench.api_inside.inputs import make_callers  # noqa: E402
 from tools.bench.seed_organization import fill  # noqa: E402
+from tools.bench.seed_view import find_view_pages, running_engine  # noqa: E402
 
 MEMBERS, CREDENTIALS = 20, 5
-# These need an engine, a log archive, pending maintenance or the demo. The root only redirects, and files are no pages.
-_LEFT_OUT = re.compile(r"/view(/|$)|/point-in-time|/archive/range|/maintenance/ID|^/mailbox$|^/$|/pdf$|/xml$|csv$")
+# These need an engine's keys, a log archive, pending maintenance, a closure or the demo.
+# The root only redirects, and files are no pages.
+_LEFT_OUT = re.compile(
+    r"/view(/|$)|/point-in-time|/archive/range|/maintenance/ID|^/closures/|^/mailbox$|^/$|/pdf$|/xml$|csv$"
+)
 _ACCOUNT_PAGES = ("account_email", "account_change_password", "mfa_index", "usersessions_list")
 _HISTORY = """
 INSERT INTO provisioning_operationstep (id, position, kind, state, waits_for, started_at, finished_at, attempts,
@@ -63,15 +71,15 @@ ANALYZE
 """
 
 
-def _sign_in(organization: UUID) -> str:
-    """Give the owner a password and a confirmed address, as after a sign-up. Return the key of a session."""
+def _sign_in(organization: UUID) -> Client:
+    """Give the owner a password and a confirmed address, as after a sign-up. Return a signed-in client."""
     owner = Membership.objects.get(organization_id=organization).user
     owner.set_password(secrets.token_hex())
     owner.save()
     EmailAddress.objects.create(user=owner, email=owner.email, verified=True, primary=True)
-    client = Client()
+    client = Client(headers={"Host": "localhost"})
     client.force_login(owner)
-    return client.cookies[settings.SESSION_COOKIE_NAME].value
+    return client
 
 
 @transaction.atomic
@@ -93,6 +101,7 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
     values: dict[str, object] = {
         "cluster_id": backup.cluster_id,
         "invoice_id": _add_billing(actor),
+        "group_id": create_group(actor=actor, name="Sales").pk,
         "backup_id": backup.pk,
         "operation_id": Operation.objects.get(cluster_id=backup.cluster_id).pk,
         "membership_id": members[0].pk,
@@ -133,12 +142,17 @@ def _paths(values: Mapping[str, object], api_values: Mapping[str, object]) -> di
 def main() -> None:
     """Seed and print."""
     organization = UUID(make_callers(1)[0].organization)
-    session = _sign_in(organization)
+    client = _sign_in(organization)
     with psycopg.connect(sys.argv[1]) as database:
         fill(database, organization, int(sys.argv[2]))
         database.execute(_HISTORY)
-    cookie = f"{settings.SESSION_COOKIE_NAME}={session}"
-    print(json.dumps({"cookie": cookie, "pages": _paths(*_add_rows(organization))}))
+    cookie = f"{settings.SESSION_COOKIE_NAME}={client.cookies[settings.SESSION_COOKIE_NAME].value}"
+    values, api_values = _add_rows(organization)
+    cluster = Cluster.objects.get(pk=str(values["cluster_id"]))
+    with running_engine(Path(sys.argv[3]), cluster):
+        pages = _paths(values, api_values) | find_view_pages(client, cluster)
+        print(json.dumps({"cookie": cookie, "pages": pages}), flush=True)
+        sys.stdin.read()
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """`make bench-view`: measures the console's pages, then runs the benchmark of the engine's view on its release.
 
-With options, which are those of `engine/benchmark/view`, only that benchmark runs.
+With options, which are those of `engine/benchmark/view`, only that benchmark runs: `--only tasks` times the task lists.
 """
 
 from __future__ import annotations

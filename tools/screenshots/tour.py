@@ -158,9 +158,9 @@ class BrowserUser:
         self._press("Create credential")
         return self.page.locator("#env-file").inner_text()
 
-    def connect_shop(self, cluster_id: str) -> SampleShop:
+    def connect_shop(self, cluster_id: str, name: str = "shop") -> SampleShop:
         """Create a credential through the REST API, and connect the sample shop with it."""
-        return SampleShop(self._post(f"/clusters/{cluster_id}/credentials", {"name": "shop"})["env"])
+        return SampleShop(self._post(f"/clusters/{cluster_id}/credentials", {"name": name})["env"])
 
     def watch_shop(self, cluster_id: str, shop: SampleShop) -> None:
         """Create the sample monitors of a filled shop, and open their page once it shows a stuck case."""

@@ -15,6 +15,7 @@ from benchmark.stall_cases import FAMILIES
 from benchmark.view.beside_engine import measure_age, measure_cost
 from benchmark.view.large import measure_questions
 from benchmark.view.stalls import TUNING_SEEDS, evaluate
+from benchmark.view.tasks import measure_tasks
 
 CASES = len(TUNING_SEEDS)
 
@@ -30,7 +31,13 @@ def measure_stalls(_program: list[str], _folder: Path) -> list[Figure]:
     ]
 
 
-PARTS = {"cost": measure_cost, "stalls": measure_stalls, "age": measure_age, "questions": measure_questions}
+PARTS = {
+    "cost": measure_cost,
+    "stalls": measure_stalls,
+    "age": measure_age,
+    "questions": measure_questions,
+    "tasks": measure_tasks,
+}
 
 
 def main() -> None:

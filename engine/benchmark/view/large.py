@@ -52,8 +52,7 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
     with closing(open_database(folder / "view.db")) as database:
         now = _run_sample(database) + 10 * HOUR
         _copy_sample(database)
-        progress = Progress(now, is_current=True, logs={1: LogRange(1, 0, "")}, access=None, spare_bytes=0)
-        view = View(database, progress, ViewSettings(str(folder)), _send_nothing)
+        view = open_view(database, folder, now)
         stalls_ms, stuck_ms = _time(view, "stalls"), _time(view, "instances?state=stuck")
         stuck = json.loads(respond(view, ClientRequest("GET", "stalls", b"", None)).body)["stuck_count"]
         pages = {path: _time(view, path.format(middle=f"{_START + SAMPLE * SECOND // 2}_0")) for path in _LISTS}
@@ -70,6 +69,12 @@ def measure_questions(_: list[str], folder: Path) -> list[Figure]:
             f"all that is stuck at {SAMPLE * COPIES // OPEN_SHARE:,} open", max(stalls_ms, stuck_ms), 500, "ms", both
         ),
     ]
+
+
+def open_view(database: sqlite3.Connection, folder: Path, now: int) -> View:
+    """Return a view of a file, without an engine."""
+    progress = Progress(now, is_current=True, logs={1: LogRange(1, 0, "")}, access=None, spare_bytes=0)
+    return View(database, progress, ViewSettings(str(folder)), _send_nothing)
 
 
 def _run_sample(database: sqlite3.Connection) -> int:

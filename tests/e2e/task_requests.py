@@ -1,0 +1,30 @@
+"""Sends canaries through the task lists, and through each change of a task."""
+
+from embedded.http_client import wait_for
+from tests.views import TASK_MODEL
+
+
+def work_on_task(view, customer, cluster_id, shop, text):
+    """The task ends, because a running instance would change what the test counts."""
+    shop.deploy(TASK_MODEL.format(process_id="marked-task", name=text, kind="").encode())
+    instance = shop.start("marked-task", assignee=text, groups=[text], users=[text])
+
+    def find():
+        return next(
+            (it for it in view.expect(200, "GET", "tasks").json()["items"] if it["instance_key"] == instance), None
+        )
+
+    task, pages = f"tasks/{wait_for(find, seconds=60, what='The task')['key']}", f"/clusters/{cluster_id}/view/"
+    assert text in view.expect(409, "POST", f"{task}/claim").text
+    view.expect(400, "GET", "tasks?list={request_text}")
+    view.expect(400, "POST", f"{task}/assignment", {"assignee": text})
+    view.expect(200, "POST", f"{task}/release", {"expected_assignee": text})
+    for path in ("tasks", "tasks/waiting", "tasks?list=all", f"{task}/change"):
+        assert text in customer.page(pages + path)
+    customer.page(f"{pages}counts/tasks")
+    assert view.submit(f"{task}/change", priority="70")
+    assert view.submit(f"{task}/change", assignee=customer.api("GET", "/me")["label"])
+    view.expect(200, "POST", f"{task}/claim")
+    view.expect(200, "POST", f"{task}/completion", {"variables": {text: text}})
+    wait_for(lambda: text in customer.page(f"{pages}tasks?list=done") or None, seconds=60, what="The task's end")
+    assert text in view.expect(200, "GET", task).text
