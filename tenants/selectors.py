@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
 from dataclasses import dataclass
 from datetime import datetime, timedelta
@@ -9,7 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
-from django.db.models import Count, F, Prefetch, Q, QuerySet
+from django.db.models import Count, F, Prefetch, Q, QuerySet, Value
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
 
@@ -134,6 +135,21 @@ def split_members(actor: Actor, group_id: UUID) -> tuple[list[Membership], list[
     actor.require(Permission.MEMBERS_READ)
     members = Membership.objects.for_organization(actor.organization).select_related("user").order_by("user__email")
     return list(members.filter(places__group=group_id)), list(members.exclude(places__group=group_id))
+
+
+def actor_names(actor: Actor, principal_ids: Iterable[str]) -> dict[str, str]:
+    """Return the addresses of members and the names of credentials, as far as the actor may list them. One query."""
+    ids = [it for it in principal_ids if re.fullmatch("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", it)]
+    members = Membership.objects.for_organization(actor.organization).filter(
+        user_id__in=ids if Permission.MEMBERS_READ in actor.permissions else ()
+    )
+    credentials = Credential.objects.for_organization(actor.organization).filter(
+        pk__in=ids if Permission.CREDENTIALS_READ in actor.permissions else ()
+    )
+    rows = members.values_list("user_id", "user__email", Value("")).union(
+        credentials.values_list("pk", "name", Value(" (credential)"))
+    )
+    return {str(pk): name + suffix for pk, name, suffix in rows}
 
 
 def read_notifications(actor: Actor) -> set[UUID]:

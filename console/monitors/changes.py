@@ -10,8 +10,10 @@ from django.views.decorators.http import require_http_methods
 from common.errors import ControlPlaneError
 from console.monitors.forms import MonitorForm
 from console.views.common import status_of
+from console.workflows.business_keys import find_other_spelling, list_names
 from console.workflows.editing import explain, read_etag
 from console.workflows.page import Json, ViewPage, view_page
+from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
 
 
@@ -22,14 +24,19 @@ def monitor_form(page: ViewPage, monitor_id: str = "") -> HttpResponse:
     monitor = page.query("monitors", monitor_id) if monitor_id else {}
     form = MonitorForm(page.request.POST if page.request.method == "POST" else None, monitor, _offer(page, monitor))
     etag = read_etag(page, monitor)
-    if form.is_valid():
+    context: Json = {"form": form, "monitor": monitor, "etag": etag, "variable_names": list_names(page)}
+    if form.is_valid() and form.is_preview:
+        wanted = {name: form.cleaned_data[name] for name in members_of("KeySampleQuery")}
+        context["key_samples"] = page.query_part("key-samples", **wanted)
+        context["other_spelling"] = find_other_spelling(wanted["variable_key"], context["variable_names"])
+    elif form.is_valid():
         try:
             saved = _save(page, monitor_id, form.as_request(), etag)
         except ControlPlaneError as error:
             form.add_error(None, explain(error))
         else:
             return redirect(page.url("monitor", saved["id"]))
-    return page.render("monitors/form", {"form": form, "monitor": monitor, "etag": etag}, status_of(form))
+    return page.render("monitors/form", context, status_of(form))
 
 
 @require_http_methods(["GET", "POST"])

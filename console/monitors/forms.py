@@ -55,6 +55,8 @@ class MonitorForm(forms.Form):
     def __init__(self, data: Any, monitor: Json, seen: Mapping[str, Iterable[tuple[str, str]]]) -> None:
         """`seen` has the values and labels that the cluster offers for each list. `monitor` is empty for a new one."""
         super().__init__(data, initial=monitor)
+        self.fields["variable_key"].widget.attrs["list"] = "variable-names"
+        self.is_preview = "preview" in self.data
         for name, pairs in seen.items():
             labels, chosen = dict(pairs), monitor.get(name, [])
             # Only what can also be typed may be left out.
@@ -64,6 +66,8 @@ class MonitorForm(forms.Form):
     def clean(self) -> None:
         """Add the patterns to their lists, and check that the monitor has something to follow."""
         data = self.cleaned_data
+        if self.is_preview:
+            self.errors.pop("name", None)
         for name, field in _PATTERN_FIELDS.items():
             typed = data.pop(field, "").replace(",", " ").split()
             data[name] = list(dict.fromkeys([*data.get(name, []), *typed]))

@@ -104,13 +104,13 @@ def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
 
 
 def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[FinderEntry]:
-    """Yield a cluster's processes and monitors, or the instance with this key. Raises as `workflows.query`."""
+    """Yield a cluster's processes and monitors, and the instances with this key or value. Raises as `workflows.query`."""
     cluster_id, name = detail.row.pk, detail.row.name
     if _INSTANCE_KEY.fullmatch(query):
         with suppress(NotFound):
             workflows.query(actor, detail, f"instances/{query}")
             yield FinderEntry(f"Instance {query}", name, _url("view_instance", cluster_id, query))
-        return
+            return
     for process in workflows.query(actor, detail, "processes")["items"]:
         url = _url("view_process", cluster_id, process["process_id"])
         yield FinderEntry(process["name"], f"Process of {name}", url, process["process_id"])
@@ -118,6 +118,15 @@ def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[Find
         for monitor in workflows.query(actor, detail, "monitors")["items"]:
             url = _url("view_monitor", cluster_id, monitor["id"])
             yield FinderEntry(monitor["name"], f"Monitor of {name}", url, monitor["id"])
+    if query and Permission.VARIABLES_READ in actor.permissions:
+        with suppress(NoView):
+            for it in workflows.query(actor, detail, "value-matches", {"value": query})["items"]:
+                found = f", {it['variable']} = {it['value']}" if it["variable"] else ""
+                title, url = (
+                    it["business_key"] or f"Instance {it['instance_key']}",
+                    _url("view_instance", cluster_id, it["instance_key"]),
+                )
+                yield FinderEntry(title, f"{it['process_name']} in {name}{found}", url, keywords=query)
 
 
 def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderEntry]:

@@ -16,6 +16,7 @@ from common.errors import NotFound
 from console.forms import InvitationForm, OrganizationForm, RoleForm
 from console.labels import ROLE_DESCRIPTIONS, label_for
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
+from provisioning.selectors.audit_targets import audited_clusters
 from tenants import selectors, services
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -141,7 +142,9 @@ def invitation_revoke(request: HttpRequest, actor: Actor, invitation_id: UUID) -
 def audit(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List audit events, newest first."""
     events = selectors.audit_events_of(actor, parse_page("50", request.GET.get("cursor", "")))
-    return render(request, "console/audit.html", {"events": events.items, "next_cursor": events.next_cursor})
+    clusters = audited_clusters(actor, events.items)
+    rows = [(event, clusters.get(event.target_id)) for event in events.items]
+    return render(request, "console/audit.html", {"events": rows, "next_cursor": events.next_cursor})
 
 
 def _member(actor: Actor, membership_id: UUID) -> Any:

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Any
 
 from django import forms
+from django.utils import timezone
 
+from console.times import UnreadableTime, format_time, parse_time
 from console.workflows.page import Json
 from console.workflows.words import count_of, describe_condition
 from provisioning.workflows.filters import read_conditions
@@ -34,9 +36,10 @@ _LABELS = {
     "definition": "One version",
     "element": "At the step {}",
     "root": "Instance {} and those it calls",
-    "business_id": "The business id is “{}”",
+    "business_key": "The business key is “{}”",
     "message": "An incident’s message contains “{}”",
 }
+_RANGE = {"started_after": "Started from {}", "started_before": "Started before {}"}
 _LISTS = ("variable", "key", "incident")
 RUNNING_STATES = ("active", "incident", "stuck")
 
@@ -54,14 +57,32 @@ class InstanceFilterForm(forms.Form):
     stall = forms.CharField(required=False)
     root = forms.CharField(required=False)
     message = forms.CharField(required=False)
-    business_id = forms.CharField(required=False)
+    business_key = forms.CharField(required=False)
+    started_after = forms.CharField(required=False)
+    started_before = forms.CharField(required=False)
 
-    def __init__(self, query: Any, others: tuple[str, ...], *, allows_empty: bool = True) -> None:
+    def __init__(self, query: Any, others: tuple[str, ...], *, allows_empty: bool = True, zone: tzinfo = UTC) -> None:
         """`others` are the page's own parameters. Only a search form has a reason to send empty ones."""
         super().__init__(query)
         self._given: dict[str, list[str]] = {name: values for name, values in query.lists() if name not in others}
         self._allows_empty = allows_empty
+        self._zone = zone
+        self.times: dict[str, datetime] = {}
         self.variables: list[str] = [text.strip() for text in query.getlist("variable") if text.strip()]
+
+    def clean(self) -> None:
+        """Give the times their offset, so that a link means the same to every reader."""
+        for name in filter(self.cleaned_data.get, _RANGE):
+            try:
+                self.times[name] = parse_time(self.cleaned_data[name], timezone.now(), self._zone)
+                self.cleaned_data[name] = self.times[name].isoformat()
+            except UnreadableTime as error:
+                self.add_error(name, str(error))
+
+    @property
+    def local_times(self) -> dict[str, str]:
+        """The range as the browser's pickers take it."""
+        return {name: f"{it.astimezone(self._zone):%Y-%m-%dT%H:%M:%S}" for name, it in self.times.items()}
 
     @property
     def problem(self) -> str:
@@ -73,6 +94,8 @@ class InstanceFilterForm(forms.Form):
                 return f"The filter “{name}” is given more than once."
             if not self._allows_empty and not all(value.strip() for value in values):
                 return f"The filter “{name}” is empty. Give it a value, or leave it out."
+        if self.is_valid() and len(self.times) > 1 and self.times["started_after"] >= self.times["started_before"]:
+            return "The time range must end after it begins."
         return " ".join(f"The filter “{name}” is not valid. Choose it again." for name in self.errors)
 
     @property
@@ -89,7 +112,8 @@ class InstanceFilterForm(forms.Form):
         if wanted["state"] == "all":
             del wanted["state"]
         if period := _PERIODS.get(wanted.pop("started", "")):
-            wanted[period[1]] = (now - period[2]).isoformat()
+            name, limit = period[1], now - period[2]
+            wanted[name] = (max if name == "started_after" else min)(limit, self.times.get(name, limit)).isoformat()
         return wanted
 
     def describe_variables(self) -> list[str]:
@@ -104,4 +128,5 @@ class InstanceFilterForm(forms.Form):
         rows = {"key": "selected instance", "incident": "selected incident"}
         conditions += [count_of(len(wanted[name]), noun) for name, noun in rows.items() if name in wanted]
         conditions += [_PERIODS[wanted["started"]][0]] if "started" in wanted else []
+        conditions += [_RANGE[name].format(format_time(it, self._zone)) for name, it in self.times.items()]
         return [*conditions, *self.describe_variables()]

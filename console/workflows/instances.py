@@ -9,16 +9,21 @@ from django.utils import timezone
 from django.views.decorators.http import require_GET
 
 from common.errors import NotFound
+from console.context import reader_zone
 from console.csp import allow_connection
+from console.workflows.business_keys import find_other_spelling, list_names, shows_business_keys, suggest_filters
 from console.workflows.decoder import endpoint_of
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
+from console.workflows.interventions import add_sentences, place_in_timeline
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.picture import draw_picture
+from console.workflows.steps import read_step
 from console.workflows.timeline import draw_timeline
 from console.workflows.values import present_value
 from console.workflows.waiting_steps import list_waiting_steps
 
 _TIMELINE_LENGTH = "200"
+_KEPT_FILTERS = ("started", "started_after", "started_before", "business_key", "variable", "message")
 
 
 @require_GET
@@ -29,8 +34,9 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     shown = page.query("processes", process_id, version=version)
     query = page.request.GET.copy()
     query["process"], query["definition"] = process_id, shown["definition_key"]
-    form = InstanceFilterForm(query, ("version", "cursor"))
-    kept = {name: value for name, value in form.query.items() if name in ("started", "variable", "message")}
+    form = InstanceFilterForm(query, ("version", "cursor", "column"), zone=reader_zone(page.request))
+    kept = {name: value for name, value in form.query.items() if name in _KEPT_FILTERS}
+    kept["column"] = query.getlist("column")
 
     def link(element_id: str) -> str:
         return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
@@ -44,8 +50,7 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
     }
     if page.is_refresh and not page.shown_list:
         return page.render("process", context)
-    context |= _list_instances(page, form)
-    return page.render_list("process", context, context["instances"])
+    return _render_list(page, "process", context, form)
 
 
 @require_GET
@@ -53,8 +58,8 @@ def process(page: ViewPage, process_id: str) -> HttpResponse:
 def instance_list(page: ViewPage) -> HttpResponse:
     """List the instances of all processes."""
     processes = sorted(page.query("processes")["items"], key=lambda it: it["name"].casefold())
-    context = _list_instances(page, InstanceFilterForm(page.request.GET, ("cursor",)))
-    return page.render_list("instances", context | {"processes": processes}, context["instances"])
+    form = InstanceFilterForm(page.request.GET, ("cursor", "column"), zone=reader_zone(page.request))
+    return _render_list(page, "instances", {"processes": processes}, form)
 
 
 @require_GET
@@ -66,26 +71,43 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
     repair = _read_outcome(page, read_key(query["repair"]), key) if query.get("repair") else None
     shown = page.query("instances", key)
     timeline, variables = shown["timeline"], shown["variables"]
-    if query.get("steps"):
-        timeline = page.query("instances", key, "timeline", cursor=query["steps"], limit=_TIMELINE_LENGTH)
+    step, step_problem = read_step(page, key)
+    cursor = query.get("steps")
+    if step and not cursor and step["number"] > len(timeline["items"]):
+        cursor = f"{step['key']}_0"
+    if cursor:
+        timeline = page.query("instances", key, "timeline", cursor=cursor, limit=_TIMELINE_LENGTH)
     if query.get("variables") and variables:
         variables = page.query("instances", key, "variables", cursor=query["variables"])
     listed = {element["element_id"] for element in timeline["items"]}
+    timeline |= draw_timeline(shown, timeline["items"], shown["view"]["as_of"] or timezone.now())
+    interventions = shown.get("interventions", [])
+    add_sentences(page, [*interventions, *(step["interventions"] if step else ())])
+    place_in_timeline(interventions, timeline, is_first_page=not cursor)
 
     def link(element_id: str) -> str:
+        if "step_count" in shown:
+            return page.url("instance", key, element=element_id)
         return f"#step-{quote(element_id)}" if element_id in listed else ""
 
-    diagram = page.query_part("definitions", shown["definition_key"], "diagram")
+    path, chosen = step or shown, step["element_id"] if step else ""
+    diagram = page.query_part("definitions", path["definition_key"], "diagram")
+    later = {it: link(it) for it in shown["elements"] if it not in path["elements"]}
     endpoint = endpoint_of(page) if variables else ""
     context = {
         "instance": shown,
         "decoder_endpoint": endpoint,
         "repair": repair,
         "diagram": diagram,
-        "picture": draw_picture(diagram, shown["elements"], link, taken_flows=shown["taken_flows"]),
+        "picture": draw_picture(
+            diagram, path["elements"], link, taken_flows=path["taken_flows"], chosen=chosen, links=later
+        ),
+        "step": step,
+        "step_problem": step_problem,
+        "is_canceller_known": any(it["kind"] == "cancel" for it in interventions),
         "problems": _list_problems(shown),
         "waiting": list_waiting_steps(page, shown),
-        "timeline": timeline | draw_timeline(shown, timeline["items"], shown["view"]["as_of"] or timezone.now()),
+        "timeline": timeline | {"cursor": cursor},
         "variables": variables and variables | {"items": [present_value(it) for it in variables["items"]]},
     }
     response = page.render("instance", context)
@@ -94,11 +116,31 @@ def instance(page: ViewPage, key: int) -> HttpResponse:
     return response
 
 
-def _list_instances(page: ViewPage, form: InstanceFilterForm) -> Json:
+def _render_list(page: ViewPage, template: str, context: Json, form: InstanceFilterForm) -> HttpResponse:
+    typed = ",".join(page.request.GET.getlist("column")).split(",")
+    columns = list(dict.fromkeys(filter(None, map(str.strip, typed))))
+    context |= _list_instances(page, form, columns)
+    endpoint = endpoint_of(page) if columns else ""
+    if not page.shown_list:
+        names = list_names(page, process=form.query.get("process"))
+        context |= {
+            "shows_business_keys": shows_business_keys(page),
+            "variable_names": names,
+            "columns": {name: find_other_spelling(name, names) for name in columns}.items(),
+            "decoder_endpoint": endpoint,
+            "suggestions": [] if context["instances"]["items"] else suggest_filters(page, form, names),
+        }
+    response = page.render_list(template, context, context["instances"])
+    if endpoint:
+        allow_connection(response, endpoint)
+    return response
+
+
+def _list_instances(page: ViewPage, form: InstanceFilterForm, columns: list[str]) -> Json:
     wanted, cursor = form.query, page.request.GET.get("cursor")
     found: Json = {"problem": form.problem, "items": []}
     if not form.problem:
-        found = page.query_part("instances", **form.to_filter(timezone.now()), cursor=cursor)
+        found = page.query_part("instances", **form.to_filter(timezone.now()), cursor=cursor, column=columns)
     actions = ("retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel")
     can_repair = wanted["state"] in RUNNING_STATES and found["items"]
     repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}

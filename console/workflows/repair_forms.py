@@ -13,6 +13,7 @@ from console.workflows.values import InexactNumber, parse_value
 from provisioning.workflows.contract import members_of
 
 _CODE = {"class": "mono", "autocomplete": "off", "spellcheck": "false"}
+_NAME = {**_CODE, "list": "variable-names"}
 _VALUE_HINT = 'JSON, such as 42, true, "Bonn" or {"city": "Bonn"}.'
 
 
@@ -43,6 +44,13 @@ class RepairForm(forms.Form):
         for name, options in lists.items():
             if isinstance(choice := self.fields.get(name), forms.ChoiceField):
                 choice.choices = options if len(options) == 1 else [("", "Choose one"), *options]
+
+    def doubt_name(self, name: str, other_spelling: str) -> None:
+        """Refuse a new variable that differs from another only in its case, unless the user has confirmed it."""
+        if other_spelling and not self.data.get("is_new_name"):
+            self.add_error("name", f"There is a variable “{other_spelling}”, and names are case-sensitive.")
+            self.fields["is_new_name"] = forms.BooleanField(label=f"Add “{name}” beside it", required=False)
+            self.order_fields(["name", "is_new_name"])
 
     def to_members(self) -> Json:
         """Return the members of the view's action."""
@@ -83,7 +91,7 @@ class RetryForm(_VariableForm):
     effect = "The step of each incident runs again. If the cause is a variable, set it here first."
 
     element = forms.CharField(widget=forms.HiddenInput, required=False)
-    name = forms.CharField(label="Variable", required=False, widget=forms.TextInput(_CODE))
+    name = forms.CharField(label="Variable", required=False, widget=forms.TextInput(_NAME))
     value = forms.CharField(required=False, help_text=_VALUE_HINT, widget=forms.Textarea({**_CODE, "rows": 2}))
     retries = forms.IntegerField(
         label="Attempts",
@@ -101,7 +109,7 @@ class SetVariableForm(_VariableForm):
     effect = "The value replaces an earlier one of this name. Incidents stay open until you retry them."
 
     scope_key = forms.CharField(widget=forms.HiddenInput, required=False)
-    name = forms.CharField(label="Variable", widget=forms.TextInput(_CODE))
+    name = forms.CharField(label="Variable", widget=forms.TextInput(_NAME))
     value = forms.CharField(help_text=_VALUE_HINT, widget=forms.Textarea({**_CODE, "rows": 8}))
 
 

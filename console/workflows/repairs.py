@@ -11,7 +11,9 @@ from django.utils import timezone
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound
+from console.context import reader_zone
 from console.views.common import status_of
+from console.workflows.business_keys import find_other_spelling, list_names
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.repair_forms import FORMS, RepairChoices, RepairForm
@@ -64,6 +66,9 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     instance = page.query("instances", read_key(query["instance"])) if "instance" in query else None
     now = timezone.now()
     form = _make_form(page, action, instance, wanted, now)
+    whose = {"instance": instance["key"]} if instance else {"process": wanted.query.get("process")}
+    for name in form.cleaned_data.get("variables", ()) if form.is_valid() else ():
+        form.doubt_name(name, find_other_spelling(name, list_names(page, like=name, **whose)))
     is_valid = form.is_valid()
     counted_at = (form.cleaned_data.get("counted_at") if form.is_bound else None) or now
     selection = {"instances": [instance["key"]]} if instance else _select(page, wanted, action, counted_at)
@@ -82,6 +87,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "count": count,
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
         "preview": preview,
+        "variable_names": [it for it in list_names(page, **whose) if "." not in it] if "name" in form.fields else [],
         "conditions": wanted.describe()
         if "filter" in selection
         else [f"Instance {it}" for it in selection["instances"]],
@@ -126,7 +132,7 @@ def _read_filter(page: ViewPage) -> InstanceFilterForm:
     """Return the filter in the address. `selected` says that it comes from a list's checkboxes."""
     query = page.request.GET
     own = ("instance", "name", "scope_key", "variables") if "instance" in query else ("selected", "definition_key")
-    wanted = InstanceFilterForm(query, own, allows_empty=False)
+    wanted = InstanceFilterForm(query, own, allows_empty=False, zone=reader_zone(page.request))
     if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
         raise InvalidRequest(wanted.problem or "Only open instances can be changed. Choose another filter.")
     if len(query.getlist("instance")) > 1:
@@ -141,6 +147,8 @@ def _select(page: ViewPage, wanted: InstanceFilterForm, action: str, counted_at:
     if "key" in wanted.query and not page.tells_errors_apart:
         return {"instances": wanted.query["key"]}
     pinned = {"started_before": counted_at.isoformat(), **wanted.to_filter(counted_at)}
+    # A time range may end in the future.
+    pinned["started_before"] = min(counted_at, datetime.fromisoformat(pinned["started_before"])).isoformat()
     return {"filter": pinned | ({"state": "incident"} if action == "retry" else {})}
 
 

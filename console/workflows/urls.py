@@ -7,6 +7,7 @@ from django.urls import path
 from console.views import finder
 from console.workflows import (
     alerts,
+    business_keys,
     connectors,
     controls,
     counts,
@@ -83,6 +84,7 @@ urlpatterns = [
     path(f"{_VIEW}/delete-messages", controls.remove, {"noun": "message"}, name="view_delete_messages"),
     path(f"{_VIEW}/processes", overview.process_list, name="view_processes"),
     path(f"{_VIEW}/processes/<path:process_id>", instances.process, name="view_process"),
+    path(f"{_VIEW}/business-key/<path:process_id>", business_keys.business_key, name="view_process_key"),
     path(f"{_VIEW}/instances", instances.instance_list, name="view_instances"),
     path(f"{_VIEW}/instances/<int:key>", instances.instance, name="view_instance"),
     path(f"{_VIEW}/decoder", decoder.decoder, name="view_decoder"),

@@ -6,6 +6,7 @@ import pytest
 
 from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.page_checks import PageChecker
+from tests.e2e.story_journey import follow_story
 from tests.e2e.task_journey import work_through_a_group
 from tools.screenshots.tour import BrowserUser, browser
 
@@ -45,3 +46,7 @@ def test_dropped_files_are_previewed_and_deployed_unchanged(ada, cluster_id, che
 
 def test_a_groups_task_is_claimed_on_a_phone(ada, cluster_id, checker):
     work_through_a_group(ada, cluster_id, checker)
+
+
+def test_an_instance_tells_its_story(ada, cluster_id, checker, tmp_path):
+    follow_story(ada, cluster_id, checker, tmp_path)

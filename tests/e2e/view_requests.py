@@ -40,7 +40,13 @@ CONSOLE_PAGES = (
     "retention",
     "retention/change",
     "erasures/new?instance={instance_key}",
-    "instances?business_id={request_text}",
+    "instances?business_key={request_text}",
+    "instances?column=order.customer&started_after=2020-01-01T10:00",
+    "instances?variable={variable}",
+    "instances/{instance_key}?at=2",
+    "instances/{instance_key}?element={request_text}",
+    "business-key/{process_id}",
+    "matches?q={variable}",
     "pause-process?name={process_id}",
     "cancel-instances?name={process_id}",
     "delete-messages?name={message_name}",
@@ -84,6 +90,12 @@ QUESTIONS = (
     "instances?process={process_id}&variable=order.customer%3D{variable}",
     "instances/{instance_key}",
     "instances/{instance_key}/timeline",
+    "instances/{instance_key}/step",
+    "instances/{instance_key}/first-variables",
+    "variable-names?process={process_id}&like={request_text}",
+    "value-matches?value={variable}",
+    "key-samples?processes={process_id}&variable_key=order.customer",
+    "processes/{process_id}/business-key",
     "instances/{instance_key}/variables",
     "incidents?process={process_id}&instance={instance_key}",
     "jobs?type={job_type}&worker={worker_name}",
@@ -183,6 +195,10 @@ class ViewRequests:
         self.expect(400, "POST", "repairs", {"action": {"type": text}, **selected})
         self.expect(409, "POST", "repairs", {"action": {"type": "cancel"}, "filter": {"process": text}})
         run_by_hand(self, shop, text)
+        assert self.submit("business-key/{process_id}", variable="order.customer")
+        assert self._names["variable"] in self._customer.page(self._address("instances"))
+        for status, variable in ((400, f"{text}.."), (200, text), (200, "")):
+            self.expect(status, "PUT", "processes/{process_id}/business-key", {"variable": variable})
         self._use_controls(text)
         deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text)
         self._use_connectors(shop, text)

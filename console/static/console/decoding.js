@@ -79,7 +79,7 @@
 
   // A refresh replaces the rows, so outcomes are remembered by name and value. They last as long as the page.
   const outcomes = new Map();
-  const rows = () => [...document.querySelectorAll("#variables [data-name]")];
+  const rows = () => [...document.querySelectorAll("[data-name]:has(> .decoded)")];
   const variableOf = (row) => ({ name: row.dataset.name, value: row.querySelector("details > pre, code").textContent });
   const idOf = (variable) => JSON.stringify(variable);
 
@@ -157,7 +157,7 @@
     enqueue(() => storeKeys([]));
   });
   document.addEventListener("htmx:oobAfterSwap", ({ target }) => {
-    if (target.id !== "variables") return;
+    if (!["variables", "step"].includes(target.id)) return;
     show(); // This runs before the next paint, so no row moves.
     enqueue(decodeNewValues);
   });

@@ -13,7 +13,9 @@ from msgspec import UNSET
 
 from flowplane_engine.app import control_schemas as schemas
 from flowplane_engine.app import model_routes
+from flowplane_engine.app.cancellation_reports import CancellationReporter
 from flowplane_engine.app.node_requests import GatewayRequest
+from flowplane_engine.contract.cancellations import CancellationReport
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import FIRST_ATTACHMENTS, Route, Router, Since, match_path
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
@@ -29,10 +31,12 @@ if TYPE_CHECKING:
     from flowplane_engine.app.resource_use import ResourceMeter
     from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.node.node import Node
+    from flowplane_engine.rest.request import AskView
     from flowplane_engine.rpc.http import HttpHead, Responder
 
 PREFIX: Final = "/view/v1/"
 NO_STORE: Final = (("cache-control", "no-store"),)
+_CANCELLATION: Final = "processes/{process_id}/cancellation"
 _KEYS: Final = "[0-9]{1,18}(-[0-9]{1,18})*"
 
 
@@ -50,8 +54,14 @@ class ControlRoutes:
     """Serves the routes below."""
 
     def __init__(
-        self, node: Node, resources: ResourceMeter, handlers: Handlers, runs_connectors: Callable[[], bool]
+        self,
+        node: Node,
+        resources: ResourceMeter,
+        handlers: Handlers,
+        runs_connectors: Callable[[], bool],
+        view: AskView | None,
     ) -> None:
+        self._reporter = CancellationReporter(view)
         self._parts = handlers, node, resources, runs_connectors
 
     def find(self, head: HttpHead, scopes: frozenset[str] | None) -> Responder | None:
@@ -65,6 +75,7 @@ class ControlRoutes:
 
         async def respond(body: bytes) -> HttpResponse:
             request = GatewayRequest(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
+            since = request.node.clock.read_ms()
             try:
                 result = await found.run(request)
             except Refused as error:
@@ -73,6 +84,8 @@ class ControlRoutes:
                 return describe_error(error, found.path).describe(head.target)
             if found.method != "GET":
                 request.resources.forget()
+            if found.path == _CANCELLATION and not request.read_body(schemas.Removal).dry_run:
+                self._reporter.add(CancellationReport(name, request.actor_id, since, request.node.clock.read_ms()))
             return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result), headers=NO_STORE)
 
         return FileResponder(respond, found.max_body_bytes) if found.max_body_bytes else respond
@@ -133,7 +146,7 @@ async def _pause(request: GatewayRequest, *, is_paused: bool) -> schemas.Pause:
     return {"process_id": request.name, "is_paused": is_paused}
 
 
-@route("POST", "processes/{process_id}/cancellation")
+@route("POST", _CANCELLATION)
 async def cancel_process_instances(request: GatewayRequest, body: schemas.Removal) -> schemas.Removed:
     """Cancel all instances of a process."""
     return await _remove("CancelInstances", request, body, request.name, None)

@@ -118,7 +118,7 @@ def connect_parts(
     rest = RestService(handlers, node, authorize, view.request if settings.has_view else None, is_test=settings.is_test)
     http = ViewRoutes(
         view,
-        ControlRoutes(node, resources, handlers, view.runs_connectors),
+        ControlRoutes(node, resources, handlers, view.runs_connectors, view.request if settings.has_view else None),
         node,
         verifier.read_scopes if verifier else None,
         find_archived_ends=archiver.find_archived_ends,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.interventions import InterventionReport
+from flowplane_engine.contract.cancellations import CancellationReport
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.support.times import MINUTE
@@ -44,9 +44,6 @@ _DELETE_ORPHANS: Final = f"""
 DELETE FROM interventions WHERE {_IS_UNDONE} OR done_at < ? AND iif(
     instance IS NULL, repair NOT IN (SELECT id FROM repairs), instance NOT IN (SELECT key FROM instances))"""
 # A node repeats a report that got no answer.
-_OF_TASK: Final = """
-SELECT instance, owner FROM user_tasks t WHERE key = ? AND NOT EXISTS (
-    SELECT 1 FROM interventions WHERE (instance, element, kind, done_at) = (t.instance, t.owner, ?, ?))"""
 _ADD_CANCELLED: Final = f"""
 INSERT INTO interventions SELECT NULL, key, NULL, 'cancel', ?, ended_at, NULL FROM instances
 WHERE +process_id = ? AND state = 'canceled' AND caller IS NULL AND ended_at BETWEEN ? AND ? AND NOT EXISTS (
@@ -79,14 +76,11 @@ def record_repaired(database: sqlite3.Connection, repair: int, instance: int, el
                 _add(database, instance, element, kind, actor, time, repair)
 
 
-def record_report(request: ViewRequest) -> None:
-    """Note what a node has done for a caller. The history has its commands already."""
-    database, it = request.database, request.read_body(InterventionReport)
-    if it.kind == "cancel":
-        database.execute(_ADD_CANCELLED, (it.actor_id, it.name, it.since, it.until))
-        database.execute(_TRIM, (MAX_INTERVENTIONS,))
-    elif task := database.execute(_OF_TASK, (int(it.name), it.kind, it.until)).fetchone():
-        _add(database, *task, it.kind, it.actor_id, it.until, None)
+def record_cancellation(request: ViewRequest) -> None:
+    """Note who has cancelled all of a process's instances. The history has their ends already."""
+    database, it = request.database, request.read_body(CancellationReport)
+    database.execute(_ADD_CANCELLED, (it.actor_id, it.process_id, it.since, it.until))
+    database.execute(_TRIM, (MAX_INTERVENTIONS,))
 
 
 def _add(database: sqlite3.Connection, instance: int | None, *columns: object) -> None:

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.interventions import INTERVENTION_ROUTE
+from flowplane_engine.contract.cancellations import REPORT_ROUTE
 from flowplane_engine.erasure import routes as erasures
-from flowplane_engine.queries.interventions import record_report
+from flowplane_engine.queries.interventions import record_cancellation
 from flowplane_engine.queries.searches import decisions, user_tasks
 from flowplane_engine.queries.searches import routes as searches
 from flowplane_engine.repairs import batches
@@ -24,5 +24,5 @@ REST_ROUTES: Final[dict[str, Callable[[FeatureRequest[View]], object]]] = {
     **decisions.ROUTES,
     **batches.ROUTES,
     **erasures.REST_ROUTES,
-    INTERVENTION_ROUTE: record_report,
+    REPORT_ROUTE: record_cancellation,
 }

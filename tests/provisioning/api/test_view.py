@@ -101,6 +101,8 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
     ids |= view_engine.add_monitor(end_activities=["order.shipped"])
     wait_until(lambda: read(client, f"{view}/monitors/orders/comparison")["result"])
+    needs = {"value-matches": {"value": "o-1"}, "key-samples": {"processes": process, "variable_key": "order"}}
+    samples = {"cursor": "1_1", "variable": "order", "element_id": "work", "element_key": int(key) + 1}
     document = SchemaGenerator().get_schema(public=True)
     served = {
         f"{method.upper()} {re.sub('{.*?}', '{}', path.removeprefix(DOCUMENTED))}": (path, operation)
@@ -110,7 +112,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     }
     assert {"GET overview", "POST rebuild"} < set(ROUTES) <= served.keys()
     for path, operation in (served[route] for route in ROUTES if route.startswith("GET")):
-        needed = {"key": "1"} if path.endswith("/steps") else {}
+        needed = {"key": "1"} if path.endswith("/steps") else needs.get(path.rpartition("/")[2], {})
         answer = read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **needed)
         schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
         strict = to_strict_schema(schema | {"components": document["components"]})
@@ -119,7 +121,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
         # The view knows each parameter that is documented.
         for parameter in (it for it in operation["parameters"] if it["in"] == "query"):
             kind = parameter["schema"]
-            sample = {"cursor": "1_1", "variable": "order"}.get(parameter["name"], kind.get("enum", ["1"])[0])
+            sample = samples.get(parameter["name"], kind.get("enum", ["1"])[0])
             value = "2030-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
             read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **{parameter["name"]: value})
     view_engine.delete_sources()
