@@ -93,6 +93,7 @@ SENTENCES: dict[str, str] = {
     "cluster.limits_changed": "Changed a cluster’s limits",
     "cluster.business_key_chosen": "Chose the business key of a process",
     "cluster.retention_changed": "Changed how long a cluster keeps its history",
+    "cluster.decision_tried": "Tried a decision",
     "cluster.connectors_switched": "Switched a cluster’s connectors on or off",
     "cluster.connector_secret_stored": "Saved a secret for connectors",
     "cluster.connector_secret_deleted": "Deleted a secret for connectors",

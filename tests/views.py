@@ -20,6 +20,7 @@ from embedded.http_client import wait_for
 from provisioning.backends.engine import tls
 from provisioning.models import Cluster
 from tenants import tokens
+from tests.decision_models import DECISIONS, GOLD
 from tests.factories import make_audience
 from tests.provisioning.backends.tokens import Issuer
 from tools.scratch import free_port
@@ -186,6 +187,13 @@ class ViewEngine:
         if waits:
             wait_for(lambda: self.request("GET", path).json()["state"] == "clean" or None, seconds=60, what="The log")
         return {"erasure_id": erasure_id}
+
+    def add_decision(self, decision_id="price"):
+        """Deploy a decision, and evaluate it as a client."""
+        self.command("deployments", files={"resources": ("price.dmn", DECISIONS.format(id=decision_id))})
+        body = {"decisionDefinitionId": decision_id, "variables": GOLD | {"total": 300}}
+        result = self.command("decision-definitions/evaluation", body)
+        return {"decision_key": result["decisionDefinitionKey"], "result_key": result["decisionEvaluationKey"]}
 
     def add_export(self, kind="search"):
         body = {"kind": kind, "destination": self.destination if kind == "search" else {"url": self.webhook_url}}

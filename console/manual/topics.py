@@ -37,6 +37,7 @@ TOPICS = {
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
     "docs/run/tasks.md": ("view_task", "tasks", "group"),
     "docs/run/view.md": ("view_",),
+    "docs/run/view.md#decisions": ("view_decision",),
     "docs/run/view.md#what-is-stuck": ("view_attention",),
     "docs/start/tutorial.md": ("cluster_new", "organization_new"),
 }

@@ -66,6 +66,7 @@ _MODELS = (
         also=("view_process", "view_sample", "view_pause", "view_resume", "view_cancel", "view_editor", "view_draft"),
         keywords="bpmn",
     ),
+    NavPage("Decisions", "view_decisions", _READ, also=("view_decision",), keywords="dmn"),
     NavPage("Forms", "view_forms", _READ, also=("view_form",)),
     NavPage(
         "Deployments", "view_deployments", _READ, also=("view_deploy", "view_resource"), keywords="upload versions"
@@ -83,6 +84,7 @@ _INSTANCES = (
     NavPage("Messages", "view_messages", _READ, also=("view_delete_messages", "view_publish"), section="Messages"),
     NavPage("Subscriptions", "view_subscriptions", _READ, section="Messages", keywords="signals"),
     NavPage("Timers", "view_timers", _READ),
+    NavPage("Decision results", "view_decision_results", _READ, also=("view_decision_result",)),
 )
 _TASKS = (
     NavPage("Mine", "view_tasks", Permission.TASKS_WORK, also=("view_task",), finder="Tasks"),

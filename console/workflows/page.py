@@ -22,8 +22,10 @@ from console.workflows.fingerprints import fingerprint_of
 from console.workflows.gaps import HistoryGaps
 from provisioning import selectors, workflows
 from provisioning.domain.releases import Feature, supports
+from provisioning.policy import release_refusal
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import Restarting
+from provisioning.workflows.contract import ROUTES
 from provisioning.workflows.filters import tells_errors_apart
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -101,6 +103,8 @@ class ViewPage:
             "cluster": self.cluster,
             "cluster_id": self.cluster.row.pk,
             "has_limits": supports(self.cluster.situation.release, Feature.LIMITS),
+            "links_decisions": Permission.VARIABLES_READ in self.actor.permissions
+            and release_refusal(self.cluster.situation.release, ROUTES["get_decision_result"].since, "") is None,
             "has_erasures": supports(self.cluster.situation.release, Feature.ERASURES),
             "freshness": self.freshness,
             "gaps": HistoryGaps(self.freshness),

@@ -29,6 +29,7 @@ STATES = {
         "late": ("", "Too late"),
         "unmatched": ("waits", "Not received"),
     },
+    "decision": {"evaluated": ("done", "Evaluated"), "failed": ("stops", "Failed")},
     "alert": {"open": ("waits", "Open"), "closed": ("done", "Closed")},
     "webhook": {"paused": ("waits", "Paused")},
     "export": {

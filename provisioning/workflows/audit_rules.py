@@ -98,6 +98,7 @@ RULES = {
     "create_source": Rule("cluster.source_created", of_response=_id_of("source")),
     "change_source": Rule("cluster.source_changed", _id_of("source")),
     "delete_source": Rule("cluster.source_deleted", _id_of("source")),
+    "try_decision": Rule("cluster.decision_tried", needs=_READ),
     "change_connectors": Rule("cluster.connectors_switched"),
     "store_connector_secret": Rule("cluster.connector_secret_stored"),
     "delete_connector_secret": Rule("cluster.connector_secret_deleted"),

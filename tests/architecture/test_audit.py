@@ -145,6 +145,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
         ids |= dict.fromkeys(("repair_id", "key"), str(repair.json()["id"])) | engine.add_webhook()
         engine.delete_exports()
+        if "/decisions/" in route.pattern:
+            ids |= dict.fromkeys(("decision_key", "key"), engine.add_decision()["decision_key"])
         if "export_id" in route.pattern:
             ids |= engine.add_export("events")
         if "<str:erasure_id>" in route.pattern:

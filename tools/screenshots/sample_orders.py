@@ -52,9 +52,9 @@ class SampleShop:
         self.work("issue-invoice", "billing-1", 2, failure=CARRIER_ERROR)
         self.work("notify-customer", "mail-1", 7)
 
-    def deploy(self, *models: bytes) -> None:
-        """Deploy BPMN files."""
-        self._post("deployments", files=[("resources", (f"{i}.bpmn", xml)) for i, xml in enumerate(models)])
+    def deploy(self, *models: bytes, suffix: str = "bpmn") -> None:
+        """Deploy files of one kind."""
+        self._post("deployments", files=[("resources", (f"{i}.{suffix}", xml)) for i, xml in enumerate(models)])
 
     def start(self, process_id: str, **variables: Any) -> str:
         """Start an instance and return its key."""

@@ -65,10 +65,11 @@ class EvaluationRecorder:
         result = self._encode(evaluated.result)
         recorded = RecordedDecision(decision.key, *names, decision.version, isinstance(table, Table), result)
         if isinstance(table, Table):
-            recorded.inputs = self._record_cells(table.inputs, evaluated.inputs)
+            trace = evaluated.before_failure or evaluated
+            recorded.inputs = self._record_cells(table.inputs, trace.inputs)
             recorded.rules = [
                 (self._cut(rule.id), rule.number, self._record_cells(table.outputs, values))
-                for rule, values in evaluated.matches
+                for rule, values in trace.matches
                 if self.size < MAX_RECORD_BYTES
             ]
         return recorded

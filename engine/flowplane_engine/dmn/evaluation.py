@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any
@@ -17,10 +18,11 @@ if TYPE_CHECKING:
 
 @dataclass(slots=True)
 class EvaluatedDecision(TableTrace):
-    """One decision's result. Only a table has inputs and matches."""
+    """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`."""
 
     decision: Decision
     result: Any = None
+    before_failure: TableTrace | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,9 +42,9 @@ def evaluate(decision: Decision, context: Context) -> Evaluation:
     """Evaluate a decision within the context's budget. The context's variables stay as they are."""
     given, evaluated = context.variables, dict[Any, EvaluatedDecision]()
     try:
-        for current in _in_order(decision):
+        for current in list_in_order(decision):
             evaluated[current] = found = EvaluatedDecision(current)
-            required = {name: evaluated[it].result for it in current.required for name in _names_of(it)}
+            required = {name: evaluated[it].result for it in current.required for name in list_result_names(it)}
             required |= bind_knowledge(current.knowledge, given, context)
             context.variables = {**given, **required} if required else given
             context.spend(len(given) if required else 0)
@@ -53,6 +55,10 @@ def evaluate(decision: Decision, context: Context) -> Evaluation:
             # A table may give the same large variable in every rule.
             check_size([found.result, found.inputs, *(values for _, values in found.matches)], context)
     except EvaluationError as error:
+        # The failure may be that these are too large.
+        with suppress(EvaluationError):
+            check_size([found.inputs, *(values for _, values in found.matches)], context)
+            found.before_failure = TableTrace(inputs=found.inputs, matches=found.matches)
         found.result, found.inputs, found.matches = None, [], []
         return Evaluation(list(evaluated.values()), f"The decision {current.id!r} cannot be evaluated: {error}")
     finally:
@@ -60,7 +66,8 @@ def evaluate(decision: Decision, context: Context) -> Evaluation:
     return Evaluation(list(evaluated.values()))
 
 
-def _in_order(decision: Decision) -> list[Decision]:
+def list_in_order(decision: Decision) -> list[Decision]:
+    """Return a decision after all that it requires."""
     graph, waiting = {}, [decision]
     while waiting:
         if (current := waiting.pop()) not in graph:
@@ -69,6 +76,6 @@ def _in_order(decision: Decision) -> list[Decision]:
     return list(TopologicalSorter(graph).static_order())
 
 
-def _names_of(decision: Decision) -> list[str]:
+def list_result_names(decision: Decision) -> list[str]:
     """Return the names under which other decisions read a result."""
     return [decision.id, decision.variable] if decision.variable else [decision.id]

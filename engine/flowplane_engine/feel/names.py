@@ -12,6 +12,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator
 
     from flowplane_engine.feel.expression import Expression
+    from flowplane_engine.feel.unary_tests import UnaryTests
 
 
 def find_variables(expression: Expression) -> frozenset[str]:
@@ -22,6 +23,11 @@ def find_variables(expression: Expression) -> frozenset[str]:
     if expression.is_constant or expression.error:
         return frozenset()
     return frozenset(_find_names(Parser(expression.text.lstrip()[1:]).parse(), frozenset()))
+
+
+def find_tested_variables(tests: UnaryTests) -> frozenset[str]:
+    """Return the same for a cell of a table's input column."""
+    return frozenset(_find_names(tests.list_nodes(), frozenset("?")))
 
 
 def _find_names(part: object, defined: frozenset[str]) -> Iterator[str]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from contextlib import suppress
 from enum import Enum, auto
 from typing import Any, Final, NamedTuple
@@ -83,6 +84,19 @@ class UnaryTests:
         """Advice if the text is valid but probably wrong, or ""."""
         return next((advice for pattern, advice in _MISTAKES.items() if pattern.fullmatch(self.text)), "")
 
+    def list_nodes(self) -> list[syntax.Node]:
+        """Return the syntax of the tests, unless the cell is a plain value."""
+        is_plain = self.text in ("", "-") or PLAIN_TEST.fullmatch(self.text)
+        return [] if is_plain or self.error else list(self._parse(Parser(self.text)))
+
+    def _parse(self, parser: Parser) -> Iterator[syntax.Node]:
+        self._is_negated = _is_one_negation(self.text)
+        if self._is_negated:
+            parser.advance()
+            parser.advance()
+        for _ in parser.separated(")" if self._is_negated else ""):
+            yield parser.parse_test()
+
     def _compile(self) -> None:
         if plain := PLAIN_TEST.fullmatch(self.text):
             with suppress(ValueError):
@@ -90,12 +104,7 @@ class UnaryTests:
                 self._tests.append(_Test(lambda _: value, is_literal=True, is_condition=False))
                 return
         parser = Parser(self.text)
-        self._is_negated = _is_one_negation(self.text)
-        if self._is_negated:
-            parser.advance()
-            parser.advance()
-        for _ in parser.separated(")" if self._is_negated else ""):
-            node = parser.parse_test()
+        for node in self._parse(parser):
             compiler = Compiler(self.text, {_INPUT, *self._functions})
             evaluate = compiler.compile_whole(node)
             self.is_recent |= parser.is_recent or compiler.is_recent

@@ -9,6 +9,9 @@ from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.reader import restore_process
 from flowplane_engine.contract.protocol import Command
 from flowplane_engine.contract.requests import Refused
+from flowplane_engine.dmn.evaluation import list_in_order
+from flowplane_engine.dmn.outline import list_variables
+from flowplane_engine.dmn.reader import restore_file
 from flowplane_engine.feel import Expression
 from flowplane_engine.feel.names import find_variables
 from flowplane_engine.queries.request import not_found
@@ -61,9 +64,5 @@ async def _read_decision(request: ViewRequest, decision_id: str) -> list[str]:
     for (file,) in request.database.execute(_LATEST_FILE, (decision_id,)).fetchall():
         with suppress(Refused):
             xml = await request.view.commands.fetch(Command("GET", f"/v2/decision-requirements/{file}/xml", b""))
-            root = document.parse_xml(xml)
-            texts = [*root.iterfind(".//{*}inputExpression/{*}text"), *root.iterfind("*/{*}literalExpression/{*}text")]
-            results = {it.get("id") for it in root.iterfind("{*}decision")}
-            results |= {it.get("name") for it in root.iterfind("{*}decision/{*}variable")}
-            return [name for it in texts for name in sorted(find_variables(Expression(f"={it.text or ''}")) - results)]
+            return list_variables(list_in_order(next(it for it in restore_file(xml).decisions if it.id == decision_id)))
     return []

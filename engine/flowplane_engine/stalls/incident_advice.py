@@ -43,7 +43,11 @@ _BY_MESSAGE: Final = (
         "^(?!No process with the id)",
         "Deploy a version of the called process that a call activity can start, and retry.",
     ),
-    ("no_retries", "^The cluster has no secret ", "Add the secret under Jobs, Connectors and secrets, and retry."),
+    (
+        "no_retries",
+        "^The cluster has no secret ",
+        "Add the secret under Manage, Integrations, Connectors and secrets, and retry.",
+    ),
     ("no_retries", "^The instance's data repeats the placeholder", "Remove it from the variables, and retry."),
     ("limit", "to allow as much again", "If the model is at fault, cancel the instance. Otherwise retry to continue."),
     ("limit", "^Memory is nearly full", "Cancel the instances that were stopped at a limit, and retry."),

@@ -23,6 +23,8 @@ from flowplane_engine.queries import (
     variable_names,
     waits,
 )
+from flowplane_engine.queries.decisions import results as decision_results
+from flowplane_engine.queries.decisions import versions as decision_versions
 from flowplane_engine.queries.diagram import routes as diagram
 from flowplane_engine.queries.story import routes as story
 from flowplane_engine.repairs import routes as repairs
@@ -42,6 +44,8 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     processes.route,
     diagram.route,
     resources.route,
+    decision_versions.route,
+    decision_results.route,
     instances.route,
     instance.route,
     story.route,

@@ -1,0 +1,1 @@
+"""The routes of deployed decisions, and of their results."""
