@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.story_journey import follow_story
@@ -50,3 +51,7 @@ def test_a_groups_task_is_claimed_on_a_phone(ada, cluster_id, checker):
 
 def test_an_instance_tells_its_story(ada, cluster_id, checker, tmp_path):
     follow_story(ada, cluster_id, checker, tmp_path)
+
+
+def test_tabs_and_decisions(ada, checker, cluster_id):
+    check_tabs_and_decisions(ada, checker, cluster_id)
