@@ -10,6 +10,7 @@ from examples.monitoring.carrier import deliver_parcels
 from examples.monitoring.monitors import MONITORS, set_up_monitors, set_up_source
 from examples.monitoring.view import View
 from examples.order_choreography.cli import add_kafka_argument
+from examples.order_choreography.shop import KafkaCallFailed
 from examples.order_fulfilment.cli import DEFAULT_FOLDER
 from examples.order_fulfilment.failures import SettingsInvalid, ShopError, UnknownOrder
 from examples.order_fulfilment.ledger import FILE_NAME, Ledger
@@ -33,7 +34,7 @@ def build_parser() -> argparse.ArgumentParser:
     parser = argparse.ArgumentParser(prog="python -m examples.monitoring", description=__doc__)
     subparsers = parser.add_subparsers(required=True, metavar="COMMAND")
 
-    command = subparsers.add_parser("set-up", help="create the Kafka source, and both monitors with their model")
+    command = subparsers.add_parser("set-up", help="create both monitors, and their source if Kafka runs")
     add_kafka_argument(command)
     command.add_argument("--console", default=DEMO_CONSOLE, metavar="URL", help="for the link; default: %(default)s")
     command.set_defaults(handler=_set_up)
@@ -45,10 +46,15 @@ def build_parser() -> argparse.ArgumentParser:
 
 
 def _set_up(arguments: argparse.Namespace, view: View) -> None:
-    set_up_source(view, arguments.kafka)
     set_up_monitors(view)
     names = " and ".join(f"“{monitor['name']}”" for monitor in MONITORS)
-    print(f"The cluster reads Kafka at {arguments.kafka}, and has the monitors {names}.")
+    print(f"The cluster has the monitors {names}.")
+    try:
+        set_up_source(view, arguments.kafka)
+    except KafkaCallFailed as error:
+        print(f"Only the choreographed shop needs Kafka. For that shop, run this again. {error}", file=sys.stderr)
+    else:
+        print(f"It reads Kafka at {arguments.kafka}.")
     if cluster := os.environ.get("CAMUNDA_CLUSTER_ID"):
         print(f"See them at {arguments.console.rstrip('/')}/clusters/{cluster}/view/monitors")
 

@@ -10,6 +10,7 @@ from embedded.http_client import wait_for
 from embedded.setup import CHECKOUT
 from tests.e2e.clusters import running_cluster
 from tests.kafka import starting_kafka
+from tools.scratch import free_port
 
 pytestmark = [pytest.mark.servers, pytest.mark.engine]
 
@@ -43,6 +44,10 @@ def test_both_shops_are_monitored_on_one_page(stack, kafka, tmp_path):
             assert done.returncode == 0, done.stdout + done.stderr
             return done.stdout
 
+        run("monitoring", "set-up", "--kafka", f"localhost:{free_port()}")
+        assert (
+            len(customer.api("GET", f"/clusters/{cluster.variables['CAMUNDA_CLUSTER_ID']}/view/monitors")["items"]) == 2
+        )
         address = kafka()
         link = run("monitoring", "set-up", "--kafka", address, "--console", stack.public_url).split()[-1]
         run("order_fulfilment", "run")
