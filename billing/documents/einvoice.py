@@ -7,6 +7,7 @@ from typing import Any
 from billing.documents.download import XML, Download
 from billing.documents.wording import (
     TAX_NOTES,
+    describe_allocation,
     describe_payment_terms,
     describe_rule,
     describe_shares,
@@ -26,7 +27,7 @@ _Terms = dict[str, Any]
 _MAX_DECIMALS = 2
 _TYPE_CODES = {InvoiceKind.INVOICE: "380", InvoiceKind.CREDIT_NOTE: "381"}
 _EXEMPTION_CODES = {TaxCategory.REVERSE_CHARGE: "VATEX-EU-AE", TaxCategory.OUT_OF_SCOPE: "VATEX-EU-O"}
-# The code for a bank transfer would let a buyer's software pay what a card or an allocation settles.
+# The code for a bank transfer would let a buyer's software pay what a card settles.
 _UNDEFINED_MEANS = "1"
 # UN/ECE recommendation 20 has no code for a GiB-hour, so the line's description names that unit.
 _HOUR, _PIECE = "HUR", "C62"
@@ -115,6 +116,8 @@ def _describe_payment(invoice: Invoice, seller: Party) -> _Terms:
     if credited := invoice.credits:
         preceding = {"BT-25": credited.number, "BT-26": credited.issued_on}
         return {"BG-3": [preceding], "BT-20": f"This credit note reduces invoice {credited.number}."}
+    if allocation := describe_allocation(invoice):
+        return {"BT-20": allocation}
     terms = describe_payment_terms(invoice)
     transfer = {"BT-20": terms, "BT-81": _UNDEFINED_MEANS, "BT-84": seller.iban} if terms else {}
     return {"BT-9": invoice.due_on, "BT-83": invoice.number, **transfer}

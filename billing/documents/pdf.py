@@ -18,6 +18,7 @@ from billing.documents.download import PDF, Download
 from billing.documents.einvoice import explain_missing_xml, write_xml
 from billing.documents.wording import (
     TAX_NOTES,
+    describe_allocation,
     describe_payment_terms,
     describe_rule,
     describe_shares,
@@ -85,6 +86,7 @@ def _describe_invoice(invoice: Invoice, created_at: datetime) -> dict[str, Any]:
         "price_books": sorted({line.price_book for line in lines} - {""}),
         "tax_rule": TaxRule(category, invoice.tax_percent) if category is TaxCategory.STANDARD else None,
         "tax_note": TAX_NOTES[category],
+        "allocation": describe_allocation(invoice),
         "payment_terms": describe_payment_terms(invoice),
         "iban": iban.format(seller.iban),
         **{name: format_money(amount, invoice.currency) for name, amount in amounts.items()},

@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import UTC, date, timedelta
 
-from billing.enums import Meter, TaxCategory
-from billing.models import Invoice, InvoiceLine
+from billing.enums import Meter, PaymentMethod, TaxCategory
+from billing.models import Invoice, InvoiceLine, Receivable
 from billing.pricing.descriptions import describe_quantity, describe_tier
 from billing.pricing.money import format_money
+from billing.providers import has_provider
 
 TAX_NOTES = {
     TaxCategory.STANDARD: "",
@@ -31,13 +32,24 @@ def name_file(invoice: Invoice, suffix: str) -> str:
     return f"{invoice.number or f'draft-{invoice.period}'}.{suffix}"
 
 
+def describe_allocation(invoice: Invoice) -> str:
+    """Say that an invoice needs no payment, or nothing. A new one says what it will say once it is taken in."""
+    if not (invoice.due_on and invoice.total):
+        return ""
+    if Receivable.objects.filter(invoice=invoice).exists():
+        is_allocated = invoice.payments.filter(method=PaymentMethod.ALLOCATION).exists()
+    else:
+        is_allocated = not has_provider()
+    return "This invoice is allocated to your cost centre. There is nothing to pay." if is_allocated else ""
+
+
 def describe_payment_terms(invoice: Invoice) -> str:
     """Return how to pay by transfer, or nothing. The words must stay true however the invoice is settled later."""
     if not (invoice.due_on and invoice.total and invoice.seller["iban"]):
         return ""
     return (
-        "Transfer nothing if this invoice is charged to your card or allocated to a cost centre, as its mail tells "
-        f"you. Otherwise, pay by {invoice.due_on.day} {invoice.due_on:%B %Y}, with the reference {invoice.number}."
+        "Transfer nothing if this invoice is charged to your card, as its mail tells you. "
+        f"Otherwise, pay by {invoice.due_on.day} {invoice.due_on:%B %Y}, with the reference {invoice.number}."
     )
 
 

@@ -1,5 +1,6 @@
 """Invoices as PDF and XML."""
 
+import re
 import socket
 from datetime import timedelta
 from io import BytesIO
@@ -11,9 +12,10 @@ from pypdf import PdfReader, PdfWriter
 from billing.documents.einvoice import write_xml
 from billing.documents.pdf import convert_html, write_pdf
 from billing.errors import NoElectronicInvoice, PdfUnavailable
-from billing.models import BillingAccount, Resource, Seller
+from billing.models import BillingAccount, Receivable, Resource, Seller
 from billing.pricing.money import format_money
 from billing.services.corrections import add_adjustment, issue_credit_note
+from billing.services.receivables import take_in_invoices
 from tenants.actor import SYSTEM
 from tests.billing import mustang
 from tests.billing.invoice_rows import make_draft, make_invoice
@@ -37,14 +39,21 @@ GERMAN_SELLER = {
 ODD_NAME = '<img src="x"> & Ψ Я مرحبا 注文 ไทย 🚀'
 
 
-def bill(currency="EUR", **details):
+def leave_open(invoice):
+    """Take it in as an installation with a payment provider does."""
+    Receivable.objects.create(organization_id=invoice.organization_id, invoice=invoice)
+    return invoice
+
+
+def bill(currency="EUR", *, is_allocated=False, **details):
     """Return the final invoice of a new organization, with a fee, a free tier, a discount and a credit."""
     organization = make_organization()
     backdate(organization)
     BillingAccount.objects.create(organization=organization, currency=currency, **details)
     make_span(make_resource(organization, ODD_NAME), NOVEMBER.since, NOVEMBER.since + timedelta(seconds=100_001))
     add_adjustment(actor=SYSTEM, organization_id=organization.pk, amount=-501, reason="Outage", now=NOVEMBER.since)
-    return make_invoice(organization)
+    invoice = make_invoice(organization)
+    return invoice if is_allocated else leave_open(invoice)
 
 
 @pytest.fixture
@@ -74,7 +83,7 @@ def remove_colour_profile(pdf):
 
 @pytest.mark.servers
 def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp_path):
-    internal = bill(country="NL")
+    internal = bill(country="NL", is_allocated=True)
     Seller.objects.create(**GERMAN_SELLER)
     domestic = bill(legal_name=ODD_NAME, street="Eichenweg 7", city="Hamburg", country="DE", reference="PO 4711")
     pdfs = {
@@ -116,7 +125,7 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
 @pytest.mark.product
 def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, browser, bearer):
     seller = Seller.objects.create(**GERMAN_SELLER)
-    invoice = make_invoice(alice.organization)
+    invoice = leave_open(make_invoice(alice.organization))
     first = browser(alice).get(f"/invoices/{invoice.pk}/pdf")
     seller.delete()
     Resource.objects.update(name="renamed")
@@ -194,3 +203,13 @@ def test_writing_xml_opens_no_connection(price_books, monkeypatch):
     monkeypatch.setattr(socket.socket, "connect", refuse)
     write_xml(invoice)
     assert addresses == []
+
+
+def test_an_allocated_invoice_asks_for_no_payment(alice, monkeypatch):
+    Seller.objects.create(**GERMAN_SELLER)
+    invoice = make_invoice(alice.organization)
+    monkeypatch.setattr("billing.documents.pdf.convert_html", lambda html, xml, _: html + xml)
+    sources = write_pdf(invoice).content
+    assert (sources.count("There is nothing to pay."), re.findall(">Due<|DueDate|IBAN", sources)) == (2, [])
+    take_in_invoices(now=invoice.review_until)
+    assert write_pdf(invoice).content == sources
