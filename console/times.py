@@ -16,8 +16,12 @@ _CLOCK = re.compile(
 )
 _OFFSET = re.compile(r"(?:utc|gmt)? ?(?P<sign>[+-])(?P<hours>[01]?\d)(?::?(?P<minutes>[0-5]\d))?")
 _WEEKDAY = re.compile(r"^(?:mon|tue|wed|thu|fri|sat|sun)[a-z]* (?=.)")
-# 03/04/2026 is missing on purpose: it is March in one country and April in another.
-_DATES = ("%Y-%m-%d", "%Y/%m/%d", "%d.%m.%Y", "%d %b %Y", "%d %B %Y", "%b %d %Y", "%B %d %Y")
+_DATES = (
+    *("%Y-%m-%d", "%Y/%m/%d", "%Y.%m.%d", "%d.%m.%Y", "%d. %m. %Y", "%d.%m.%y"),
+    *("%d %b %Y", "%d %B %Y", "%d. %b %Y", "%d. %B %Y", "%d-%b-%Y", "%b %d %Y", "%B %d %Y"),
+    # 03/04/2026 is March in one country and April in another, while 12/27/2026 has only one reading.
+    *("%m/%d/%Y", "%d/%m/%Y", "%m-%d-%Y", "%d-%m-%Y", "%m/%d %Y", "%d/%m %Y", "%m/%d/%y", "%d/%m/%y", "%y/%m/%d"),
+)
 _DAYS_BACK = {"today": 0, "yesterday": 1}
 _YEARS = range(2000, 3000)
 
@@ -153,7 +157,11 @@ def _read_date(words: str, today: date) -> date | None:
 
 
 def _match_date(words: str) -> date | None:
+    days = set()
     for pattern in _DATES:
         with suppress(ValueError):
-            return datetime.strptime(words, pattern).replace(tzinfo=UTC).date()
-    return None
+            days.add(datetime.strptime(words, pattern).replace(tzinfo=UTC).date())
+    if len(days) > 1:
+        readings = " or ".join(f"{day.day} {day:%b %Y}" for day in sorted(days))
+        raise UnreadableTime(f"This date could be {readings}. Enter it in one of these forms.")
+    return next(iter(days), None)

@@ -46,13 +46,17 @@ def format_money(amount: int, currency: str) -> str:
     return format_currency(to_decimal(amount, currency), currency, pattern, locale="en", currency_digits=False)
 
 
-def parse_money(text: str, currency: str) -> int:
-    """Read an amount without a sign as people type it, such as `€1,234.50` or `1 234,5`. Raises `InvalidRequest`."""
+def parse_money(text: str, currency: str, *, may_be_price: bool = True) -> int:
+    """Read an amount without a sign as people type it, such as `€1,234.50` or `1 234,5`. Raises `InvalidRequest`.
+
+    In a price, `1.234` may be meant as parts of a cent. In a budget, it can only be thousands.
+    """
     decimals, number = count_decimals(currency), _strip_currency(text, currency)
     fraction = rf"(?:(?P<point>[.,])(?P<minor>[0-9]{{1,{decimals}}}))?" if decimals else ""
     found = re.fullmatch(f"(?P<whole>{_WHOLE})?{fraction}", number)
     parts = found.groupdict("") if found and number else {}
-    if not parts or parts["group"] == parts.get("point") != "" or _is_ambiguous(number, decimals):
+    is_unclear = (may_be_price or decimals >= _GROUP_DIGITS) and _is_ambiguous(number, decimals)
+    if not parts or parts["group"] == parts.get("point") != "" or is_unclear:
         raise InvalidRequest(
             f"Enter an amount of {currency} such as {to_decimal(123450, currency)}: without a plus or minus, and with "
             f"at most {count_decimals(currency)} decimals."

@@ -54,7 +54,7 @@ class BudgetForm(forms.Form):
     def clean_amount(self) -> int:
         """Return the minor units."""
         try:
-            return parse_money(self.cleaned_data["amount"], self._currency)
+            return parse_money(self.cleaned_data["amount"], self._currency, may_be_price=False)
         except InvalidRequest as error:
             raise forms.ValidationError(error.message) from error
 

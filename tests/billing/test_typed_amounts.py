@@ -5,6 +5,7 @@ from iso4217 import Currency
 
 from billing.pricing.money import format_money, parse_money
 from common.errors import InvalidRequest
+from console.billing.budget_form import BudgetForm
 
 
 @pytest.mark.parametrize(
@@ -49,3 +50,9 @@ def test_what_a_page_shows_can_be_pasted_in_every_currency():
     for code in {currency.code for currency in Currency if currency.exponent is not None}:
         for amount in (5, 1250, 123_456_789):
             assert parse_money(format_money(amount, code), code) == amount
+
+
+def test_a_budget_takes_either_separator_of_thousands():
+    for text in ("1.234", "1,234"):
+        form = BudgetForm({"amount": text}, rules=None, currency="EUR", time_zone="UTC")
+        assert ("amount" in form.errors, form.cleaned_data["amount"]) == (False, 123_400)
