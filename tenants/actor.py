@@ -8,7 +8,7 @@ from uuid import UUID
 
 from common.errors import NotPermitted
 from tenants.errors import BeingClosed, OrganizationSuspended
-from tenants.roles import API_SCOPES, KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, OperatorRole, Permission
+from tenants.roles import API_SCOPES, KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, PERMISSIONS, OperatorRole, Permission
 
 
 class PrincipalKind(StrEnum):
@@ -75,10 +75,12 @@ class Actor:
         if self.kind is PrincipalKind.OPERATOR:
             return f"An operator’s access to an organization does not include “{permission}”."
         if self.kind is not PrincipalKind.CREDENTIAL:
-            return (
-                f"Your role in this organization does not include “{permission}”. "
-                "Ask an owner or admin of the organization for it."
+            *others, last = (
+                role.replace("_", " ").capitalize() for role in PERMISSIONS if permission in PERMISSIONS[role]
             )
+            if not others:
+                return "Only the organization’s owner can do this."
+            return f"This needs the role {', '.join(others)} or {last}. Ask an owner or admin of the organization."
         if permission in API_SCOPES:
             return f"This token lacks the scope “{permission}”. Request it with an API credential that has this scope."
         return f"This requires “{permission}”, which no API credential can have. Use the console instead."

@@ -14,7 +14,7 @@ from tenants.roles import Permission
 def test_a_missing_permission_is_named() -> None:
     actor = Actor(PrincipalKind.PERSON, "1", "a@example.com", uuid4(), frozenset({Permission.CLUSTERS_READ}))
     actor.require(Permission.CLUSTERS_READ)
-    with pytest.raises(NotPermitted, match="does not include “clusters:write”") as raised:
+    with pytest.raises(NotPermitted, match="needs the role Owner, Admin or Developer") as raised:
         actor.require(Permission.CLUSTERS_WRITE)
     assert raised.value.details == {"permission": "clusters:write"}
 

@@ -63,7 +63,7 @@ def test_a_developer_can_neither_see_nor_pay(stripe, bob, browser):
     assert client.get(page("billing_payment")).status_code == 403
     assert client.post(page("billing_card")).status_code == 403
     client.post(page("billing_pay"))
-    assert "billing:write" in text_of(client, page("clusters"))
+    assert "needs the role Owner, Admin or Billing" in text_of(client, page("clusters"))
     assert stripe.requests == []
 
 

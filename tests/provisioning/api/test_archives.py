@@ -430,7 +430,7 @@ def test_only_an_admin_lowers_the_days(api: Api, acorn: Organization, archived: 
     for query in ("?dry_run=true", ""):
         refused = patch(developer, archived, query, archive_days=days, name="renamed")
         assert refused.status_code == 403
-        assert "clusters:delete" in refused.json()["detail"]
+        assert refused.json()["permission"] == "clusters:delete"
     assert (reloaded(archived).archive_days, reloaded(archived).name) == (7, archived.name)
     assert patch(api(make_person(acorn, role=Role.ADMIN)), archived, archive_days=days).status_code == 202
 
