@@ -38,7 +38,10 @@ _view_requests: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionar
 # A download holds one of those threads for as long as its client reads. Further ones wait here.
 _downloads = asyncio.Semaphore(3)
 _STALLED_SECONDS = 60
-_DOWNLOAD_PATHS = ("/view/download", "/organization/export", "/accounts/export", "/current/export", "/me/export")
+_DOWNLOAD_PATHS = (
+    *("/view/download", "/view/instances.csv", "/audit-events.csv"),
+    *("/organization/export", "/accounts/export", "/current/export", "/me/export"),
+)
 
 
 async def application(scope: Scope, receive: ASGIReceiveCallable, send: ASGISendCallable) -> None:

@@ -156,11 +156,14 @@ _COUNTS = {
 
 # Titles for the audit keys whose stored spelling differs from the name that users know.
 _AUDIT_FIELDS = _FIELDS | {
-    "access_epoch": "Token version",
-    "data_epoch": "Timeline",
+    "access_epoch": "Access tokens",
+    "data_epoch": "Data",
+    "data_source": "From the backup",
+    "lifecycle": "State",
     "hold": "Pause reason",
 }
 
+_Names = Mapping[str, Mapping[str, str]]
 _EMPTY: tuple[object, ...] = (None, "", [])
 
 ROLE_DESCRIPTIONS = {
@@ -240,25 +243,33 @@ def operation_title(operation: OperationDetail) -> str:
     )
 
 
-def changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
+def changes_of(changes: Mapping[str, Sequence[Any]], names: _Names | None = None) -> list[tuple[str, str]]:
     """Return the title and "before → after" of each changed cluster field."""
-    changes = _with_readable_time(changes)
+    changes = _make_readable(changes, names)
     return [(title, _before_and_after(*changes[name])) for name, title in _FIELDS.items() if name in changes]
 
 
-def audited_changes_of(changes: Mapping[str, Sequence[Any]]) -> list[tuple[str, str]]:
+def audited_changes_of(changes: Mapping[str, Sequence[Any]], names: _Names | None = None) -> list[tuple[str, str]]:
     """Return the title and "before → after" of each audit event field that had or has a value."""
     return [
         (_AUDIT_FIELDS.get(name) or name.removeprefix("is_").replace("_", " ").capitalize(), _before_and_after(*pair))
-        for name, pair in _with_readable_time(changes).items()
+        for name, pair in _make_readable(changes, names).items()
         if any(value not in _EMPTY for value in pair)
     ]
 
 
-def _with_readable_time(changes: Mapping[str, Sequence[Any]]) -> Mapping[str, Sequence[Any]]:
-    if "as_of" not in changes:
-        return changes
-    return {**changes, "as_of": [text and format_time(datetime.fromisoformat(text)) for text in changes["as_of"]]}
+def _make_readable(changes: Mapping[str, Sequence[Any]], names: _Names | None) -> Mapping[str, Sequence[Any]]:
+    """Replace slugs by names, and counters by what their change means."""
+    known: _Names = {"stage": STAGE_LABELS, "role": {it.value: label_for(it).text for it in Role}, **(names or {})}
+    readable = {key: [known.get(key, {}).get(str(it), it) for it in pair] for key, pair in changes.items()}
+    for key in changes.keys() & {"as_of", "delete_after"}:
+        readable[key] = [text and format_time(datetime.fromisoformat(text)) for text in changes[key]]
+    if "access_epoch" in changes:
+        readable["access_epoch"] = [None, "revoked"]
+    if "data_epoch" in changes:
+        before, after = (int(number or 0) for number in changes["data_epoch"])
+        readable["data_epoch"] = [None, "rolled back" if after < before else "restored"]
+    return readable
 
 
 def figures_of(counts: Any) -> list[tuple[str, str]]:

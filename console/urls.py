@@ -53,6 +53,7 @@ urlpatterns = [
     path("clusters/new/plan", clusters.cluster_preview, name="cluster_preview"),
     path(_CLUSTER, clusters.cluster_page, name="cluster"),
     path(f"{_CLUSTER}/live", clusters.cluster_live, name="cluster_live"),
+    path("cluster-costs", clusters.costs, name="cluster_costs"),
     path(f"{_CLUSTER}/nodes", clusters.cluster_nodes, name="cluster_nodes"),
     path(f"{_CLUSTER}/size", clusters.cluster_size, name="cluster_size"),
     path(f"{_CLUSTER}/operations", operations.operation_list, name="cluster_operations"),
@@ -140,4 +141,5 @@ urlpatterns = [
     path("groups/<uuid:group_id>/delete", groups.group_delete, name="group_delete"),
     path("tasks", task_home, name="tasks"),
     path("audit", organization.audit, name="audit"),
+    path("audit-events.csv", organization.audit_csv, name="audit_csv"),
 ]

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
+from itertools import islice
 from typing import cast
 
 from django.http import HttpResponse, StreamingHttpResponse
 from django.utils.http import content_disposition_header
 
+from billing.documents.exports import format_csv
+
 PDF = "application/pdf"
 XML = "application/xml"
 CSV = "text/csv"
 ZIP = "application/zip"
+_CHUNK_ROWS = 200
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,10 +33,27 @@ class Download:
 
 
 def zip_response(name: str, chunks: Iterator[bytes]) -> HttpResponse:
-    """Return a ZIP file that is written while it is sent. The decorators of views touch only its headers."""
+    """Return a ZIP file that is written while it is sent."""
+    return _stream(f"{name}.zip", ZIP, chunks)
+
+
+def csv_response(name: str, columns: Sequence[str], rows: Iterator[Sequence[str]]) -> HttpResponse:
+    """Return a table that is written while it is sent."""
+
+    def write() -> Iterator[bytes]:
+        # Excel reads UTF-8 only after a byte order mark.
+        yield format_csv(columns, ()).encode("utf-8-sig")
+        while chunk := [dict(zip(columns, row, strict=True)) for row in islice(rows, _CHUNK_ROWS)]:
+            yield format_csv(columns, chunk, has_header=False).encode(errors="replace")
+
+    return _stream(f"{name}.csv", f"{CSV}; charset=utf-8", write())
+
+
+def _stream(name: str, media_type: str, chunks: Iterator[bytes]) -> HttpResponse:
+    """The decorators of views touch only the headers, so this passes for a plain response."""
     # Without the last header, nginx would keep a part of it on its disk.
-    headers = _headers_for(f"{name}.zip") | {"X-Accel-Buffering": "no"}
-    return cast(HttpResponse, StreamingHttpResponse(chunks, content_type=ZIP, headers=headers))
+    headers = _headers_for(name) | {"X-Accel-Buffering": "no"}
+    return cast(HttpResponse, StreamingHttpResponse(chunks, content_type=media_type, headers=headers))
 
 
 def _headers_for(name: str) -> dict[str, str]:

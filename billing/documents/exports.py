@@ -58,11 +58,12 @@ class ExportedMonth:
                 )
 
 
-def format_csv(columns: Sequence[str], rows: Iterable[Mapping[str, Cell]]) -> str:
+def format_csv(columns: Sequence[str], rows: Iterable[Mapping[str, Cell]], *, has_header: bool = True) -> str:
     """Return a table by RFC 4180. An apostrophe keeps text that people chose from running as a formula."""
     text = StringIO()
     table = csv.DictWriter(text, columns)
-    table.writeheader()
+    if has_header:
+        table.writeheader()
     table.writerows({column: _format_cell(cell) for column, cell in row.items()} for row in rows)
     return text.getvalue()
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from decimal import Decimal
 
@@ -72,7 +73,7 @@ class PriceRule:
     text: str
 
 
-def describe_prices(prices: PriceList, currency: str) -> list[PriceRule]:
+def describe_prices(prices: PriceList, currency: str, size_names: Mapping[str, str] | None = None) -> list[PriceRule]:
     """Return a price list's rows in the order of the meters. Sizes rise in price, and any other size comes last."""
 
     def rank(key: tuple[Meter, str]) -> tuple[int, bool, float, str]:
@@ -83,7 +84,8 @@ def describe_prices(prices: PriceList, currency: str) -> list[PriceRule]:
     rules = []
     for meter, size in sorted(prices.tiers, key=rank):
         tiers = prices.tiers[meter, size]
-        title = f"{METER_TITLES[meter]}, {size or 'any other size'}" if meter in sized else METER_TITLES[meter]
+        name = (size_names or {}).get(size, size) or "any other size"
+        title = f"{METER_TITLES[meter]}, {name}" if meter in sized else METER_TITLES[meter]
         rules.append(PriceRule(meter, size, tiers, title, describe_tiers(meter, tiers, currency)))
     return rules
 

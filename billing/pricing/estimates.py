@@ -9,7 +9,7 @@ from uuid import UUID
 from billing.enums import Meter
 from billing.pricing.descriptions import PriceRule, describe_coupon, describe_prices
 from billing.pricing.periods import Period
-from billing.pricing.rating import PriceList, Terms, rate
+from billing.pricing.rating import Charge, PriceList, Terms, rate
 from billing.pricing.usage import Usage
 
 # The average month, so that a price does not depend on the month in which it is shown.
@@ -25,13 +25,14 @@ class Footprint:
     disk_mib: int
     is_running: bool = True
     count: int = 1
+    resource_id: UUID = _ANY_RESOURCE
 
     def use_for_a_month(self) -> Iterator[Usage]:
         """Yield the usage of an average month."""
         seconds = MONTH_HOURS * 3600 * self.count
-        yield Usage(_ANY_RESOURCE, Meter.STORAGE, "", seconds * self.disk_mib)
+        yield Usage(self.resource_id, Meter.STORAGE, "", seconds * self.disk_mib)
         if self.is_running:
-            yield Usage(_ANY_RESOURCE, Meter.RUNNING_TIME, self.size, seconds)
+            yield Usage(self.resource_id, Meter.RUNNING_TIME, self.size, seconds)
 
 
 @dataclass(frozen=True, slots=True)
@@ -48,6 +49,12 @@ class CurrentPrices:
         return describe_prices(self.prices, self.currency)
 
     @property
+    def has_only_allowances(self) -> bool:
+        """Whether the plan costs nothing by itself and includes some use, so that people may take all for free."""
+        has_allowance = any(len(tiers) > 1 and not tiers[0].price for tiers in self.prices.tiers.values())
+        return has_allowance and not (self.prices.monthly_fee or self.prices.commitment)
+
+    @property
     def coupon_benefit(self) -> str:
         """What the coupon gives, if there is one."""
         coupon = self.terms.coupon
@@ -61,7 +68,11 @@ class CurrentPrices:
         return self._rate_month([*others, footprint]) - self._rate_month(others) if footprint else 0
 
     def _rate_month(self, footprints: Sequence[Footprint]) -> int:
+        return sum(charge.amount for charge in self.list_charges(footprints))
+
+    def list_charges(self, footprints: Sequence[Footprint]) -> list[Charge]:
+        """Return the charges for an average month of these resources."""
         period = Period.at(self.terms.since)
         terms = Terms(period.since, period.until, self.terms.plan_name, replace(self.prices, commitment=0))
         usage = [used for footprint in footprints for used in footprint.use_for_a_month()]
-        return sum(charge.amount for charge in rate(terms, usage, until=period.until))
+        return list(rate(terms, usage, until=period.until))

@@ -10,9 +10,11 @@ from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods
 
+from billing.pricing.descriptions import describe_prices
 from billing.selectors.prices import current_prices
 from billing.services.coupons import redeem_coupon
 from console.views.common import call_service, organization_page, status_of
+from provisioning.selectors.names import load_display_names
 from tenants.actor import Actor
 from tenants.roles import Permission
 
@@ -36,5 +38,11 @@ def prices(request: HttpRequest, actor: Actor) -> HttpResponse:
             messages.success(request, "The coupon applies from now on.")
             return redirect("console:billing_prices")
     current = current_prices(actor)
-    context = {"current": current, "form": form, "may_redeem": Permission.BILLING_WRITE in actor.permissions}
+    rules = describe_prices(current.prices, current.currency, load_display_names()["plan_type"]) if current else []
+    context = {
+        "current": current,
+        "rules": rules,
+        "form": form,
+        "may_redeem": Permission.BILLING_WRITE in actor.permissions,
+    }
     return render(request, "console/billing/prices.html", context, status=status_of(form))

@@ -14,6 +14,7 @@ from console.labels import (
     STAGE_LABELS,
 )
 from provisioning import policy
+from provisioning.domain.enums import Stage
 from provisioning.domain.releases import Feature, supports, version_order
 from provisioning.domain.spec import ClusterRequest
 from provisioning.selectors import BackupDetail, PointInTime, downgrades_of, revives_erased_data
@@ -84,6 +85,8 @@ class ClusterForm(forms.Form):
             release,
             data["from_backup"],
             labels=(label,) if label else (),
+            is_protected=data["stage"] == Stage.PROD,
+            alerts_creator=data["stage"] == Stage.PROD,
         )
 
     @property

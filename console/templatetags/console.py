@@ -44,6 +44,7 @@ from provisioning.errors import TimeNotRestorable
 from provisioning.policy import Change
 from provisioning.selectors import ClusterDetail, OperationDetail
 from provisioning.selectors.costs import SizeOffer, SizeOffers
+from provisioning.selectors.names import load_display_names
 from tenants.actor import Actor
 
 register = template.Library()
@@ -129,7 +130,7 @@ def stage_label(stage: str) -> str:
 @register.filter
 def changed(operation: OperationDetail) -> list[tuple[str, str]]:
     """Return the title and "before → after" of each cluster field that an operation changed."""
-    return [] if operation.drill_of else changes_of(operation.changes)
+    return [] if operation.drill_of else changes_of(operation.changes, load_display_names())
 
 
 @register.filter

@@ -5,16 +5,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from datetime import UTC, datetime
 from typing import Any
+from uuid import UUID
 
 from django import template
+from django.urls import reverse
 from django.utils import timezone
 from django.utils.html import format_html
 from django.utils.safestring import SafeString
 
 from console.labels import format_duration
 from console.times import format_time
-from console.workflows import words
-from console.workflows.plots import plot_dots
+from console.workflows import error_texts, words
+from console.workflows.plots import plot_hours
 
 register = template.Library()
 register.filter(words.count_of)
@@ -22,7 +24,9 @@ register.filter(words.instance_state)
 register.filter(words.missing_variable)
 register.filter(words.token_mark)
 register.filter(words.token_reason)
-register.simple_tag(plot_dots)
+register.filter(error_texts.headline)
+register.simple_tag(error_texts.trace)
+register.simple_tag(plot_hours)
 
 
 @register.filter
@@ -74,6 +78,12 @@ def repair_title(kind: str) -> str:
 def view_state(kind: str, state: str) -> SafeString:
     """Render the mark and the word of a state. One that a later engine has added is shown as it is."""
     return format_html('<span class="state {}">{}</span>', *words.STATES[kind].get(state, ("", state)))
+
+
+@register.simple_tag
+def csv_url(cluster_id: UUID, wanted: dict[str, Any]) -> str:
+    """Return the address of the file with all instances that match a filter."""
+    return reverse("console:view_instances_csv", args=[cluster_id], query=wanted)
 
 
 @register.simple_tag

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -14,7 +14,8 @@ from django.shortcuts import redirect, render
 from django.urls import reverse
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from common.errors import NotFound
+from billing.selectors.prices import may_see_prices
+from common.errors import InvalidRequest, NotFound
 from console import buttons
 from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
 from console.labels import condition_rows
@@ -33,6 +34,7 @@ from provisioning import policy, selectors, services
 from provisioning.conditions import code_of
 from provisioning.domain.enums import OperationKind, StepKind, StepState
 from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime, topology
+from provisioning.selectors.costs import cluster_costs
 from provisioning.selectors.quota import cluster_quota
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -59,12 +61,26 @@ def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
         "clusters": clusters.items,
         "next_cursor": clusters.next_cursor,
         "should_poll": should_poll,
+        "shows_workflows": Permission.WORKFLOWS_READ in actor.permissions,
+        "costs_url": _costs_url(actor, clusters.items),
         "regions": [region for _, region in sorted(regions.items())],
     }
     context["operations"] = selectors.operations_of(actor, parse_page("5", "")).items
     if "rows" in request.GET:
         return render(request, "console/parts/cluster_rows.html", context)
     return render(request, "console/clusters.html", context | {"quota": cluster_quota(actor)})
+
+
+@require_GET
+@organization_page
+def costs(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Render the cost of the clusters that a page shows. Rating takes a dozen statements, so pages load this later."""
+    try:
+        wanted = [UUID(text) for text in request.GET.getlist("of")]
+    except ValueError as error:
+        raise InvalidRequest("The address has a cluster ID that is not valid.") from error
+    found = cluster_costs(actor)
+    return render(request, "console/parts/cluster_costs.html", {"costs": {key: found.get(key) for key in wanted}})
 
 
 @require_http_methods(["GET", "POST"])
@@ -203,6 +219,11 @@ def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
     return render(request, "console/cluster_delete.html", context, status=status_of(form))
 
 
+def _costs_url(actor: Actor, clusters: Sequence[ClusterDetail]) -> str:
+    query: dict[str, Any] = {"organization": actor.organization, "of": [detail.row.pk for detail in clusters]}
+    return reverse("console:cluster_costs", query=query) if may_see_prices(actor) else ""
+
+
 def _source_backup(request: HttpRequest, actor: Actor) -> BackupDetail | None:
     """Return the backup to create the cluster from, given in the query string or the submitted form."""
     backup_id = request.POST.get("from_backup") or request.GET.get("from_backup")
@@ -253,6 +274,7 @@ def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
         "cluster": detail,
         "conditions": condition_rows(detail.conditions, already_shown=_shown_messages(detail, operation)),
         "nodes": node_table(detail),
+        "costs_url": _costs_url(actor, [detail]),
         "operation": operation,
         "history": [entry for entry in history if entry is not operation],
         "poll_seconds": poll_seconds(operation),

@@ -17,6 +17,8 @@ from console.forms import InvitationForm, OrganizationForm, RoleForm
 from console.labels import ROLE_DESCRIPTIONS, label_for
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning.selectors.audit_targets import audited_clusters
+from provisioning.selectors.names import load_display_names
+from provisioning.services.audit_download import download_audit_trail
 from tenants import selectors, services
 from tenants.actor import Actor
 from tenants.paging import parse_page
@@ -144,7 +146,15 @@ def audit(request: HttpRequest, actor: Actor) -> HttpResponse:
     events = selectors.audit_events_of(actor, parse_page("50", request.GET.get("cursor", "")))
     clusters = audited_clusters(actor, events.items)
     rows = [(event, clusters.get(event.target_id)) for event in events.items]
-    return render(request, "console/audit.html", {"events": rows, "next_cursor": events.next_cursor})
+    context = {"events": rows, "next_cursor": events.next_cursor, "names": load_display_names()}
+    return render(request, "console/audit.html", context)
+
+
+@require_GET
+@organization_page
+def audit_csv(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Send the whole audit trail."""
+    return download_audit_trail(actor)
 
 
 def _member(actor: Actor, membership_id: UUID) -> Any:

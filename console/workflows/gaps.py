@@ -9,7 +9,6 @@ from typing import Any
 
 from django.utils import timezone
 
-_MINUTE = timedelta(minutes=1)
 _HOUR = timedelta(hours=1)
 # Lists reach back this far by default.
 _RECENT = timedelta(days=7)
@@ -36,20 +35,13 @@ class HistoryGaps:
         """Return whether the true time may be earlier. What happened in a gap has the time of the gap's end."""
         return moment is not None and any(since < moment <= until for since, until in self._periods)
 
-    def find_minutes(self, first_at: datetime, count: int) -> list[int]:
-        """Return the indexes of the minutes whose starts are not all known."""
-        return self._find_slots(first_at, _MINUTE, count)
-
-    def find_levels(self, first_at: datetime, count: int) -> list[int]:
-        """Return the indexes of the minutes whose open counts are unknown. The view counts back from the present."""
-        return list(range(max(self.find_minutes(first_at, count), default=0)))
-
     @cached_property
     def hours(self) -> list[int]:
         """The indexes of the last 24 hours whose starts are not all known."""
-        return self._find_slots(self._as_of.replace(minute=0, second=0, microsecond=0) - 23 * _HOUR, _HOUR, 24)
+        return self.find_slots(self._as_of.replace(minute=0, second=0, microsecond=0) - 23 * _HOUR, _HOUR, 24)
 
-    def _find_slots(self, first_at: datetime, length: timedelta, count: int) -> list[int]:
+    def find_slots(self, first_at: datetime, length: timedelta, count: int) -> list[int]:
+        """Return the indexes of the periods whose starts are not all known."""
         starts = (first_at + index * length for index in range(count))
         return [
             index

@@ -6,35 +6,45 @@ from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
 from common.errors import ControlPlaneError
+from console.context import reader_zone
 from console.workflows.gaps import HistoryGaps
 from console.workflows.page import Json, ViewPage, view_page
+from console.workflows.plots import plot_activity
+from provisioning.domain.releases import is_at_least
+from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
 
 # The overview has room for this many rows in its two tables, so that nothing below them moves.
 _ROWS = 7
 _MAX_STALLS = 4
+_HOUR = "1h"
+_RANGES = {_HOUR: "Last hour", "6h": "6 hours", "24h": "24 hours"}
 
 
 @require_GET
 @view_page()
 def overview(page: ViewPage) -> HttpResponse:
     """Render the view's parts of a cluster's overview. That page loads them later, and so never waits for an engine."""
+    has_ranges = is_at_least(page.cluster.situation.release, members_of("OverviewQuery")["range"]["since"])
+    ranges = _RANGES if has_ranges else {_HOUR: _RANGES[_HOUR]}
+    chosen = given if (given := page.request.GET.get("range", "")) in ranges else _HOUR
     try:
-        answer = page.query("overview")
+        # A node that is still to be upgraded would refuse even the default.
+        answer = page.query("overview", range="" if chosen == _HOUR else chosen)
     except ControlPlaneError as error:
-        return page.render("overview_refresh", {"problem": error.message})
+        return page.render("overview_refresh", {"problem": error.message, "range": chosen})
     stalls = _add_links(page, answer["stalls"]["items"][:_MAX_STALLS])
-    gaps, first_at, count = (
-        HistoryGaps(page.freshness),
-        answer["by_minute"]["first_at"],
-        len(answer["by_minute"]["open"]),
-    )
+    series = answer["by_minute"]
+    charts = plot_activity(series, HistoryGaps(page.freshness), reader_zone(page.request))
     context = {
-        "unknown_starts": gaps.find_minutes(first_at, count),
-        "unknown_levels": gaps.find_levels(first_at, count),
         "overview": answer,
-        # The current minute is not over, so its count would fall to zero every minute.
-        "started": max(answer["by_minute"]["started"][-2:]),
+        "charts": charts,
+        "ranges": ranges,
+        "range": chosen,
+        "period": ranges[chosen],
+        "started": count_latest_starts(series),
+        "started_title": "Started per minute" if chosen == _HOUR else f"Started per {series['step_minutes']} minutes",
+        "started_total": "" if charts["started"].has_gaps else f"{sum(series['started']):,} in this range",
         "stalls": stalls,
         "processes": answer["processes"]["items"][: _ROWS - max(len(stalls), 1)],
     }
@@ -58,6 +68,11 @@ def process_list(page: ViewPage) -> HttpResponse:
     """List the deployed processes."""
     processes = page.query("processes")["items"]
     return page.render_list("processes", {"processes": processes}, processes)
+
+
+def count_latest_starts(series: Json) -> int:
+    """Return the starts in one step. The current one is not over, so its count alone would keep falling to zero."""
+    return int(max(series["started"][-2:]))
 
 
 def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:

@@ -1,24 +1,16 @@
-"""Plots that count: a column of dots for each minute or hour, where a dot stands for a round number."""
+"""The charts of a cluster's activity."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from dataclasses import dataclass
+from collections.abc import Mapping, Sequence
+from datetime import timedelta, tzinfo
 from itertools import count
-from math import ceil
+from typing import Any
 
+from console.charts import ChartColumn, ColumnChart, draw_chart
+from console.workflows.gaps import HistoryGaps
 
-@dataclass(frozen=True, slots=True)
-class DotPlot:
-    """SVG paths: the top dot of each column, a dashed line that draws the dots below it, and the unknown columns."""
-
-    width: int
-    height: int
-    pitch: int
-    unit: int
-    tops: str
-    bodies: str
-    gaps: str
+_TICKS = 4
 
 
 def find_unit(largest: int, max_dots: int) -> int:
@@ -27,12 +19,31 @@ def find_unit(largest: int, max_dots: int) -> int:
     return int(next(unit for unit in units if unit * max_dots >= largest))
 
 
-def plot_dots(values: Sequence[int], rows: int, pitch: int, unknown: Sequence[int] = ()) -> DotPlot:
-    """Return the plot of these values, with a gap at each `unknown` index. Its size does not depend on them."""
-    values = [0 if index in unknown else value for index, value in enumerate(values)]
-    gaps = "".join(f"M{index * pitch} 0h{pitch}v{rows * pitch}h-{pitch}z" for index in unknown)
-    unit, floor = find_unit(max(values, default=0), rows), (rows - 0.5) * pitch
-    columns = [((index + 0.5) * pitch, ceil(value / unit)) for index, value in enumerate(values)]
-    tops = "".join(f"M{x:g} {floor - (dots - 1) * pitch:g}h.01" for x, dots in columns if dots)
-    bodies = "".join(f"M{x:g} {floor:g}v-{(dots - 2) * pitch}.01" for x, dots in columns if dots > 1)
-    return DotPlot(len(values) * pitch, rows * pitch, pitch, unit, tops, bodies, gaps)
+def plot_activity(series: Mapping[str, Any], gaps: HistoryGaps, zone: tzinfo) -> dict[str, ColumnChart]:
+    """Return a chart for each of the overview's series."""
+    minutes, length = series.get("step_minutes", 1), len(series["open"])
+    step = timedelta(minutes=minutes)
+    times = [(series["first_at"] + index * step).astimezone(zone) for index in range(length)]
+    # At round times of the reader's day, but not where the label would stick out.
+    ticks = {it for it in times[:-3] if (it.hour * 60 + it.minute) % (minutes * length // _TICKS) < minutes}
+    in_gaps = gaps.find_slots(series["first_at"], step, length)
+    # The view counts back from the present, so it knows no level before a gap.
+    before_gaps = range(max(in_gaps, default=0))
+
+    def plot(name: str, unknown: Sequence[int]) -> ColumnChart:
+        columns = [
+            ChartColumn(
+                f"{at:%H:%M}", None if index in unknown else {name: value}, f"{at:%H:%M}" if at in ticks else ""
+            )
+            for index, (at, value) in enumerate(zip(times, series[name], strict=True))
+        ]
+        return draw_chart(columns)
+
+    return {"started": plot("started", in_gaps), **{name: plot(name, before_gaps) for name in ("open", "incidents")}}
+
+
+def plot_hours(values: Sequence[int], unknown: Sequence[int]) -> ColumnChart:
+    """Return the chart of the last hours, for a table's row."""
+    titles = (f"{back} h ago" if back else "This hour" for back in reversed(range(len(values))))
+    parts = (None if index in unknown else {"started": value} for index, value in enumerate(values))
+    return draw_chart(list(map(ChartColumn, titles, parts)))

@@ -33,10 +33,10 @@ def repair_list(page: ViewPage) -> HttpResponse:
 @require_GET
 @view_page()
 def repair(page: ViewPage, key: int) -> HttpResponse:
-    """Show a repair's progress, and its instances with one outcome: the failed ones unless another is asked for."""
+    """Show a repair's progress, and its instances with one outcome: by default the worst that any has."""
     shown, query = page.query("repairs", key), page.request.GET
     counts = {state: shown[f"{state}_count"] for state in STATES["outcome"]}
-    state = query.get("state") or "failed"
+    state = query.get("state") or next((name for name, count in counts.items() if count), "succeeded")
     context = {
         "repair": shown,
         "outcomes": [(name, STATES["outcome"][name][1], count) for name, count in counts.items()],

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from console.workflows.error_texts import headline
 from console.workflows.page import Json
 from provisioning.workflows.conditions import VariableCondition
 
@@ -117,7 +118,7 @@ def token_mark(token: Json) -> str:
 def token_reason(token: Json) -> str:
     """Say what a token waits for."""
     if token["incidents"]:
-        return str(token["incidents"][0]["message"])
+        return headline(token["incidents"][0]["message"])
     if token.get("is_held") and token_mark(token) != "runs":
         return "Stands still: its process is paused, or the instance was stopped at a limit"
     if token["called_instance_key"]:
@@ -128,7 +129,7 @@ def token_reason(token: Json) -> str:
     if wait["state"] == "activated":
         return f"Worker “{token['worker']}” has the job" if token["worker"] else "A worker has the job"
     if wait["state"] == "retrying":
-        return f"Waits for a retry: {token['failure']}" if token["failure"] else "Waits for a retry"
+        return f"Waits for a retry: {headline(token['failure'])}" if token["failure"] else "Waits for a retry"
     return {
         "job": f"Waits for a worker for “{wait['name']}”",
         "message": f"Waits for the message “{wait['name']}” with the key “{wait['correlation_key']}”",

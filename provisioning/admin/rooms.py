@@ -40,8 +40,20 @@ class RegionRoom:
     @property
     def texts(self) -> dict[str, str]:
         """The figures with their unit."""
-        show = format_gib if self.resource == "memory_mib" else format_cores
-        return {kind: show(amount) for kind, amount in self.amounts.items()}
+        return {kind: self._show(amount) for kind, amount in self.amounts.items()}
+
+    @property
+    def levels(self) -> list[str]:
+        """The labels of the trend's axis, from its top."""
+        return [self._show(self._top * halves // 2) for halves in (2, 1, 0)]
+
+    @property
+    def _top(self) -> int:
+        past = (getattr(day, prefix + self.resource) for day in self.days for prefix in ("", "used_"))
+        return int(max(1, self.amounts["total"], *past))
+
+    def _show(self, amount: int) -> str:
+        return format_gib(amount) if self.resource == "memory_mib" else format_cores(amount)
 
     @property
     def widths(self) -> dict[str, int]:
@@ -62,7 +74,7 @@ class RegionRoom:
         }
         if total := self.amounts["total"]:
             series["total"] = [total] * len(self.days)
-        top = max(1, *map(max, series.values()))
+        top = self._top
         offsets = [(day.day - self.days[0].day).days for day in self.days]
         xs = [100 * offset / max(offsets[-1], 1) for offset in offsets]
         return {

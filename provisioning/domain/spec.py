@@ -370,3 +370,5 @@ class ClusterRequest:
     release: str = ""
     from_backup: UUID | None = None
     labels: tuple[str, ...] = ()
+    is_protected: bool = False
+    alerts_creator: bool = False

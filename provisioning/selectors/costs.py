@@ -13,6 +13,7 @@ from billing.enums import Meter
 from billing.pricing.descriptions import PriceRule
 from billing.pricing.estimates import CurrentPrices, Footprint
 from billing.selectors.prices import load_current_prices, may_see_prices
+from billing.selectors.resource_costs import RunningCost, list_running_costs
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Size
 from provisioning.selectors.quota import cluster_quota
@@ -64,6 +65,18 @@ def size_offers(actor: Actor, sizes: Iterable[Size], resized: Cluster | None = N
         return SizeOffer(price, next((capacity for capacity, more in needs if not capacity.fits(more)), None))
 
     return SizeOffers(prices.currency if prices else None, {size.slug: offer(size) for size in sizes})
+
+
+def cluster_costs(actor: Actor) -> dict[UUID, RunningCost]:
+    """Return what each cluster costs, if there are prices. The number of queries does not depend on theirs."""
+    rows = Cluster.objects.for_organization(actor.organization).counted().order_by("pk")
+    footprints = [
+        Footprint(size, nodes * disk_mib, lifecycle == Lifecycle.RUNNING, resource_id=key)
+        for key, size, nodes, disk_mib, lifecycle in rows.values_list(
+            "pk", "size", "size__nodes", "size__disk_mib", "lifecycle"
+        )
+    ]
+    return list_running_costs(actor, footprints)
 
 
 def load_footprint(cluster_id: UUID) -> Footprint | None:

@@ -1,4 +1,4 @@
-"""Ask a cluster's endpoint what any of its nodes answers without the view."""
+"""Ask a cluster's endpoint for something that the caller can do without, and so will not wait for."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from provisioning.models import Cluster
 from tenants import tokens
 from tenants.actor import Actor
 
-# A node answers from its memory, and a page asks again soon.
+# These answers are cheap, and a page asks again soon.
 _TIMEOUTS = RequestTimeouts(connect=2.0, read=2.0)
 
 

@@ -19,6 +19,7 @@ from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Operation, SleepCalendar
 from provisioning.policy import Change
 from provisioning.policy.sleep import voids_confirmation
+from provisioning.services.alert_mails import set_alert_mails
 from provisioning.services.changes import apply_change, record_operation
 from provisioning.services.cluster_settings import Schedule, validate_update
 from provisioning.services.release_changes import validate_release_change
@@ -52,6 +53,7 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
         InvalidName, NameTaken, InvalidSpec: the name cannot be used, or a requested option is not available.
         LimitReached: the plan has no room for it.
         NoRegionAvailable: the region is full, or no region matches.
+        NotPermitted: a program asks for alert mails.
     """
     row = validate_creation(actor, request, archive_days)
     row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
@@ -62,9 +64,14 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
         changes["required_labels"] = [None, row.required_labels]
     if row.archive_days:
         changes["archive_days"] = [None, row.archive_days]
+    if row.is_protected:
+        changes["is_protected"] = [None, True]
     if row.data_source is not None:
         changes |= {"data_source": [None, str(row.data_source_id)], **describe_time(row.data_source)}
-    return record_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
+    operation = record_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)
+    if request.alerts_creator:
+        set_alert_mails(actor=actor, cluster_id=row.pk, is_subscribed=True)
+    return operation
 
 
 @transaction.atomic

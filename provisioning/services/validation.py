@@ -88,6 +88,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
         organization_id=actor.organization,
         name=clean_name(request.name),
         stage=parse_stage(request.stage),
+        is_protected=request.is_protected,
         region=region,
         required_labels=list(placed.labels),
         size=size or get_size(request.size),

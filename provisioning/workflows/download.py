@@ -1,14 +1,17 @@
-"""Streams all that a cluster's view shows as a ZIP file. It passes through memory a page at a time."""
+"""Streams all that a cluster's view shows, or a list of instances. It passes through memory a page at a time."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from urllib.parse import quote
 
+from django.conf import settings
 from django.db import transaction
+from django.http import HttpResponse
 
+from billing.documents.download import csv_response
 from common.errors import ControlPlaneError, NotFound
 from common.zip_stream import stream_zip
 from provisioning.domain.releases import is_at_least
@@ -26,6 +29,18 @@ _LISTS = (
     *("webhooks", "exports", "sources", "monitors", "secrets", "documents"),
 )
 _SETTINGS = ("retention", "limits", "connectors")
+_INSTANCE_COLUMNS = {
+    "Instance": "key",
+    "Business key": "business_key",
+    "Process": "process_name",
+    "Process ID": "process_id",
+    "Version": "version",
+    "State": "state",
+    "Started": "started_at",
+    "Ended": "ended_at",
+    "Partial history": "is_partial",
+    "Incidents": "incident_count",
+}
 
 
 def download(actor: Actor, cluster: ClusterDetail) -> Iterator[bytes]:
@@ -36,6 +51,23 @@ def download(actor: Actor, cluster: ClusterDetail) -> Iterator[bytes]:
     return _Reader(actor, cluster).stream(processes)
 
 
+def download_instances(actor: Actor, cluster: ClusterDetail, wanted: Json) -> HttpResponse:
+    """Record a download, and return all instances that match a filter as CSV. Raises what `query` does."""
+    query(actor, cluster, "instances", wanted | {"limit": "1"})
+    audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
+    columns = (*_INSTANCE_COLUMNS, "Current step", "Error message", "Link")
+    return csv_response("instances", columns, _Reader(actor, cluster).list_rows(wanted))
+
+
+@contextmanager
+def _aborting_quietly() -> Iterator[None]:
+    try:
+        yield
+    except ControlPlaneError as error:
+        # The server logs this, and the view's sentence may quote workflow state.
+        raise ConnectionAbortedError(f"a download of workflow data ended early: {error.code}") from None
+
+
 @dataclass
 class _Reader:
     actor: Actor
@@ -43,11 +75,19 @@ class _Reader:
     cut_off_values: int = 0
 
     def stream(self, processes: Json) -> Iterator[bytes]:
-        try:
+        with _aborting_quietly():
             yield from stream_zip(self._list_files(processes))
-        except ControlPlaneError as error:
-            # The server logs this, and the view's sentence may quote workflow state.
-            raise ConnectionAbortedError(f"a download of workflow data ended early: {error.code}") from None
+
+    def list_rows(self, wanted: Json) -> Iterator[tuple[str, ...]]:
+        with _aborting_quietly():
+            for row in self._read_list("instances", wanted):
+                yield (
+                    *("" if row.get(name) is None else str(row[name]) for name in _INSTANCE_COLUMNS.values()),
+                    ", ".join(token["element_name"] for token in row["tokens"]),
+                    next((it["message"] for token in row["tokens"] for it in token["incidents"]), ""),
+                    # A spreadsheet rounds a key to 15 digits, but leaves it whole in here.
+                    f"{settings.PUBLIC_URL}/clusters/{self.cluster.row.pk}/view/instances/{row['key']}",
+                )
 
     def _list_files(self, processes: Json) -> Iterator[tuple[str, Iterable[Json]]]:
         yield "definitions", self._read_definitions(processes["items"])
@@ -86,10 +126,10 @@ class _Reader:
                 self.cut_off_values += sum(it["is_cut_off"] for it in instance["variables"])
                 yield instance
 
-    def _read_list(self, path: str) -> Iterator[Json]:
+    def _read_list(self, path: str, wanted: Json | None = None) -> Iterator[Json]:
         parameters = {"limit": str(PAGE_ITEMS)} if "limit" in members_of(find_read_route(path).query) else {}
         while True:
-            page = self._ask(path, parameters)
+            page = self._ask(path, (wanted or {}) | parameters)
             yield from page["items"]
             if not page.get("next_cursor"):
                 return

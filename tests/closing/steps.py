@@ -1,7 +1,9 @@
 """Steps of a closure, and a search through the whole database."""
 
+import csv
 import io
 import json
+from io import StringIO
 from zipfile import ZipFile
 
 from django.db import connection
@@ -77,4 +79,6 @@ def read_download(response):
     """Read it as the web process sends it: with its role, after the request's scope has ended."""
     assert (response.status_code, response.streaming, response["Cache-Control"]) == (200, True, "no-store")
     with web_role():
+        if response["Content-Type"].startswith("text/csv"):
+            return list(csv.DictReader(StringIO(response.getvalue().decode("utf-8-sig"), newline="")))
         return unzip(response.getvalue())

@@ -146,7 +146,7 @@ def test_the_conditions_of_a_healthy_cluster_get_no_row() -> None:
 def test_audited_changes_show_no_raw_names() -> None:
     assert audited_changes_of({"is_protected": [True, False], "scopes": [None, []]}) == [("Protected", "yes → no")]
     assert audited_changes_of({"scopes": [None, ["clusters:read"]]}) == [("Scopes", "View clusters")]
-    assert audited_changes_of({"data_epoch": [0, 4]}) == [("Timeline", "0 → 4")]
+    assert audited_changes_of({"data_epoch": [0, 4]}) == [("Data", "restored")]
 
 
 @pytest.mark.parametrize("versions", [["1.9.0", "1.10.0"], ["1.2.0-rc.1", "1.2.0"], ["1.2.0-beta.2", "1.2.0-rc.1"]])

@@ -10,9 +10,12 @@ from embedded.http_client import wait_for
 from provisioning import services
 from provisioning.backends.engine.view import ViewClient
 from provisioning.models import Cluster
+from provisioning.workflows import download
 from tenants.models import AuditEvent
 from tenants.roles import Role
+from tests.closing.steps import read_download
 from tests.console.pages import page, text_of
+from tests.engine_releases import PREVIOUS_RELEASE
 from tests.factories import make_person, unique
 from tests.provisioning.rows import make_healthy
 from tests.views import MODEL, view_engine
@@ -91,7 +94,7 @@ def test_pages_show_nothing_from_a_gap_as_a_fact(user, view, view_engine, proces
     view_engine.fail_job(process)
     signs = {
         "overview": "shaded = unknown",
-        "processes": '<path class="unknown"',
+        "processes": '<rect class="unknown"',
         f"processes/{process}": "at least 1 started",
         "instances": ">by <time",
         f"instances/{key}": "now, over ",
@@ -101,7 +104,7 @@ def test_pages_show_nothing_from_a_gap_as_a_fact(user, view, view_engine, proces
     with view_engine.missing_history(600):
         assert not [sign for path, sign in signs.items() if sign not in text_of(user, f"{view}/{path}")]
         incidents = text_of(user, f"{view}/overview").partition('id="figure-incidents"')[2].partition("</svg>")[0]
-        assert incidents.count("h.01") <= 2
+        assert incidents.count('class="incidents"') <= 2
 
 
 def test_a_viewer_sees_no_variables_and_no_repairs(browser, acorn, user, view, view_engine, process):
@@ -227,6 +230,36 @@ def test_a_repair_lists_its_failures_with_their_reasons(user, view, view_engine,
     text = repair(user, url, "Done, with failures", definition_key=target, elements="work = nowhere")
     assert keys_in(text) == [key]
     assert "has no counterpart" in text
+
+
+def test_a_repair_without_failures_opens_on_its_successes(user, view, view_engine, process):
+    key = view_engine.start(process)
+    assert keys_in(repair(user, f"{view}/repairs/new/cancel?process={process}", ">Done<")) == [key]
+
+
+def test_summaries_say_what_each_engine_can_tell(user, view, view_engine, process):
+    view_engine.start(process)
+    view_engine.fail_job(process)
+    assert re.search(r"(?s)\d problem.*\d started a minute.*Memory [1-9].*Disk \d", text_of(user, f"{view}/summary"))
+    assert text_of(user, f"{view}/capacity").count("<meter") == 2
+    assert "Started per 20 minutes" in text_of(user, f"{view}/overview?range=24h")
+    Cluster.objects.update(release=PREVIOUS_RELEASE)
+    assert "Started per minute" in text_of(user, f"{view}/overview?range=24h")
+    assert "Upgrade the cluster" in text_of(user, f"{view}/capacity")
+    Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")
+    assert "No answer" in text_of(user, f"{view}/summary")
+
+
+def test_a_filtered_list_is_downloaded_whole(user, api, alice, view, view_engine, process, monkeypatch):
+    monkeypatch.setattr(download, "PAGE_ITEMS", 1)
+    keys = [view_engine.start(process, total=total) for total in range(3)]
+    view_engine.fail_job(process, "=2+3\n\tat Pay.run")
+    query = f"?process={process}&variable=total<2"
+    link = unescape(re.search('id="download-instances" href="([^"]+)', text_of(user, f"{view}/instances{query}"))[1])
+    for client, url in ((user, link), (api(alice), f"/api/v1{view}/instances.csv{query}")):
+        rows = [(row["Instance"], row["Error message"]) for row in read_download(client.get(url))]
+        assert rows == [(keys[1], ""), (keys[0], "'=2+3\n\tat Pay.run")]
+        assert [client.get(url + wrong).status_code for wrong in ("&limit=1", "&variable==")] == [400, 400]
 
 
 def test_stop_reaches_the_view(alice, user, view, view_engine, process):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.page_checks import PageChecker
@@ -55,3 +56,7 @@ def test_an_instance_tells_its_story(ada, cluster_id, checker, tmp_path):
 
 def test_tabs_and_decisions(ada, checker, cluster_id):
     check_tabs_and_decisions(ada, checker, cluster_id)
+
+
+def test_the_list_and_the_overview_load_their_figures(ada, cluster_id, checker):
+    read_figures(ada, cluster_id, checker)

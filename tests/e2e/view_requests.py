@@ -18,6 +18,9 @@ from tools.scratch import free_port
 CONSOLE_PAGES = (
     *monitor_requests.CONSOLE_PAGES,
     "overview",
+    "summary",
+    "capacity",
+    "instances.csv?process={process_id}&variable=order.customer%3D{variable}",
     "attention?process={process_id}",
     "alerts?webhook={request_text}",
     "alerts/history?cursor={request_text}",
@@ -80,6 +83,8 @@ QUESTIONS = (
     *monitor_requests.QUESTIONS,
     "overview",
     "stalls",
+    "capacity",
+    "instances.csv?process={process_id}&variable=order.customer%3D{variable}",
     "retention",
     "erasures",
     "documents?name={REST_traffic}",

@@ -94,6 +94,14 @@
     }
   });
 
+  // A picker writes into a text field, which also takes pasted times and other zones.
+  document.addEventListener("input", ({ target }) => {
+    if (!target.dataset.fills || !target.value) return;
+    const field = document.getElementById(target.dataset.fills);
+    field.value = target.value.replace("T", " ");
+    field.dispatchEvent(new Event("input", { bubbles: true }));
+  });
+
   // An error refers to the submitted value, so clear it when the value changes.
   document.addEventListener("input", ({ target }) => {
     target.removeAttribute("aria-invalid");

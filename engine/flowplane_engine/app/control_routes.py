@@ -91,6 +91,22 @@ class ControlRoutes:
         return FileResponder(respond, found.max_body_bytes) if found.max_body_bytes else respond
 
 
+@route("GET", "capacity", since=Since("1.7.0", "does not report its memory and disk"))
+async def get_capacity(request: GatewayRequest) -> schemas.NodeCapacity:
+    """Read how full a node's memory and disk are.
+
+    Unlike `limits`, it reads no instance, so you can poll it.
+    """
+    capacity = request.node.capacity
+    return {
+        "memory_size": capacity.memory_bytes,
+        "memory_limit": capacity.full_bytes,
+        "disk_size": request.resources.measure_disk(),
+        "disk_free_size": capacity.disk.free_bytes,
+        "shortages": list(request.resources.list_shortages()),
+    }
+
+
 @route("GET", "limits")
 async def get_engine_limits(request: GatewayRequest) -> schemas.LimitsWithUse:
     """Read the engine's limits, and what uses its memory and disk."""

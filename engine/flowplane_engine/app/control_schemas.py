@@ -62,6 +62,16 @@ class Limits(TypedDict):
     defaults: dict[str, int]
 
 
+class NodeCapacity(TypedDict):
+    """The bytes of the node that answers, and the shortages of any node. Every node holds the same instances."""
+
+    memory_size: int
+    memory_limit: int | None
+    disk_size: int
+    disk_free_size: int
+    shortages: list[str]
+
+
 class LimitsWithUse(Limits):
     """The limits, and what uses the responding node's memory and disk."""
 

@@ -31,6 +31,7 @@ _MAX_NAME_LENGTH: Final = 1000
 # No command runs during a measurement, so a costly one is used for this many times as long as it took.
 _REST: Final = 50
 _COSTLY_SECONDS: Final = 0.02
+_DISK_SECONDS: Final = 30
 _FOLDERS: Final = {
     "log": "log",
     "snapshots": "snapshots",
@@ -48,6 +49,7 @@ class ResourceMeter:
         self._folder = folder
         self._use: ResourceUse | None = None
         self._measured_at = self._rest_seconds = 0.0
+        self._disk_bytes, self._disk_due_at = 0, 0.0
 
     def list_shortages(self) -> dict[str, list[int]]:
         """Return the nodes that have each shortage. That of a quota is the whole cluster's."""
@@ -63,6 +65,12 @@ class ResourceMeter:
         if sum(it.messages.unreceived_bytes for it in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota:
             shortages[MESSAGE_QUOTA] = []
         return shortages
+
+    def measure_disk(self) -> int:
+        """Return the size of the node's files. Open pages ask often, so they share a measurement."""
+        if (now := time.monotonic()) >= self._disk_due_at:
+            self._disk_bytes, self._disk_due_at = sum(_measure_files(self._folder).values()), now + _DISK_SECONDS
+        return self._disk_bytes
 
     def forget(self) -> None:
         """Have the next call measure again."""

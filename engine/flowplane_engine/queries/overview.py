@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.projection.rows import convert
-from flowplane_engine.queries import schemas
+from flowplane_engine.queries import parameters, schemas
 from flowplane_engine.queries.processes import read_processes
 from flowplane_engine.queries.request import ViewRequest
 from flowplane_engine.support.times import MINUTE, to_datetime
@@ -14,7 +14,8 @@ from flowplane_engine.support.times import MINUTE, to_datetime
 if TYPE_CHECKING:
     pass
 
-_MINUTES: Final = 60
+# The number of steps in each range, and the minutes of a step. The history keeps 25 hours of activity.
+_STEPS: Final = {"1h": (60, 1), "6h": (72, 5), "24h": (72, 20)}
 _FIRST_STALLS: Final = 8
 _FIRST_PROCESSES: Final = 5
 _ACTIVITY: Final = """
@@ -39,7 +40,7 @@ def _read_stalls(request: ViewRequest, limit: int | None) -> schemas.Stalls:
 
 
 @route("GET", "overview")
-def get_overview(request: ViewRequest) -> schemas.Overview:
+def get_overview(request: ViewRequest, query: parameters.OverviewQuery) -> schemas.Overview:
     """Read a cluster's figures and its first stalls."""
     database = request.database
     stalls = _read_stalls(request, _FIRST_STALLS)
@@ -50,29 +51,33 @@ def get_overview(request: ViewRequest) -> schemas.Overview:
     return {
         "open_count": open_count,
         "incident_count": incident_count,
-        "by_minute": _read_minutes(request, open_count, incident_count),
+        "by_minute": _read_minutes(request, query.range, open_count, incident_count),
         "worker_seen_at": convert("worker_seen_at", seen),
         "stalls": stalls,
         "processes": {"items": processes, "total": process_count},
     }
 
 
-def _read_minutes(request: ViewRequest, open_count: int, incident_count: int) -> schemas.Minutes:
-    """Return the last hour, ending with the current minute. The earlier counts follow from today's and the changes."""
-    minutes = [request.now - request.now % MINUTE - back * MINUTE for back in range(_MINUTES)]
-    changes = {minute: rest for minute, *rest in request.database.execute(_ACTIVITY, (minutes[-1],))}
-    started, opened, incidents = [], [], []
-    for minute in minutes:
+def _read_minutes(request: ViewRequest, span: str, open_count: int, incident_count: int) -> schemas.Minutes:
+    """Return a range, ending with the current step. The earlier counts follow from today's and the changes."""
+    count, step_minutes = _STEPS[span]
+    step = step_minutes * MINUTE
+    first = request.now - request.now % step - (count - 1) * step
+    changes = {minute: rest for minute, *rest in request.database.execute(_ACTIVITY, (first,))}
+    started, opened, incidents = [0] * count, [0] * count, [0] * count
+    for minute in reversed(range(first, request.now + 1, MINUTE)):
         starts, more_open, more_incidents = changes.get(minute, (0, 0, 0))
-        started.append(starts)
-        opened.append(max(open_count, 0))
-        incidents.append(max(incident_count, 0))
+        index = (minute - first) // step
+        started[index] += starts
+        opened[index] = max(opened[index], open_count)
+        incidents[index] = max(incidents[index], incident_count)
         open_count, incident_count = open_count - more_open, incident_count - more_incidents
     return {
-        "first_at": to_datetime(minutes[-1]),
-        "started": started[::-1],
-        "open": opened[::-1],
-        "incidents": incidents[::-1],
+        "first_at": to_datetime(first),
+        "step_minutes": step_minutes,
+        "started": started,
+        "open": opened,
+        "incidents": incidents,
     }
 
 

@@ -10,6 +10,12 @@ from flowplane_engine.contract.types import Input, Key, PageQuery, about
 _Keys: TypeAlias = Annotated[list[Key], msgspec.Meta(max_length=1000)]
 
 
+class OverviewQuery(Input, kw_only=True):
+    """How far back the figures reach."""
+
+    range: Annotated[Literal["1h", "6h", "24h"], about("`1h` by default.", since="1.7.0")] = "1h"
+
+
 class ProcessQuery(Input, kw_only=True):
     """Which version of a process is wanted."""
 

@@ -79,9 +79,10 @@ class ProcessDetail(_ProcessFigures):
 
 
 class Minutes(TypedDict):
-    """The last hour, ending with the current minute."""
+    """The range in equal steps, ending with the current one. `open` and `incidents` have each step's highest minute."""
 
     first_at: datetime
+    step_minutes: NotRequired[Annotated[int, about("From engine 1.7.0 on. Before, a step is one minute.")]]
     started: list[int]
     open: list[int]
     incidents: list[int]

@@ -146,6 +146,13 @@ def test_called_instances_lead_to_their_callers_and_back(shop):
     assert shop.ask("processes/insurance")["elements"]["sign"]["open_count"] == 3
 
 
+@pytest.mark.parametrize("hours", [6, 24])
+def test_a_longer_range_sums_the_starts_and_keeps_the_peaks(shop, hours):
+    series = shop.ask("overview", range=f"{hours}h")["by_minute"]
+    assert series["step_minutes"] * len(series["started"]) == hours * 60
+    assert (sum(series["started"]), max(series["open"]), series["open"][0], series["incidents"][-1]) == (5, 5, 0, 1)
+
+
 def test_the_overview_has_figures_for_each_minute(shop):
     overview = shop.ask("overview")
     series = overview["by_minute"]

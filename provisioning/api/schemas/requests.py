@@ -76,6 +76,10 @@ class ClusterCreation(StrictSerializer):
         f"Days of point-in-time recovery; 0 for off. Default: {DEFAULT_ARCHIVE_DAYS} for the stage `prod` if the "
         "release and the installation support it, otherwise 0.",
     )
+    is_protected = serializers.BooleanField(required=False, help_text="Protect it against deletion. Default: false.")
+    alerts_creator = serializers.BooleanField(
+        required=False, help_text="Mail its alerts to you. That needs a member's session. Default: false."
+    )
 
     def validate(self, attrs: dict[str, Any]) -> dict[str, Any]:
         """Require at most one source of data, and all of it."""

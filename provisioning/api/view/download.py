@@ -9,11 +9,13 @@ from drf_spectacular.types import OpenApiTypes
 from drf_spectacular.utils import extend_schema
 from rest_framework.request import Request
 
-from billing.documents.download import ZIP, zip_response
+from billing.documents.download import CSV, ZIP, zip_response
 from provisioning import selectors
 from provisioning.api.view.proxy import LiveView
-from provisioning.workflows.download import download
-from tenants.api.strict import AnyMediaType
+from provisioning.api.view.requests import make_query
+from provisioning.workflows.contract import find_read_route
+from provisioning.workflows.download import download, download_instances
+from tenants.api.strict import AnyMediaType, accepts
 
 
 class WorkflowDownloadView(LiveView):
@@ -25,3 +27,15 @@ class WorkflowDownloadView(LiveView):
     def get(self, request: Request, cluster_id: UUID) -> HttpResponse:
         """Download the workflow data as a ZIP file of JSON Lines. Needs `workflows:read` and `variables:read`."""
         return zip_response(f"workflows-{cluster_id}", download(self.actor, selectors.cluster(self.actor, cluster_id)))
+
+
+class InstanceDownloadView(LiveView):
+    """A list of instances, without pages."""
+
+    content_negotiation_class = AnyMediaType
+
+    @extend_schema(operation_id="download_instances", responses={(200, CSV): OpenApiTypes.STR}, tags=["view"])
+    @accepts(type("InstanceFilter", (make_query(find_read_route("instances")),), {"limit": None, "cursor": None}))
+    def get(self, request: Request, cluster_id: UUID) -> HttpResponse:
+        """Download all instances that match as CSV. Needs `workflows:read`."""
+        return download_instances(self.actor, selectors.cluster(self.actor, cluster_id), dict(self.query))

@@ -5,13 +5,14 @@ from __future__ import annotations
 from django.urls import path
 
 from provisioning.api.view.alert_mails import AlertMailsView
-from provisioning.api.view.download import WorkflowDownloadView
+from provisioning.api.view.download import InstanceDownloadView, WorkflowDownloadView
 from provisioning.api.view.proxy import make_proxy
 from provisioning.workflows.contract import ROUTES
 
 urlpatterns = [
     path("alert-mails", AlertMailsView.as_view()),
     path("download", WorkflowDownloadView.as_view()),
+    path("instances.csv", InstanceDownloadView.as_view()),
     *(
         path(pattern.replace("{", "<str:").replace("}", ">"), make_proxy(pattern).as_view())
         for pattern in dict.fromkeys(route.path for route in ROUTES.values())

@@ -1,0 +1,23 @@
+"""The list of instances as a file."""
+
+from __future__ import annotations
+
+from django.http import HttpResponse
+from django.utils import timezone
+from django.views.decorators.http import require_GET
+
+from common.errors import InvalidRequest
+from console.context import reader_zone
+from console.workflows.filters import InstanceFilterForm
+from console.workflows.page import ViewPage, view_page
+from provisioning.workflows.download import download_instances
+
+
+@require_GET
+@view_page()
+def instances_csv(page: ViewPage) -> HttpResponse:
+    """Send all instances that match the list's filter."""
+    form = InstanceFilterForm(page.request.GET, (), zone=reader_zone(page.request))
+    if form.problem:
+        raise InvalidRequest(form.problem)
+    return download_instances(page.actor, page.cluster, form.to_filter(timezone.now()))

@@ -1,0 +1,48 @@
+"""Streams an organization's audit trail as a table."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+
+from django.db import transaction
+from django.http import HttpResponse
+
+from billing.documents.download import csv_response
+from tenants.actor import Actor
+from tenants.paging import Page
+from tenants.roles import Permission
+from tenants.scoping import scope
+from tenants.selectors import audit_events_of
+
+PAGE_ROWS = 1000
+_TEXTS = {
+    "Action": "action",
+    "Actor": "actor_label",
+    "Actor kind": "actor_kind",
+    "Actor ID": "actor_id",
+    "Address": "source_address",
+    "Target kind": "target_kind",
+    "Target ID": "target_id",
+    "Request ID": "request_id",
+}
+
+
+def download_audit_trail(actor: Actor) -> HttpResponse:
+    """Return all events, the newest first. Raises `NotPermitted`."""
+    actor.require(Permission.AUDIT_READ)
+    return csv_response("audit-events", ("Time", *_TEXTS, "Changes"), _read_rows(actor))
+
+
+def _read_rows(actor: Actor) -> Iterator[tuple[str, ...]]:
+    cursor = ""
+    while True:
+        # The request's transaction has ended, and a slow reader must keep none open.
+        with transaction.atomic():
+            scope(organization_id=actor.organization)
+            events = audit_events_of(actor, Page(PAGE_ROWS, cursor))
+        for event in events:
+            texts = (getattr(event, name) for name in _TEXTS.values())
+            yield event.at.isoformat(), *texts, json.dumps(event.changes, ensure_ascii=False)
+        if not (cursor := events.next_cursor):
+            return
