@@ -113,6 +113,7 @@ SENTENCES: dict[str, str] = {
     "cluster.process_paused": "Paused a process",
     "cluster.process_resumed": "Resumed a process",
     "cluster.instances_cancelled": "Cancelled the instances of a process",
+    "cluster.document_uploaded": "Uploaded a document",
     "cluster.documents_deleted": "Deleted documents",
     "cluster.messages_deleted": "Deleted buffered messages",
     "cluster.workflows_downloaded": "Downloaded a cluster’s workflow data",

@@ -26,6 +26,7 @@ from console.views import (
     sleep,
     support_access,
 )
+from console.workflows import model_forms
 from console.workflows import urls as workflows
 from console.workflows.tasks import task_home
 
@@ -45,6 +46,8 @@ urlpatterns = [
     path("accounts/sessions/end", account.session_end, name="session_end"),
     path("mailbox", mailbox.mailbox, name="mailbox"),
     path("manual/<path:name>", manual, name="manual"),
+    path("forms/frame", model_forms.frame, name="form_frame"),
+    path("forms/session", model_forms.session, name="form_session"),
     path("find", finder.find, name="find"),
     path("notifications", notifications.notification_list, name="notifications"),
     path("notifications/read", notifications.notifications_read, name="notifications_read"),

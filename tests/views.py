@@ -23,6 +23,7 @@ from tenants import tokens
 from tests.decision_models import DECISIONS, GOLD
 from tests.factories import make_audience
 from tests.provisioning.backends.tokens import Issuer
+from tests.task_forms import write_model
 from tools.scratch import free_port
 
 HOST = "engine.flowplane.localhost"
@@ -166,6 +167,14 @@ class ViewEngine:
         model = TASK_MODEL.format(process_id="approvals", name=name, kind="<zeebe:userTask/>" * is_native)
         self.command("deployments", files={"resources": ("approvals.bpmn", model)})
         self.start("approvals", **variables)
+        return self.find_newest_task()
+
+    def add_task_with_form(self, **variables):
+        self.command("deployments", files={"resources": ("checks.bpmn", write_model("checks"))})
+        self.start("checks", **variables)
+        return self.find_newest_task()
+
+    def find_newest_task(self):
         return self.request("GET", "/view/v1/tasks?sort=newest&limit=1").json()["items"][0]["key"]
 
     def find_wait(self, instance_key, kind):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from base64 import b64decode
 from contextlib import suppress
@@ -45,7 +46,9 @@ def form(page: ViewPage, key: int) -> HttpResponse:
     resource = page.query("resources", key)
     if resource["kind"] != "form":
         raise NotFound("This cluster has no such form.")
-    return page.render("models/form", {"resource": resource})
+    content = b64decode(resource["content_base64"])
+    schema = content.decode(json.detect_encoding(content), "replace")
+    return page.render("models/form", {"resource": resource, "model_form": {"schema": schema}})
 
 
 @require_GET

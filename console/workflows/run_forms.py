@@ -60,6 +60,7 @@ class StepResultForm(RunForm):
 class InstanceStartForm(RunForm):
     """Starts an instance."""
 
+    form_data = forms.CharField(widget=forms.HiddenInput, required=False)
     business_key = _make_text(
         "InstanceStart",
         "business_key",

@@ -9,6 +9,7 @@ from django.views.decorators.http import require_http_methods
 
 from common.errors import Conflict, ControlPlaneError, NotFound
 from console.views.common import status_of
+from console.workflows.model_forms import answers_script, refuse_script
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.publishing import show_receivers
 from console.workflows.run_forms import InstanceStartForm, MessageStartForm, RunForm, StepResultForm
@@ -24,6 +25,7 @@ _NOT_STARTED = "No instance has started. One with this correlation key may still
 
 @require_http_methods(["GET", "POST"])
 @view_page(Permission.WORKFLOWS_WRITE)
+@answers_script
 def start(page: ViewPage) -> HttpResponse:
     """Start the version `definition` at its start event `event`, perhaps `like` an instance."""
     query = page.request.GET
@@ -38,11 +40,14 @@ def start(page: ViewPage) -> HttpResponse:
         # What was typed must outlast a restart of the cluster.
         kept = _choose_form(page.request.POST.get("kind", ""))(page)
         kept.add_error(None, error.message)
+        refuse_script(page, kept)
         return page.render("start", {"form": kept, "event": {"kind": page.request.POST.get("kind")}}, status_of(kept))
     form = _choose_form(context["event"]["kind"])(page, **context["initial"])
-    if "variables" not in form.initial:
+    if "variables" not in form.initial and not context["model_form"].get("schema"):
         form.suggest(context["options"]["variable_names"])
-    return _send(page, form, context) or page.render("start", context | {"form": form}, status_of(form))
+    response = _send(page, form, context)
+    refuse_script(page, form)
+    return response or page.render("start", context | {"form": form}, status_of(form))
 
 
 def _choose_form(kind: str) -> type[RunForm]:
@@ -63,9 +68,11 @@ def _read_start(page: ViewPage) -> Json:
     is_outdated = event["kind"] in _SENDERS and versions[0]["version"] != process["version"]
     context = {"options": options, "process": process, "event": event, "versions": versions, "earlier": earlier}
     context |= {"needs_latest": process["is_deleted"] or is_outdated, "initial": {}}
+    context["model_form"] = options["form"] if event["kind"] == "none" else {}
     if earlier:
         first = page.query("instances", earlier["key"], "first-variables")
         context["initial"] = {"variables": write_variables(first["document"]), "business_key": earlier["business_id"]}
+        context["model_form"]["variables"] = first["document"]
         context["lacks_values"] = not first["is_complete"]
     return context
 

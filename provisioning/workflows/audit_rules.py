@@ -127,6 +127,8 @@ RULES = {
     "pause_process": Rule("cluster.process_paused"),
     "resume_process": Rule("cluster.process_resumed"),
     "cancel_process_instances": Rule("cluster.instances_cancelled", of_response=_count),
+    "upload_document": Rule("cluster.document_uploaded"),
+    "upload_task_document": Rule("cluster.document_uploaded"),
     "delete_documents": Rule("cluster.documents_deleted", of_response=_count),
     "delete_messages": Rule("cluster.messages_deleted", of_response=_count),
 }

@@ -11,6 +11,7 @@ from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import cluster_body
 from tests.views import ORDER_MODEL_BODY
 
+_FILE = {"file_name": "a.txt", "content_base64": "YQ=="}
 _MONITORS = "/api/v1/clusters/<uuid:cluster_id>/view/monitors"
 # Valid bodies, so that only the role can cause a rejection.
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
@@ -41,6 +42,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/messages"): {"name": "other"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/signals"): {"name": "other"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/waits/<str:wait_key>/error"): {"code": "EMPTY"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/documents/upload"): _FILE,
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/tasks/<str:task_key>/documents"): _FILE,
     ("post", _MONITORS): {"name": "More", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>"): {"name": "Renamed", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>/model"): ORDER_MODEL_BODY,

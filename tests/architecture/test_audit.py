@@ -112,6 +112,8 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
     "/billing/prices": {"code": "WELCOME20"},
     "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/change": {"priority": 70},
+    "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/documents": {"file": SimpleUploadedFile("a.txt", b"a")},
+    "/clusters/<uuid:cluster_id>/view/start/documents": {"file": SimpleUploadedFile("a.txt", b"a")},
     "/groups": {"name": "more"},
     "/groups/<uuid:group_id>": {"name": "renamed"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
@@ -156,7 +158,7 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         if "monitor" in route.pattern:
             ids |= engine.add_monitor()
         if "/view/tasks/" in route.pattern:
-            ids |= dict.fromkeys(("task_key", "key"), engine.add_task())
+            ids |= dict.fromkeys(("task_key", "key"), engine.add_task_with_form())
         if "/resources/" in route.pattern:
             ids |= dict.fromkeys(("resource_key", "key"), engine.deploy("unused"))
         if "wait_key" in route.pattern or action == "instances":

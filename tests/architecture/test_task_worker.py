@@ -24,7 +24,7 @@ NOT_THE_ORGANIZATIONS = re.compile(
     r"|/api/v1/(me\b|organizations$|openapi|invitations/accept)"
 )
 # These may answer, but not with anything else of the organization.
-OPEN = re.compile(r"^/$|^/tasks$|^/notifications|/view/(counts/)?tasks\b")
+OPEN = re.compile(r"^/$|^/tasks$|^/forms/|^/notifications|/view/(counts/)?tasks\b")
 
 
 @pytest.fixture

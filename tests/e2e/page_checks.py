@@ -44,7 +44,10 @@ class PageChecker:
         kind = kind_of(page.url)
         self.checked.add(kind)
         # The content security policy would refuse a script element.
-        page.evaluate(AXE.read_text())
+        for frame in page.frames:
+            frame.evaluate(AXE.read_text())
+            # A form's frame has no origin.
+            frame.evaluate("axe.configure({ allowedOrigins: ['<unsafe_all_origins>'] })")
         for size, scheme in ((WIDE_SCREEN, None), (PHONE, "dark"), (DESKTOP, "light")):
             found = ["it scrolls sideways"] if self.user.overflow(size) > 0 else []
             if scheme:

@@ -7,6 +7,7 @@ import pytest
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
+from tests.e2e.form_steps import FormUser, fill_in_forms, open_hostile_form
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.story_journey import follow_story
 from tests.e2e.task_journey import work_through_a_group
@@ -60,3 +61,9 @@ def test_tabs_and_decisions(ada, checker, cluster_id):
 
 def test_the_list_and_the_overview_load_their_figures(ada, cluster_id, checker):
     read_figures(ada, cluster_id, checker)
+
+
+def test_forms_keep_every_value_and_run_no_script(ada, cluster_id, checker):
+    user = FormUser(ada, cluster_id)
+    fill_in_forms(user, checker)
+    open_hostile_form(user)

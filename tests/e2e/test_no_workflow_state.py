@@ -40,6 +40,7 @@ from tests.e2e.canaries import (
 from tests.e2e.clusters import mark_time
 from tests.e2e.decision_requests import try_decision
 from tests.e2e.engine import REST_CLIENT, retry_rpc
+from tests.e2e.form_requests import fill_in_marked_forms
 from tests.e2e.stack import Stack
 from tests.e2e.task_requests import work_on_task
 from tests.e2e.view_requests import ViewRequests
@@ -198,6 +199,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         operator = stack.operator()
         view.ask_as_support(operator)
         call_webhook(variables, canaries["request text"])
+        fill_in_marked_forms(view, customer, cluster_id, canaries["request text"])
         work_on_task(view, customer, cluster_id, SampleShop(variables), canaries["request text"])
         try_decision(view, customer, cluster_id, canaries)
         view.export()

@@ -195,7 +195,7 @@ class BrowserUser:
             self.errors.append(f"{self.page.url}: {message.text}")
 
     def _record_external_request(self, request: Any) -> None:
-        if not request.url.startswith((self.public_url, "data:")):
+        if not request.url.startswith((self.public_url, "data:", "blob:")):
             self.errors.append(f"{self.page.url}: requests {request.url}")
 
 

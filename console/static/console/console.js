@@ -117,5 +117,11 @@
   }
 
   // The tab may hold keys that decode variables. They must not outlast a sign-out.
-  if (!document.getElementById("account-menu")) sessionStorage.clear();
+  // What a member has typed into a task's form outlasts only a session that has ended by itself.
+  if (!document.getElementById("account-menu")) {
+    for (const name of Object.keys(sessionStorage)) if (!name.startsWith("typed:")) sessionStorage.removeItem(name);
+  }
+  document.addEventListener("submit", ({ target }) => {
+    if (target.matches("[action$='/logout/']")) sessionStorage.clear();
+  });
 })();

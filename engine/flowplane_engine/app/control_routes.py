@@ -12,7 +12,7 @@ import msgspec
 from msgspec import UNSET
 
 from flowplane_engine.app import control_schemas as schemas
-from flowplane_engine.app import model_routes
+from flowplane_engine.app import model_routes, upload_routes
 from flowplane_engine.app.cancellation_reports import CancellationReporter
 from flowplane_engine.app.node_requests import GatewayRequest
 from flowplane_engine.contract.cancellations import CancellationReport
@@ -47,7 +47,7 @@ route = Router[GatewayRequest](
 
 def list_routes() -> list[Route[GatewayRequest]]:
     """Return all that a node answers itself."""
-    return [*route.routes, *model_routes.route.routes]
+    return [*route.routes, *model_routes.route.routes, *upload_routes.route.routes]
 
 
 class ControlRoutes:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.contract.task_callers import CHECK_PATH, WORK_PATH
+from flowplane_engine.contract.task_callers import READ_PATH, WORK_PATH
 from flowplane_engine.gateway.arguments import read_variables
 from flowplane_engine.gateway.own_protocol import WorkFor
 from flowplane_engine.rest.problems import describe_error
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.rpc.http import HttpService
 
-_CALLS: Final = {CHECK_PATH: "CheckTask", WORK_PATH: "WorkOnTask"}
+_CALLS: Final = {READ_PATH: "ReadTask", WORK_PATH: "WorkOnTask"}
 
 
 def serve_task_work(handlers: Handlers, otherwise: HttpService) -> HttpService:
@@ -28,9 +28,9 @@ def serve_task_work(handlers: Handlers, otherwise: HttpService) -> HttpService:
         try:
             call = WorkFor.FromString(body)
             call.work = msgspec.structs.replace(call.work, variables=read_variables(call.work.variables.decode()))
-            await handlers[_CALLS[path]](call)
+            result = await handlers[_CALLS[path]](call)
         except Exception as error:  # noqa: BLE001 - the view always gets a response
             return describe_error(error, path).describe(path)
-        return HttpResponse(HTTPStatus.OK, b"{}")
+        return HttpResponse(HTTPStatus.OK, result.content if path == READ_PATH else b"{}")
 
     return lambda head: partial(respond, head.target) if head.target in _CALLS else otherwise(head)

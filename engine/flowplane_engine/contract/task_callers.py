@@ -9,7 +9,7 @@ from flowplane_engine.contract.requests import Request, Scope
 from flowplane_engine.core.task_access import TaskCaller
 
 # Where the view sends a `TaskWork` to its node.
-CHECK_PATH: Final = "/tasks/check"
+READ_PATH: Final = "/tasks/read"
 WORK_PATH: Final = "/tasks/work"
 
 

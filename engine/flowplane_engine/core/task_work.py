@@ -41,6 +41,8 @@ class TaskWork(msgspec.Struct, frozen=True):
     changes: dict[str, str] = {}
     variables: bytes = NO_VARIABLES
     expected_assignee: str | None = None
+    # The variables are a submission of the task's form, which the gateway merges before the command.
+    is_from_form: bool = False
 
 
 def find_task_for(state: State, key: int, work: TaskWork) -> Job:

@@ -72,7 +72,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "SearchUserTaskVariables": tasks.search_variables,
         "ChangeUserTask": tasks.change,
         "CompleteUserTask": tasks.complete,
-        "CheckTask": tasks.check,
+        "ReadTask": tasks.read,
         "WorkOnTask": tasks.work,
         "ApplyModification": instances.apply,
         "CorrelateMessage": events.correlate_message,

@@ -295,7 +295,7 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "SearchUserTaskVariables": (VariableSearch, Matches),
     "ChangeUserTask": (UserTaskChange, Done),
     "CompleteUserTask": (VariablesFor, Done),
-    "CheckTask": (WorkFor, Done),
+    "ReadTask": (WorkFor, Found),
     "WorkOnTask": (WorkFor, Done),
     "ApplyModification": (InstanceModification, Done),
     "CorrelateMessage": (MessageCorrelation, Receivers),

@@ -38,7 +38,7 @@ _KEY_FIELDS: Final = {
     **dict.fromkeys(("GetProcessXml", "GetStartForm", "GetForm", "ApplyModification", "DeliverMessage"), "key"),
     **dict.fromkeys(("GetDecisionXml", "GetDecisionFileXml", "EvaluateExpression"), "key"),
     **dict.fromkeys(("GetUserTask", "GetUserTaskForm", "SearchUserTaskVariables"), "key"),
-    **dict.fromkeys(("ChangeUserTask", "CompleteUserTask", "CheckTask", "WorkOnTask", "ActivateAdHocElements"), "key"),
+    **dict.fromkeys(("ChangeUserTask", "CompleteUserTask", "ReadTask", "WorkOnTask", "ActivateAdHocElements"), "key"),
 }
 
 

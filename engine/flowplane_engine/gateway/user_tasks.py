@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final, TypeVar
 import msgspec
 
 from flowplane_engine.core.listings import list_user_tasks
-from flowplane_engine.core.task_work import find_task_for
 from flowplane_engine.core.user_tasks import find_user_task
 from flowplane_engine.gateway.arguments import invalid_argument
 from flowplane_engine.gateway.definitions import describe_form
@@ -17,6 +16,7 @@ from flowplane_engine.gateway.filters import compile_filter
 from flowplane_engine.gateway.own_protocol import Done, Found, Matches
 from flowplane_engine.gateway.pending_changes import submit_change
 from flowplane_engine.gateway.search import Candidates
+from flowplane_engine.gateway.task_forms import merge_result, read_task_content
 from flowplane_engine.gateway.user_task_rows import TASK_FILTERS, VARIABLE_FILTERS, UserTaskRow, list_variables
 from flowplane_engine.node.waiters import MAX_RESPONSE_BYTES
 
@@ -91,17 +91,21 @@ class UserTaskCalls:
         await submit_change(self._partition, command, request.key, request.variables, request.action)
         return Done()
 
-    async def check(self, request: WorkFor) -> Done:
-        """Refuse as `work` would refuse this caller, and change nothing."""
-        async with self._partition.reading() as state:
-            find_task_for(state, request.key, request.work)
-        return Done()
+    async def read(self, request: WorkFor) -> Found:
+        """Return a task's form and variables, unless `work` would refuse this caller."""
+        return Found(msgspec.msgpack.encode(await read_task_content(self._partition, request)))
 
     async def work(self, request: WorkFor) -> Done:
         """Claim, change or complete a task for a member."""
         partition = self._partition
+        work = request.work
+        if work.is_from_form:
+            form = (await read_task_content(partition, request)).form
+            # With no wait from here to the command, parallel tasks can write different members of one variable.
+            partition.check_leading()
+            work = msgspec.structs.replace(work, variables=merge_result(partition.engine.state, request, form))
         max_format = partition.room.find_common_format()
-        await submit_change(partition, partition.engine.work_on_task, request.key, request.work, max_format)
+        await submit_change(partition, partition.engine.work_on_task, request.key, work, max_format)
         return Done()
 
 

@@ -34,15 +34,22 @@ def find_appliers(database: sqlite3.Connection) -> dict[type[e.Event], Callable[
 
 def list_references(variables: bytes) -> str:
     """Return the ids of the references at any depth, as JSON."""
-    ids = []
+    return json.dumps(list(find_references(variables)))
 
-    def note(members: dict[str, Any]) -> None:
+
+def find_references(variables: bytes) -> dict[str, str]:
+    """Return the file names of the references at any depth, by their ids."""
+    names = {}
+
+    def note(members: dict[str, Any]) -> dict[str, Any] | None:
         if REFERENCE_MARK in members and isinstance(found := members.get("documentId"), str) and found.isprintable():
-            ids.append(found)
+            name = metadata.get("fileName") if isinstance(metadata := members.get("metadata"), dict) else None
+            names[found] = name if name and isinstance(name, str) else found
+        return members if "fileName" in members else None
 
     with suppress(ValueError, RecursionError):
         json.loads(variables, object_hook=note, parse_int=float)
-    return json.dumps(ids)
+    return names
 
 
 def select_ids(instances: str) -> str:

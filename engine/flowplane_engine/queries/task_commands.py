@@ -10,8 +10,10 @@ from flowplane_engine.bpmn.assignments import MAX_PRIORITY
 from flowplane_engine.contract.protocol import Command
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import FIRST_TASKS, Router
-from flowplane_engine.contract.task_callers import CHECK_PATH, WORK_PATH, read_caller
+from flowplane_engine.contract.task_callers import READ_PATH, WORK_PATH, read_caller
+from flowplane_engine.contract.task_forms import TaskContent
 from flowplane_engine.contract.types import Input, about
+from flowplane_engine.contract.variables import FormData, VariablesInput, read_variables_input
 from flowplane_engine.core.task_work import TaskAction, TaskWork
 from flowplane_engine.queries.interventions import record_intervention
 from flowplane_engine.queries.request import ViewRequest
@@ -43,7 +45,8 @@ class TaskUpdate(Input, kw_only=True):
 class TaskCompletion(Input, kw_only=True):
     """A task's result."""
 
-    variables: dict[str, msgspec.Raw] = {}
+    variables: VariablesInput = msgspec.Raw(b"{}")
+    form_data: FormData = ""
 
 
 class ChangedTask(TypedDict):
@@ -52,10 +55,10 @@ class ChangedTask(TypedDict):
     key: str
 
 
-async def check_task(request: ViewRequest, *, to_work: bool = False) -> None:
-    """Raise unless the task in the path is open, and the caller may see it or, `to_work`, complete it."""
-    work = TaskWork(read_caller(request), TaskAction.COMPLETE if to_work else TaskAction.READ)
-    await _ask_node(request, work, CHECK_PATH)
+async def read_open_task(request: ViewRequest) -> TaskContent:
+    """Return the form and variables of the task in the path, if it is open and the caller may see it."""
+    content = await _ask_node(request, TaskWork(read_caller(request), TaskAction.READ), READ_PATH)
+    return msgspec.msgpack.decode(content, type=TaskContent)
 
 
 @route("POST", "tasks/{task_key}/claim", scope=Scope.WORK_TASKS)
@@ -98,21 +101,28 @@ async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
 async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTask:
     """Complete a task.
 
-    A member claims an unassigned one with this, and gets 409 for another person's.
+    A member claims an unassigned one with this, and gets 409 for another person's. Without `workflows:write`,
+    `variables` count as `form_data`.
     """
-    caller, variables = read_caller(request), msgspec.json.encode(body.variables)
+    caller, variables = read_caller(request), read_variables_input(body.variables)
+    if body.form_data and variables != b"{}":
+        raise Refused("Give either variables or form_data.")
+    is_from_form = bool(body.form_data) or not request.may(Scope.WRITE)
+    work = TaskWork(caller, TaskAction.COMPLETE, {}, body.form_data.encode() or variables, is_from_form=is_from_form)
     # A command of its own, because the task's listeners may deny it. Invalid variables refuse it too.
     if caller.address:
-        await _ask_node(request, TaskWork(caller, TaskAction.CLAIM, variables=variables))
-    return await _send(request, TaskWork(caller, TaskAction.COMPLETE, variables=variables))
+        await _ask_node(request, msgspec.structs.replace(work, action=TaskAction.CLAIM))
+    return await _send(request, work)
 
 
 async def _change(request: ViewRequest, changes: dict[str, str], expected: str | None = None) -> ChangedTask:
     return await _send(request, TaskWork(read_caller(request), TaskAction.CHANGE, changes, expected_assignee=expected))
 
 
-async def _ask_node(request: ViewRequest, work: TaskWork, path: str = WORK_PATH) -> None:
-    await request.view.commands.fetch(Command("POST", path, msgspec.msgpack.encode({"key": request.key, "work": work})))
+async def _ask_node(request: ViewRequest, work: TaskWork, path: str = WORK_PATH) -> bytes:
+    return await request.view.commands.fetch(
+        Command("POST", path, msgspec.msgpack.encode({"key": request.key, "work": work}))
+    )
 
 
 async def _send(request: ViewRequest, work: TaskWork) -> ChangedTask:

@@ -30,6 +30,7 @@ from flowplane_engine.rpc.http import HttpError, HttpResponse
 from flowplane_engine.support.times import DAY, HOUR, to_datetime
 
 if TYPE_CHECKING:
+    from flowplane_engine.gateway.handlers import Handlers
     from flowplane_engine.rest.request import RestRequest, RestRoutes
 
 MAX_ATTACHMENT_BYTES: Final = 10 * MEGABYTE
@@ -87,6 +88,10 @@ async def _upload_batch(request: RestRequest) -> HttpResponse:
 
 
 async def _store(request: RestRequest, file: UploadedFile, given_id: str = "") -> dict[str, Any]:
+    return await store_file(request.handlers, file, given_id, request.parameters.get("storeId", ""))
+
+
+async def store_file(handlers: Handlers, file: UploadedFile, given_id: str, store_id: str = "") -> dict[str, Any]:
     """Return the reference, once all pieces are on disk."""
     content, metadata, attachment_id = file.content, file.metadata, given_id or str(uuid.uuid4())
     if len(content) > MAX_ATTACHMENT_BYTES:
@@ -109,16 +114,16 @@ async def _store(request: RestRequest, file: UploadedFile, given_id: str = "") -
         metadata.process_definition_id,
         metadata.process_instance_key,
     )
-    begun: Attachment = (await request.call("BeginAttachment", own.NewAttachment(new))).attachment
+    begun: Attachment = (await handlers["BeginAttachment"](own.NewAttachment(new))).attachment
     try:
         for key, piece in zip(begun.piece_keys, pieces, strict=True):
-            await request.call("ContinueAttachment", own.PieceTransfer(begun.key, key, bytes(piece)))
+            await handlers["ContinueAttachment"](own.PieceTransfer(begun.key, key, bytes(piece)))
     except BaseException:
         # Each repetition would take more of the quota. If this fails too, the upload expires.
         with suppress(RpcError, *NODE_ERRORS):
-            await request.call("DeleteAttachments", own.AttachmentRemoval([begun.key]))
+            await handlers["DeleteAttachments"](own.AttachmentRemoval([begun.key]))
         raise
-    return _describe(begun, request.parameters.get("storeId") or _STORE_ID)
+    return _describe(begun, store_id or _STORE_ID)
 
 
 def _describe(it: Attachment, store_id: str) -> dict[str, Any]:

@@ -5,9 +5,10 @@ from typing import Annotated, Final, TypeAlias, TypedDict
 
 import msgspec
 
-from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Since
+from flowplane_engine.contract.task_forms import ModelForm
 from flowplane_engine.contract.types import Input, Key, about
+from flowplane_engine.contract.variables import FormData, VariablesInput, read_variables_input
 
 FIRST_RUNS: Final = Since("1.7.0", "starts and continues instances only for its own clients")
 
@@ -31,19 +32,11 @@ class Repeatable(Input, kw_only=True):
 class StepResult(Repeatable, kw_only=True):
     """Variables for an instance."""
 
-    variables: Annotated[msgspec.Raw, about("An object, or its JSON text, which keeps every digit.")] = msgspec.Raw(
-        b"{}"
-    )
+    variables: VariablesInput = msgspec.Raw(b"{}")
 
     def read_variables(self) -> msgspec.Raw:
         """Return them as an object. Raises `Refused`."""
-        content = bytes(self.variables)
-        try:
-            if content.startswith(b'"'):
-                content = msgspec.json.decode(content, type=str).encode()
-            return msgspec.Raw(msgspec.json.encode(msgspec.json.decode(content, type=dict[str, msgspec.Raw])))
-        except (msgspec.MsgspecError, RecursionError) as error:
-            raise Refused(f"The variables must be a JSON object: {error}.") from None
+        return msgspec.Raw(read_variables_input(self.variables))
 
 
 class InstanceStart(StepResult, kw_only=True):
@@ -51,6 +44,7 @@ class InstanceStart(StepResult, kw_only=True):
 
     definition_key: Key | None = None
     process_id: str = ""
+    form_data: FormData = ""
     business_key: Annotated[str, msgspec.Meta(max_length=256), about("Clients see it as `businessId`.", blank=True)] = (
         ""
     )
@@ -137,6 +131,7 @@ class StartOptions(TypedDict):
     process_id: str
     version: int
     start_events: list[StartEvent]
+    form: ModelForm
     variable_names: Annotated[list[str], about("What the model and its decisions read, and do not write.")]
 
 

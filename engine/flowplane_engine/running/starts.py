@@ -5,13 +5,19 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.bpmn.graph import EventType
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.task_forms import ModelForm
+from flowplane_engine.core.documents import merge
 from flowplane_engine.queries.interventions import has_starter, record_intervention
+from flowplane_engine.queries.request import refusing_invalid
 from flowplane_engine.running import schemas
 from flowplane_engine.running.repeats import RunRequest, identify
 from flowplane_engine.running.suggestions import read_process, suggest_names
+from flowplane_engine.support.form_results import FormFields
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
@@ -33,6 +39,7 @@ async def get_start_options(request: RunRequest) -> schemas.StartOptions:
         "process_id": process.id,
         "version": process.version,
         "start_events": [_describe(request, it) for it in (process.root.start, *process.start_events) if it],
+        "form": await _read_form(request, request.key),
         "variable_names": await suggest_names(request, process),
     }
 
@@ -54,7 +61,7 @@ async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> sc
     creation = {
         "processDefinitionKey": body.definition_key or 0,
         "processDefinitionId": body.process_id,
-        "variables": body.read_variables(),
+        "variables": await _add_form_data(request, body) if body.form_data else body.read_variables(),
         "businessId": body.business_key,
         "startInstructions": [{"elementId": it} for it in _list_first_steps(request, body)],
     }
@@ -78,3 +85,25 @@ def _list_first_steps(request: RunRequest, body: schemas.InstanceStart) -> list[
                 raise Refused("No step follows this start event.")
             return [flow.target.id for flow in start.outgoing]
     raise Refused("start_event must be a timer or conditional start event of the version in definition_key.")
+
+
+async def _read_form(request: RunRequest, key: int) -> ModelForm:
+    form_id = read_process(request, key).start_form_id
+    try:
+        found = await request.view.commands.call(f"process-definitions/{key}/form", method="GET")
+    except Refused as error:
+        # The history also has deleted versions.
+        if error.status != HTTPStatus.NOT_FOUND:
+            raise
+        return ModelForm("none")
+    if found is None:
+        return ModelForm("missing" if form_id else "none", form_id)
+    return ModelForm("linked" if form_id else "embedded", found["formId"], found["schema"])
+
+
+async def _add_form_data(request: RunRequest, body: schemas.InstanceStart) -> msgspec.Raw:
+    if not body.definition_key or not (schema := (await _read_form(request, body.definition_key)).schema):
+        raise Refused("form_data needs the definition_key of a version with a start form.")
+    variables = bytes(body.read_variables())
+    with refusing_invalid():
+        return msgspec.Raw(merge(variables, FormFields(schema).merge(variables, body.form_data.encode())))

@@ -86,14 +86,14 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     view_engine.start(process)
     view_engine.fail_job(process)
     view_engine.command("messages/publication", {"name": "paid", "correlationKey": "other", "timeToLive": 600_000})
-    view_engine.command("documents", files={"file": ("receipt.txt", b"paid")})
+    scan = view_engine.command("documents", files={"file": ("receipt.txt", b"paid")})
     assert view_engine.request("PUT", "/view/v1/secrets/SHOP_KEY", json={"value": "first-word"}).ok
     wait_until(lambda: read(client, f"{view}/stalls")["items"] and read(client, f"{view}/job-types")["items"])
     done = repair(client, view, {"type": "set_variables", "variables": {"paid": True}}, instances=[key])
     definition_key = read(client, f"{view}/instances/{key}")["definition_key"]
     ids = {"instance_key": key, "process_id": process, "repair_id": done["id"], "definition_key": definition_key}
     wait_until(lambda: read(client, f"{view}/alerts")["items"])
-    ids["task_key"] = view_engine.add_task()
+    ids["task_key"] = view_engine.add_task_with_form(scans=[scan])
     ids["resource_key"] = definition_key
     ids |= view_engine.find_wait(key, "timer")
     ids["alert_id"] = read(client, f"{view}/alerts")["items"][0]["id"]
@@ -114,6 +114,8 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     assert {"GET overview", "POST rebuild"} < set(ROUTES) <= served.keys()
     for path, operation in (served[route] for route in ROUTES if route.startswith("GET")):
         needed = {"key": "1"} if path.endswith("/steps") else needs.get(path.rpartition("/")[2], {})
+        if path.endswith(("/document", "/documents/content")):
+            needed = {"id": scan["documentId"], "part": 0, "content_hash": scan["contentHash"]}
         answer = read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **needed)
         schema = operation["responses"]["200"]["content"]["application/json"]["schema"]
         strict = to_strict_schema(schema | {"components": document["components"]})
@@ -124,7 +126,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
             kind = parameter["schema"]
             sample = samples.get(parameter["name"], kind.get("enum", ["1"])[0])
             value = "2030-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
-            read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **{parameter["name"]: value})
+            read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **{parameter["name"]: value} | needed)
     view_engine.delete_sources()
     view_engine.delete_exports()
     view_engine.delete_monitors()

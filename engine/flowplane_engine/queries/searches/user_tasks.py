@@ -28,7 +28,7 @@ _MAX_LISTS: Final = 20
 _IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind = '{}' AND {{}})"
 _HAS_VARIABLE: Final = "EXISTS (SELECT 1 FROM variables v WHERE v.instance = t.instance AND v.scope = {} AND {{}})"
 # The version that the task began with, or else as `core.bindings` chooses.
-_FORM: Final = """coalesce((SELECT key FROM forms WHERE key = t.form_key),
+FORM_KEY: Final = """coalesce((SELECT key FROM forms WHERE key = t.form_key),
     (SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
     (SELECT max(key) FROM forms WHERE id = t.form_id))"""
 _SIZES: Final = """
@@ -55,7 +55,7 @@ USER_TASKS: Final = Searchable(
         "dueDate": column("t.due", _DATE),
         "followUpDate": column("t.follow_up", _DATE),
         "completionDate": column("t.ended", _DATE),
-        "formKey": ResultMember(_FORM, str),
+        "formKey": ResultMember(FORM_KEY, str),
         "externalFormReference": ResultMember("t.external_form", str),
         "customHeaders": document("t.headers"),
         "elementInstanceKey": in_element("t.owner", "t.instance"),

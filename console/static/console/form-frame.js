@@ -1,0 +1,127 @@
+// Shows a form with form-js, in a frame without origin, cookies or storage. forms.js is its only way to the console.
+(() => {
+  const { Datetime, DocumentPreview, FilePicker, Form, Html, IFrame, Numberfield } = FormViewer;
+  const PICTURE = /^image\/(png|jpeg|gif|webp|avif)$/i;
+  const container = document.getElementById("form");
+  const tell = (type, content, ports) => parent.postMessage({ type, ...content }, new URL(location.href).origin, ports);
+  const ask = (type, content) => new Promise((resolve, reject) => {
+    const { port1, port2 } = new MessageChannel();
+    port1.onmessage = ({ data }) => (data ? resolve(data) : reject(new Error("refused")));
+    tell(type, content, [port2]);
+  });
+  const escape = (text) => String(text).replace(/[^\w ]/gu, (it) => `&#${it.codePointAt(0)};`);
+  let form;
+
+  // form-js fetches documents itself, which this frame cannot.
+  const documentEndpointBuilder = ["value", { buildUrl: (it) => `document:${encodeURIComponent(it.documentId)}` }];
+  window.fetch = async (url) => new Response(await ask("download", { id: decodeURIComponent(url.split(":")[1]) }));
+
+  const toNumber = Numberfield.config.sanitizeValue;
+  Numberfield.config.sanitizeValue = (given) => (
+    typeof given.value === "string" && formValues.isInexact(given.value) ? given.value : toNumber(given)
+  );
+
+  const visited = new Set();
+  const replacements = new Map([
+    // Unasked, it would drop a stored time's seconds and change its zone.
+    [Datetime, (props) => {
+      const node = Datetime({ ...props, onChange: (it) => visited.has(props.domId) && props.onChange(it) });
+      node.props.onFocusCapture = node.props.onPointerDownCapture = () => visited.add(props.domId);
+      return node;
+    }],
+    // It would clear the references of files that are stored already.
+    [FilePicker, (props) => {
+      if (typeof props.value === "string") return FilePicker(props);
+      const stored = [props.value].flat().filter((it) => it?.documentId);
+      const key = stored.length ? `files::${props.domId}:${stored.map((it) => it.documentId)}` : "";
+      const files = form.get("fileRegistry");
+      if (key && !files.hasKey(key)) files.setFiles(key, stored.map((it) => new File([], it.metadata?.fileName)));
+      return FilePicker({ ...props, value: key });
+    }],
+    // Anything but a plain picture is offered as a download.
+    [DocumentPreview, (props) => {
+      const node = DocumentPreview(props);
+      for (const { props: item } of node.props.children[1].props.children.filter(Boolean)) {
+        const { contentType, fileName } = item.documentMetadata.metadata;
+        if (!PICTURE.test(contentType)) item.documentMetadata = { metadata: { fileName } };
+      }
+      return node;
+    }],
+    // Another site's page would run its scripts here, and could pass for the console.
+    [IFrame, (props) => {
+      const [url, label] = [props.field.url, props.field.label].map((it) => FormViewer.useSingleLineTemplateEvaluation(it ?? ""));
+      const content = `<p><a href="${escape(url)}">${escape(label || url)}</a> (opens in a new tab)</p>`;
+      return Html({ ...props, field: { content: /^https?:\/\//i.test(url) ? content : "" } });
+    }],
+  ]);
+
+  const uploadFiles = async (data) => {
+    const files = form.get("fileRegistry");
+    for (const key of files.getKeys().filter((it) => JSON.stringify(data).includes(JSON.stringify(it)))) {
+      const references = [];
+      for (const file of files.getFiles(key)) references.push(file.reference ??= await ask("upload", { file }));
+      form._setState({ data: JSON.parse(JSON.stringify(form._getState().data), (_, it) => (it === key ? references : it)) });
+      files.deleteFiles(key);
+    }
+  };
+
+  const show = async ({ schema: text, variables, draft, isReadOnly }) => {
+    const schema = JSON.parse(text);
+    const stored = formValues.markRows(schema, formValues.parse(variables));
+    const properties = { readOnly: isReadOnly, ariaLabel: "Fields" };
+    form = new Form({ container, properties, debounce: false, additionalModules: [{ documentEndpointBuilder }] });
+    for (const [{ config }, it] of replacements) form.get("formFields").register(config.type, Object.assign(it, { config }));
+    await form.importSchema(schema, stored);
+    const first = form._getState().initialData;
+    if (draft) form._setState({ data: formValues.applyChanges(schema, structuredClone(first), draft) });
+    form.on("changed", ({ data: now, errors }) => {
+      if (!Object.keys(errors).length) tell("valid");
+      tell("changed", { draft: formValues.listChanges(schema, { stored: first, first, now, shown: now }) });
+    });
+    let isUploading = false;
+    form.on("submit", async ({ data: shown, errors }) => {
+      if (isUploading) return;
+      if (Object.keys(errors).length) {
+        tell("invalid");
+        setTimeout(() => container.querySelector(".fjs-has-errors :is(input:not(.fjs-hidden), textarea, button, [tabindex])")?.focus());
+        return;
+      }
+      isUploading = true;
+      // The page says why an upload has failed.
+      const isUploaded = await uploadFiles(shown).then(() => true, () => false);
+      isUploading = false;
+      if (isUploaded) tell("submitted", { json: formValues.toSubmission(schema, { stored, first, now: form._getState().data, shown }) });
+    });
+    tell("shown");
+  };
+
+  addEventListener("message", ({ source, data }) => {
+    if (source !== parent) return;
+    if (data.type === "theme") document.documentElement.dataset.theme = data.theme;
+    if (data.type === "show") show(data);
+    if (data.type === "submit") form.submit();
+  });
+  for (const name of ["error", "unhandledrejection"]) {
+    addEventListener(name, ({ error, reason = error }) => reason && tell("failed", { reason: String(reason.message) }));
+  }
+
+  // A link must not replace the form. The bpmn.io mark handles its own clicks.
+  addEventListener("click", (event) => {
+    const link = event.target.closest("a, area");
+    if (!link || event.defaultPrevented) return;
+    event.preventDefault();
+    if (/^(https?|mailto|tel):/.test(link.href)) open(link.href, "_blank", "noopener,noreferrer");
+  });
+  // A button in a form's markup is not the form's own, whatever it says.
+  addEventListener("submit", (event) => {
+    if (!form._getState().properties.readOnly && !event.submitter?.closest(".fjs-form-field-html, .fjs-form-field-text")) return;
+    event.preventDefault();
+    event.stopPropagation();
+  }, true);
+
+  // An open list or calendar reaches beyond the form.
+  const tellHeight = () => tell("resized", { height: container.scrollHeight });
+  new ResizeObserver(tellHeight).observe(container);
+  new MutationObserver(tellHeight).observe(container, { subtree: true, childList: true, attributes: true });
+  tell("ready");
+})();

@@ -1,0 +1,127 @@
+// Connects a form's frame to the HTML form around it, and keeps what was typed in this tab until that is accepted.
+(() => {
+  const host = document.getElementById("model-form");
+  if (!host) return;
+  const { schema, variables, documents, session } = host.dataset;
+  const INVALID = "Correct the marked fields.";
+  const MAX_FILE_BYTES = 10 * 1024 * 1024;
+  const [frame, note] = [host.querySelector("iframe"), host.querySelector("[role=alert]")];
+  const form = host.closest("form");
+  const root = document.documentElement;
+  const isReadOnly = "readOnly" in host.dataset;
+  const draftName = `typed:${host.dataset.draft}`;
+  const texts = [...form.querySelectorAll("textarea, input[type=text]")];
+  const tell = (type, content) => frame?.contentWindow.postMessage({ type, ...content }, "*");
+  const tellTheme = () => tell("theme", { theme: root.dataset.theme });
+
+  const say = (text, needsSignIn = false) => {
+    note.hidden = !text;
+    note.querySelector("span").textContent = text;
+    note.querySelector("a").hidden = !needsSignIn;
+  };
+
+  let draft = {};
+  let isKept = true;
+  const keep = (changes) => {
+    try {
+      draft = changes && { ...JSON.parse(sessionStorage.getItem(draftName)), ...changes };
+      if (draft) sessionStorage.setItem(draftName, JSON.stringify(draft));
+      else sessionStorage.removeItem(draftName);
+      isKept = true;
+    } catch {
+      isKept = !changes;
+    }
+  };
+  keep("ended" in host.dataset ? null : {});
+  for (const input of texts) {
+    input.value = draft?.[input.name] ?? input.value;
+    input.addEventListener("input", () => keep({ [input.name]: input.value }));
+  }
+  addEventListener("beforeunload", (event) => isKept || event.preventDefault());
+
+  class Refusal extends Error {}
+  class SignedOut extends Refusal {}
+  const explain = (error) => say(
+    error instanceof Refusal ? error.message : "Flowplane is not responding. Your entries are kept. Try again.",
+    error instanceof SignedOut,
+  );
+
+  // The page stays as it is until the server accepts, so that chosen files outlast a refusal too.
+  const request = async (url, options) => {
+    const response = await fetch(url, { redirect: "manual", headers: { "Form-Script": "1" }, ...options });
+    if (response.type === "opaqueredirect") throw new SignedOut("Your session has ended. Your entries are kept.");
+    if (response.ok) return response;
+    const { problem } = await response.json().catch(() => ({}));
+    throw new Refusal(problem ?? `Flowplane has refused this with the status ${response.status}. Your entries are kept.`);
+  };
+
+  // A sign-in in another tab has changed the token.
+  const post = async (url, body) => {
+    const { token, user } = await (await request(session)).json();
+    if (user !== host.dataset.user) throw new Refusal("Somebody else is signed in now. Reload the page.");
+    body.set("csrfmiddlewaretoken", token);
+    return (await request(url, { method: "POST", body })).json();
+  };
+
+  let isSending = false;
+  const send = async (json) => {
+    if (isSending || isReadOnly) return;
+    isSending = true;
+    const body = new FormData(form);
+    if (json) body.set("form_data", json);
+    try {
+      const { next } = await post(form.getAttribute("action") ?? location.href, body);
+      keep(null);
+      location.assign(next);
+    } catch (error) {
+      isSending = false;
+      explain(error);
+    }
+  };
+
+  addEventListener("pageshow", ({ persisted }) => persisted && isSending && location.reload());
+  form.addEventListener("submit", (event) => {
+    event.preventDefault();
+    if (!frame) send();
+    else if ("shown" in host.dataset) tell("submit");
+  });
+
+  const handlers = new Map(Object.entries({
+    ready() {
+      tellTheme();
+      tell("show", { schema, variables, isReadOnly, draft: draft?.form });
+    },
+    shown() { host.dataset.shown = ""; },
+    failed: ({ reason }) => say(`This form has an error: ${reason}. Its author has to correct it.`),
+    resized({ height }) { frame.height = Math.min(height, 100_000); },
+    changed: (message) => isReadOnly || !draft || keep({ form: message.draft }),
+    invalid: () => say(INVALID),
+    valid: () => note.textContent.startsWith(INVALID) && say(""),
+    submitted({ json }) {
+      say("");
+      send(json);
+    },
+    download: async ({ id }) => (await request(`${documents}?${new URLSearchParams({ id })}`)).blob(),
+    async upload({ file }) {
+      if (file.size > MAX_FILE_BYTES) throw new Refusal(`“${file.name}” is larger than 10 MB. Choose a smaller file.`);
+      say(`Uploading “${file.name}”…`);
+      const body = new FormData();
+      body.set("file", file);
+      return (await post(documents, body)).reference;
+    },
+  }));
+
+  addEventListener("message", async ({ source, data, ports: [port] }) => {
+    if (!frame || source !== frame.contentWindow) return;
+    try {
+      const result = await handlers.get(data.type)?.(data);
+      port?.postMessage(result);
+    } catch (error) {
+      explain(error);
+      port?.postMessage(null);
+    }
+  });
+  new MutationObserver(tellTheme).observe(root, { attributeFilter: ["data-theme"] });
+  // Only now is there a listener for its first message.
+  if (frame) frame.src = frame.dataset.src;
+})();

@@ -1,0 +1,130 @@
+"""Merges what was entered in a form-js form into variables. Values stay JSON text, so no number is rounded."""
+
+from __future__ import annotations
+
+import json
+import re
+from contextlib import suppress
+from dataclasses import dataclass, field
+from typing import Any, Final
+
+import msgspec
+from msgspec import Raw
+
+# In a list's row: the place that it had before, or null for a new one. By default it has not moved.
+_ROW: Final = "$row"
+# Old files give a button a key too.
+_WITHOUT_VALUE: Final = ("button", "text", "html", "image", "iframe", "table", "spacer", "separator", "documentPreview")
+_NULL: Final = Raw(b"null")
+_split = msgspec.json.Decoder(dict[str, Raw]).decode
+_split_list = msgspec.json.Decoder(list[Raw]).decode
+
+
+class NotInForm(ValueError):
+    """A submission has something that its form cannot produce."""
+
+
+@dataclass
+class _Slot:
+    """What a form has at one path. A read-only field only gives a missing value one of its `defaults`."""
+
+    members: dict[str, _Slot] = field(default_factory=dict)
+    defaults: list[Any] = field(default_factory=list)
+    is_writable: bool = False
+    is_list: bool = False
+    may_resize: bool = False
+
+
+class FormFields:
+    """The fields of a schema. One that cannot be read has none."""
+
+    def __init__(self, schema: str) -> None:
+        self.takes_files = False
+        self._root = _Slot()
+        self._texts: list[str] = []
+        with suppress(ValueError, RecursionError):
+            self._add(json.loads(schema, object_hook=self._note_texts), self._root, is_locked=False)
+
+    def select_used(self, variables: bytes) -> bytes:
+        """Return the variables that a key, an expression or a template may mean."""
+        text = "\n".join(self._texts)
+        words = {*re.findall(r"\w+", text), *self._root.members}
+        values = _split(variables)
+        used = (it for it in values if it in words or (not re.fullmatch(r"\w*", it) and it in text))
+        return msgspec.json.encode({it: values[it] for it in used})
+
+    def merge(self, variables: bytes, submission: bytes) -> bytes:
+        """Return the variables that a submission names, with all that it leaves out of them. Raises `NotInForm`."""
+        try:
+            return msgspec.json.encode(_merge_members(self._root, _split(variables), _split(submission), ""))
+        except (msgspec.MsgspecError, UnicodeError, RecursionError):
+            raise NotInForm("The values must be a JSON object, with the form's groups and lists.") from None
+
+    def _note_texts(self, members: dict[str, Any]) -> dict[str, Any]:
+        for name, it in members.items():
+            if isinstance(it, str) and (name == "valuesKey" or it.startswith("=")):
+                self._texts.append(it)
+            elif isinstance(it, str):
+                self._texts += [part.rpartition("}}")[0] for part in it.split("{{")[1:]]
+        return members
+
+    def _add(self, component: Any, slot: _Slot, *, is_locked: bool) -> None:
+        if not isinstance(component, dict) or (kind := component.get("type")) in _WITHOUT_VALUE:
+            return
+        is_locked = is_locked or component.get("readonly") is True or component.get("disabled") is True
+        children = component.get("components")
+        path = component.get("path" if isinstance(children, list) else "key")
+        names = path.split(".") if path and isinstance(path, str) else []
+        for name in names:
+            slot = slot.members.setdefault(name, _Slot())
+        if isinstance(children, list):
+            if kind == "dynamiclist" and component.get("isRepeating"):
+                slot.is_list = True
+                slot.may_resize |= bool(component.get("allowAddRemove")) and not is_locked
+            for child in children:
+                self._add(child, slot, is_locked=is_locked)
+        elif names:
+            slot.is_writable |= not is_locked
+            slot.defaults += [component.get("defaultValue"), None, "", False, []]
+            self.takes_files |= kind == "filepicker" and not is_locked
+
+
+def _merge_members(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw], above: str) -> dict[str, object]:
+    if unknown := given.keys() - slot.members.keys():
+        raise NotInForm(f"The form has no field {above + min(unknown)[:100]!r}.")
+    return {name: _merge(slot.members[name], stored.get(name, _NULL), it, above + name) for name, it in given.items()}
+
+
+def _merge(slot: _Slot, stored: Raw, given: Raw, path: str) -> object:
+    if slot.is_writable:
+        return given
+    if slot.is_list:
+        return _merge_rows(slot, stored, given, path)
+    if slot.members:
+        return _merge_object(slot, stored, _split(given), path)
+    if stored == _NULL and msgspec.json.decode(given) in slot.defaults:
+        return given
+    if msgspec.json.decode(given) != msgspec.json.decode(stored):
+        raise NotInForm(f"The form's field {path!r} is read-only.")
+    return stored
+
+
+def _merge_object(slot: _Slot, stored: Raw, given: dict[str, Raw], path: str) -> object:
+    members = _split(stored) if bytes(stored).startswith(b"{") else {}
+    return {**members, **_merge_members(slot, members, given, f"{path}.")}
+
+
+def _merge_rows(slot: _Slot, stored: Raw, given: Raw, path: str) -> object:
+    is_stored = bytes(stored).startswith(b"[")
+    left = dict(enumerate(_split_list(stored) if is_stored else ()))
+    count, rows = len(left), []
+    for index, row in enumerate(map(_split, _split_list(given))):
+        place = msgspec.json.decode(row.pop(_ROW)) if _ROW in row else index if index < count else None
+        if place is not None and (not isinstance(place, int) or place not in left):
+            raise NotInForm(
+                f"The list {path!r} has no row {str(place)[:20]}. It may have changed: load the form again."
+            )
+        rows.append(_merge_object(slot, _NULL if place is None else left.pop(place), row, path))
+    if is_stored and not slot.may_resize and (left or len(rows) != count):
+        raise NotInForm(f"The form cannot add or remove rows of {path!r}.")
+    return rows

@@ -1,0 +1,166 @@
+"""Fills in start and task forms in a browser, among them a hostile one."""
+
+import json
+from base64 import b64decode, b64encode
+from decimal import Decimal
+
+from playwright.sync_api import expect
+
+from embedded.http_client import wait_for
+from tests.task_forms import LONG, ORDER, write_form, write_model
+from tools.screenshots.tour import DESKTOP, PASSWORD, PHONE
+
+PIXEL = b64decode("iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==")
+RUN = "console.log(atob('cmFu'))"
+SVG = f'<svg xmlns="http://www.w3.org/2000/svg" onload="{RUN}"><script>{RUN}</script></svg>'
+MARKUP = f"""<p>Hostile</p><script>{RUN}</script><img src="/accounts/logout/" onerror="{RUN}">{SVG}
+<iframe srcdoc="<script>{RUN}</script>"></iframe><a href="javascript:{RUN}">Trap</a>
+<form method="post" action="/accounts/logout/"><button>Trap</button></form><button>Trap</button>
+<p hx-post="/accounts/logout/" data-hx-post="/accounts/logout/" data-hx-trigger="load,click">Trap</p>"""
+COVER = """<style>~ *, a, .fjs-powered-by { opacity: 0 !important }</style>
+<p style="position: fixed; inset: 0; z-index: 2147483647; background: red"></p>"""
+HOSTILE = [
+    {"type": "html", "content": MARKUP + "{{markup}}"},
+    {"type": "html", "content": "=markup"},
+    {"type": "html", "content": COVER},
+    {"type": "text", "text": f"[Trap](javascript:{RUN})\n\n{MARKUP}{{{{markup}}}}"},
+    {"type": "image", "source": f"data:image/svg+xml;base64,{b64encode(SVG.encode()).decode()}", "alt": MARKUP},
+    {"type": "iframe", "url": f"javascript:{RUN}"},
+    {"type": "iframe", "url": "https://localhost/", "label": "Map", "security": {"allowScripts": True}},
+    {"type": "textfield", "key": "markup", "label": "{{markup}}", "description": MARKUP},
+]
+_CALL = """async ([url, body]) => {
+  const headers = { ...JSON.parse(document.body.getAttribute("hx-headers")), "Content-Type": "application/json" };
+  const response = await fetch(url, body ? { method: "POST", headers, body } : {});
+  if (!response.ok) throw new Error(await response.text());
+  return response.json();
+}"""
+_IS_UNCOVERED = """(mark) => {
+  const { left, right, top, bottom } = mark.getBoundingClientRect();
+  const corners = [left + 1, right - 1]
+    .flatMap((x) => [top + 1, bottom - 1].map((y) => document.elementFromPoint(x, y)));
+  return mark.checkVisibility({ opacityProperty: true }) && corners.every((it) => mark.contains(it))
+    && getComputedStyle(mark).color === getComputedStyle(document.body).color;
+}"""
+
+
+class FormUser:
+    """A member who works with the forms of one cluster."""
+
+    def __init__(self, user, cluster_id):
+        self.user, self.page, self.view = user, user.page, f"/clusters/{cluster_id}/view"
+        self.form = self.page.frame_locator("#model-form iframe")
+        self.note = self.page.locator("#model-form [role=alert]")
+        tasks = f"{user.public_url}{self.view}/tasks"
+        wait_for(lambda: self.page.request.get(tasks).ok or None, seconds=120, what="The task list")
+        self.page.goto(tasks)
+
+    def call(self, path, **body):
+        return self.page.evaluate(_CALL, [f"/api/v1{self.view}/{path}", json.dumps(body) if body else None])
+
+    def deploy(self, model):
+        files = [{"name": "model.bpmn", "content_base64": b64encode(model.encode()).decode()}]
+        return self.call("deployments", files=files)["items"][0]["resource_key"]
+
+    def open_newest_task(self):
+        task = f"tasks/{self.call('tasks?sort=newest')['items'][0]['key']}"
+        self.user.open(f"{self.view}/{task}")
+        expect(self.page.locator("#model-form[data-shown]")).to_be_visible()
+        return task
+
+    def submit(self):
+        self.page.locator("form:has(#model-form) .button.main").click()
+
+    def check_mark(self):
+        mark = self.form.locator(".fjs-powered-by-link svg")
+        for size, scheme in ((PHONE, "dark"), (DESKTOP, "light")):
+            self.user.overflow(size)
+            self.page.emulate_media(color_scheme=scheme)
+            self.page.frames[1].wait_for_function("() => innerHeight >= document.body.scrollHeight", polling=100)
+            mark.evaluate("(it) => it.scrollIntoView({ block: 'center' })")
+            expect(mark).to_be_in_viewport(ratio=0.99)
+            assert mark.evaluate(_IS_UNCOVERED)
+
+
+def fill_in_forms(ada, checker):
+    """Start with files, lose the page and the session on the way, and find every value in the end."""
+    page, form = ada.page, ada.form
+    picker = {"type": "filepicker", "key": "scans", "label": "Scans", "multiple": True}
+    key = ada.deploy(write_model("checks", start_schema=write_form([picker])))
+    earlier = ada.call("instances", definition_key=key, variables=f'{{"order": {ORDER}}}')["instance_key"]
+    ada.user.open(f"{ada.view}/start?definition={key}&like={earlier}")
+    files = ("a.png", "image/png", PIXEL), ("b.svg", "image/svg+xml", SVG.encode())
+    chosen = [{"name": name, "mimeType": kind, "buffer": content} for name, kind, content in files]
+    form.get_by_label("Scans").set_input_files(chosen)
+    checker.check()
+    ada.submit()
+    page.wait_for_url("**/instances/*")
+
+    task = ada.open_newest_task()
+    expect(form.get_by_role("heading")).to_have_text(f"Order {LONG}")
+    form.get_by_label("Note").fill("")
+    ada.submit()
+    expect(form.get_by_text("Field is required.")).to_be_visible()
+    form.get_by_label("Account").fill(str(LONG + 2))
+    form.get_by_label("Remove list item 1").click()
+    form.get_by_label("Pieces").fill("5")
+    form.get_by_label("Note").fill("typed")
+    page.wait_for_function("() => Object.values(sessionStorage).join().includes('typed')")
+    ada.check_mark()
+    checker.check()
+    with page.expect_download() as download:
+        form.get_by_label("Download b.svg").click()
+    assert download.value.path().read_text() == SVG
+    expect(form.locator("img")).to_have_js_property("naturalWidth", 1)
+
+    # A poll would lead to the sign-in before the click does.
+    page.evaluate("document.body.toggleAttribute('data-paused')")
+    page.context.clear_cookies()
+    ada.submit()
+    expect(ada.note).to_contain_text("Your session has ended")
+    page.reload()
+    page.get_by_label("Email").fill(ada.user.email)
+    page.get_by_label("Password").fill(PASSWORD)
+    page.get_by_role("button", name="Sign in", exact=True).click()
+    expect(form.get_by_label("Note")).to_have_value("typed")
+    form.get_by_label("Receipt").set_input_files(chosen[:1])
+    ada.call(f"{task}/assignment", assignee="grace")
+    ada.submit()
+    expect(ada.note).to_contain_text("assigned to grace")
+    ada.user.errors[:] = [it for it in ada.user.errors if "409" not in it]
+    ada.call(f"{task}/assignment", assignee=ada.user.email)
+    ada.submit()
+    page.wait_for_url("**/tasks?*")
+
+    found = {it["name"]: json.loads(it["value"], parse_float=Decimal) for it in ada.call(f"{task}/form")["variables"]}
+    changed = {"note": "typed", "lines": [{"sku": "b", "count": 5, "serial": LONG}]}
+    assert found["order"] == json.loads(ORDER, parse_float=Decimal) | changed
+    assert (found["account"], found["copy"], found["approved"]) == (LONG + 2, LONG, False)
+    assert [it["metadata"]["fileName"] for it in found["receipt"]] == ["a.png"]
+    assert "typed" not in page.evaluate("Object.keys(sessionStorage).join()")
+    ada.user.open(f"{ada.view}/{task}")
+    expect(form.get_by_label("Note")).not_to_be_editable()
+    checker.check()
+
+
+def open_hostile_form(ada):
+    """Nothing runs or is sent, also of markup that gets past the sanitizer of form-js."""
+    page, logged, responses = ada.page, [], []
+    key = ada.deploy(write_model("hostile", schema=write_form(HOSTILE)))
+    ada.call("instances", definition_key=key, variables={"markup": MARKUP})
+    page.on("console", lambda it: logged.append(it.text))
+    page.on("response", lambda it: responses.append(it.url))
+    task = ada.open_newest_task()
+    expect(ada.form.get_by_role("link", name="Map")).to_be_visible()
+    expect(ada.form.locator("iframe")).to_have_count(0)
+    ada.check_mark()
+    insert = "(it, html) => it.append(document.createRange().createContextualFragment(html))"
+    ada.form.locator("body").evaluate(insert, MARKUP)
+    for trap in ada.form.get_by_text("Trap", exact=True).all():
+        trap.dispatch_event("click")
+    assert page.frames[1].evaluate("origin") == "null"
+    assert ada.call(task)["state"] == "open"
+    ada.submit()
+    page.wait_for_url("**/tasks?*")
+    assert ("ran" in logged, [it for it in responses if "logout" in it]) == (False, [])
+    ada.user.errors[:] = [it for it in ada.user.errors if "Content Security Policy" not in it]
