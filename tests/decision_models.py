@@ -21,8 +21,8 @@ DECISIONS = """<definitions xmlns="https://www.omg.org/spec/DMN/20191111/MODEL/"
 PRICING = """<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODEL"
   xmlns:zeebe="http://camunda.org/schema/zeebe/1.0">
   <process id="{id}" isExecutable="true">
-    <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="price"/>
-    <businessRuleTask id="price" name="Find the price">
+    <startEvent id="start"/><sequenceFlow id="flow" sourceRef="start" targetRef="decide"/>
+    <businessRuleTask id="decide" name="Find the price">
       <extensionElements><zeebe:calledDecision decisionId="{id}" resultVariable="price"/></extensionElements>
     </businessRuleTask>
   </process>
