@@ -32,7 +32,9 @@
   });
 
   // After the Back button, the last choice would be sent again.
-  addEventListener("pageshow", () => { input.value = ""; });
+  addEventListener("pageshow", ({ persisted }) => { if (persisted) input.value = ""; });
+  // Files may have been chosen before this script has arrived.
+  preview();
 
   // The whole page takes files. The browser would open one that misses the target, and lose the others.
   for (const name of ["dragover", "dragleave", "drop"]) {

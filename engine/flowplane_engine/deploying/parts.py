@@ -131,7 +131,7 @@ def _add_field(parts: Parts, schema: dict[str, Any], parent_id: str, depth: int)
             for inner, it in value.items() if isinstance(value, dict) else [("", value)]:
                 text = it if isinstance(it, str) else json.dumps(it, ensure_ascii=False, sort_keys=True)
                 part.properties[_join(name_kind(name), name_kind(inner))] = text
-    part_id = parts.add(str(schema.get("id") or schema.get("key") or ""), part)
+    part_id = parts.add(str(schema.get("id") or schema.get("key") or "").strip(), part)
     part.orders["fields"] = {it: parts[it].name for it in [_add_field(parts, it, part_id, depth + 1) for it in fields]}
     return part_id
 
