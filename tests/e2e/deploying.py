@@ -22,7 +22,7 @@ def drop_preview_and_download(ada, cluster_id, checker):
     with page.expect_navigation():
         broken = model.replace('type="check"', "")
         page.evaluate(_DROP, [["parcels.bpmn", broken, 0], ["parcel.form", json.dumps(_FORM), 0]])
-    page.locator("[data-element=check][class*=error]").click()
+    page.locator("[data-element=check].is-error").click()
     expect(page.locator(":target")).to_contain_text("job type")
     _choose(page, model.encode())
     page.get_by_role("button", name="Deploy 2 files").click()
@@ -40,6 +40,8 @@ def drop_preview_and_download(ada, cluster_id, checker):
         page.get_by_role("link", name="Download").first.click()
     assert (download.value.suggested_filename, download.value.path().read_bytes()) == ("parcels.bpmn", content)
     checker.check()
+    page.get_by_role("link", name="parcel", exact=True).click()
+    page.frame_locator("iframe").get_by_label("Postcode").wait_for()
 
 
 def _choose(page, content):

@@ -14,7 +14,7 @@ from flowplane_engine.app.connector_support import SWITCHED_OFF, uses_connectors
 from flowplane_engine.app.node_requests import GatewayRequest
 from flowplane_engine.bpmn.graph import ResourceKind
 from flowplane_engine.contract.requests import Refused, Scope
-from flowplane_engine.contract.routes import Router
+from flowplane_engine.contract.routes import FIRST_RESOURCES, Router
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.requests import AddDecisions
 from flowplane_engine.deploying import schemas
@@ -24,8 +24,6 @@ from flowplane_engine.deploying.preview import Previewer
 from flowplane_engine.gateway.own_protocol import DeployedVersions, PreviewedDeployment
 from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.gateway.statuses import with_statuses
-from flowplane_engine.queries.request import not_found
-from flowplane_engine.queries.resources import FIRST_RESOURCES
 from flowplane_engine.rpc import RpcError, RpcStatus
 
 if TYPE_CHECKING:
@@ -86,7 +84,8 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
     """
     key, state = request.key, (await _catch_up(request.node)).engine.state
     if key not in state.catalogue.deployed:
-        raise not_found(f"No process, DMN file or form with the key {key} is deployed.")
+        detail = f"No process, DMN file or form with the key {key} is deployed."
+        raise Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
     kind, model_id, version = state.catalogue.deployed[key][0]
     if kind is ResourceKind.PROCESS:
         row = state.processes.read_row(key)

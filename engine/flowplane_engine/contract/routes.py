@@ -30,6 +30,7 @@ class Since(NamedTuple):
 
 
 FIRST_VIEW: Final = Since("1.4.0", "has no history")
+FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
 FIRST_TASKS: Final = Since("1.7.0", "has no task lists for members")
 

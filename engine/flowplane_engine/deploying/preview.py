@@ -19,7 +19,7 @@ from flowplane_engine.core.rejections import CommandRejected, ElementRejected
 from flowplane_engine.deploying.changes import list_changes, show_text
 from flowplane_engine.deploying.schemas import KINDS
 from flowplane_engine.dmn.model import DecisionFile
-from flowplane_engine.queries.diagram.routes import draw
+from flowplane_engine.queries.diagram.drawing import draw
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Iterator

@@ -6,7 +6,7 @@ import msgspec
 
 from flowplane_engine.bpmn.graph import ResourceKind
 from flowplane_engine.contract.types import Input, about
-from flowplane_engine.queries.schemas import Diagram
+from flowplane_engine.queries.diagram.drawing import Diagram
 
 # A deployment by gRPC or REST can have as much.
 MAX_BYTES: Final = 4 * 1024 * 1024

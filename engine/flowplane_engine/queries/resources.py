@@ -3,12 +3,11 @@
 from datetime import datetime
 from typing import Annotated, Final, Literal, TypedDict
 
-from flowplane_engine.contract.routes import Router, Since
+from flowplane_engine.contract.routes import FIRST_RESOURCES, Router
 from flowplane_engine.contract.types import Page, PageQuery, about
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import ViewRequest
 
-FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 _VERSIONS: Final = """(
 SELECT d.key, 'process' AS kind, process_id AS id, d.name, version, resource_name, deployed_at, NOT EXISTS (
     SELECT 1 FROM definitions o CROSS JOIN definition_details n ON n.key = o.key

@@ -3,7 +3,7 @@
 from datetime import datetime
 from typing import Annotated, NotRequired, TypeAlias, TypedDict
 
-from flowplane_engine.contract.types import Opaque, Page, about
+from flowplane_engine.contract.types import Page, about
 from flowplane_engine.stalls.schemas import Stall
 
 _BusinessKey: TypeAlias = Annotated[
@@ -101,14 +101,6 @@ class Overview(TypedDict):
 
 class Rebuild(TypedDict):
     """The rebuild has begun."""
-
-
-class Diagram(TypedDict):
-    """A version of a process as shapes and edges."""
-
-    is_automatic: bool
-    shapes: list[Opaque]
-    edges: list[Opaque]
 
 
 class Wait(TypedDict):

@@ -70,6 +70,8 @@ def test_definitions_come_from_a_snapshot_too():
 
     assert [it["version"] for it in scenario.find("decision-definitions", isLatestVersion=True)] == [2]
     assert [it["version"] for it in scenario.find("decision-requirements", resourceName="second.dmn")] == [2]
+    listed = scenario.ask("resources")["items"]
+    assert [(it["is_latest"], it["deployed_at"] is None) for it in listed] == [(True, True), (False, False)]
 
 
 @pytest.mark.parametrize("is_following", [True, False])

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 from flowplane_engine.contract.requests import Refused
-from flowplane_engine.queries.diagram.routes import MAX_PARTS, draw
+from flowplane_engine.queries.diagram.drawing import MAX_PARTS, draw
 from flowplane_engine.queries.diagram.shapes import Box
 from tests.bpmn import build as b
 
