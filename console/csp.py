@@ -27,6 +27,11 @@ def allow_connection(response: HttpResponseBase, url: str) -> None:
     response["Content-Security-Policy"] = f"{POLICY}; connect-src 'self' {parts.scheme}://{parts.netloc}"
 
 
+def allow_editor_styles(response: HttpResponseBase) -> None:
+    """Let this one page have the inline styles and embedded typefaces of the editors. Scripts stay restricted."""
+    response["Content-Security-Policy"] = f"{POLICY}; style-src 'self' 'unsafe-inline'; font-src 'self' data:"
+
+
 class ContentSecurityPolicyMiddleware:
     """Adds the policy to every response that does not set its own."""
 

@@ -1,6 +1,7 @@
 """A real engine with a view, which a test connects to one of its clusters."""
 
 import json
+import secrets
 import socket
 import sqlite3
 import subprocess
@@ -65,6 +66,7 @@ ORDER_MODEL = b"""<definitions xmlns="http://www.omg.org/spec/BPMN/20100524/MODE
     <endEvent id="end"/>
   </process>
 </definitions>"""
+DRAFT_BODY = {"name": "Order", "file_type": "form", "content_base64": "e30="}
 ORDER_MODEL_BODY = {"file_name": "orders.bpmn", "content_base64": b64encode(ORDER_MODEL).decode()}
 
 
@@ -180,6 +182,12 @@ class ViewEngine:
     def find_wait(self, instance_key, kind):
         waits = self.request("GET", f"/view/v1/instances/{instance_key}/waits").json()["items"]
         return {"wait_key": next(it["key"] for it in waits if it["kind"] == kind)}
+
+    def add_draft(self) -> dict[str, str]:
+        """Store a draft, and return its id as routes name it."""
+        draft_id = secrets.token_hex(8)
+        assert self.request("PUT", f"/view/v1/drafts/{draft_id}", json=DRAFT_BODY).ok
+        return {"draft_id": draft_id}
 
     def add_webhook(self):
         """Make a new webhook the only one, send it a test, and return the ids of both."""

@@ -33,6 +33,7 @@ TOPICS = {
     "docs/run/erasure.md": ("view_retention", "view_erasure"),
     "docs/run/maintenance.md": ("cluster_maintenance", "maintenance"),
     "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
+    "docs/run/models.md#editing": ("view_editor", "view_draft"),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
     "docs/run/tasks.md": ("view_task", "tasks", "group"),

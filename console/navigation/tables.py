@@ -63,7 +63,7 @@ _MODELS = (
         "Processes",
         "view_processes",
         _READ,
-        also=("view_process", "view_sample", "view_pause", "view_resume", "view_cancel", "view_editor", "view_draft"),
+        also=("view_process", "view_sample", "view_pause", "view_resume", "view_cancel"),
         keywords="bpmn",
     ),
     NavPage("Decisions", "view_decisions", _READ, also=("view_decision",), keywords="dmn"),
@@ -71,6 +71,7 @@ _MODELS = (
     NavPage(
         "Deployments", "view_deployments", _READ, also=("view_deploy", "view_resource"), keywords="upload versions"
     ),
+    NavPage("Drafts", "view_drafts", _READ, also=("view_draft", "view_editor"), keywords="editor modeler modeller"),
 )
 _INSTANCES = (
     NavPage(

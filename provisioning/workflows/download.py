@@ -97,6 +97,8 @@ class _Reader:
         if self._has("monitors/any/model"):
             keys = (it["id"] for it in self._read_list("monitors"))
             yield "monitor-models", ({"monitor_id": key} | self._ask(f"monitors/{key}/model") for key in keys)
+        if self._has("drafts"):
+            yield "drafts", self._read_drafts()
         left_out = processes["total"] - len(processes["items"])
         summary = {"cut_off_values": self.cut_off_values, "processes_left_out": left_out, "view": processes["view"]}
         yield "summary", [summary]
@@ -106,6 +108,12 @@ class _Reader:
             for version in self._read_versions(f"processes/{quote(process_id, safe='')}"):
                 diagram = self._ask(f"definitions/{version['definition_key']}/diagram")
                 yield {"process_id": process_id, **version, "diagram": diagram}
+
+    def _read_drafts(self) -> Iterator[Json]:
+        may_open = Permission.WORKFLOWS_WRITE in self.actor.permissions
+        for draft in self._read_list("drafts"):
+            with suppress(NotFound):
+                yield self._ask(f"drafts/{draft['id']}") if may_open else draft
 
     def _read_versions(self, path: str) -> Iterator[Json]:
         """The view lists only the latest versions, and the one that is asked for."""

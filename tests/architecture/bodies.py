@@ -9,7 +9,7 @@ from tests.architecture.routes import Route
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import cluster_body
-from tests.views import ORDER_MODEL_BODY
+from tests.views import DRAFT_BODY, ORDER_MODEL_BODY
 
 _FILE = {"file_name": "a.txt", "content_base64": "YQ=="}
 _MONITORS = "/api/v1/clusters/<uuid:cluster_id>/view/monitors"
@@ -44,6 +44,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/waits/<str:wait_key>/error"): {"code": "EMPTY"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/documents/upload"): _FILE,
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/tasks/<str:task_key>/documents"): _FILE,
+    ("put", "/api/v1/clusters/<uuid:cluster_id>/view/drafts/<str:draft_id>"): DRAFT_BODY,
+    ("patch", "/api/v1/clusters/<uuid:cluster_id>/view/drafts/<str:draft_id>"): {"name": "Renamed"},
     ("post", _MONITORS): {"name": "More", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>"): {"name": "Renamed", "event_types": ["order.*"]},
     ("put", f"{_MONITORS}/<str:monitor_id>/model"): ORDER_MODEL_BODY,

@@ -98,6 +98,12 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/new-monitor": {"name": "More", "type_patterns": "order.*"},
     f"/{_MONITOR}/change": {"name": "Renamed", "type_patterns": "order.*"},
     f"/{_MONITOR}/model": {"file": SimpleUploadedFile("orders.bpmn", ORDER_MODEL)},
+    "/clusters/<uuid:cluster_id>/view/drafts/<slug:draft_id>/rename": {"name": "Renamed"},
+    "/clusters/<uuid:cluster_id>/view/drafts/<slug:draft_id>/save": {
+        "name": "Order",
+        "file_type": "form",
+        "file": SimpleUploadedFile("draft", b"{}"),
+    },
     "/clusters/new": {
         "name": "more",
         "stage": "dev",
@@ -164,6 +170,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         if "wait_key" in route.pattern or action == "instances":
             engine.deploy("orders")
             ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
+        if "draft_id" in route.pattern:
+            ids |= engine.add_draft()
         if "secret_name" in route.pattern:
             engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
         if "source_id" in route.pattern:

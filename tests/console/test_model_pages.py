@@ -138,3 +138,31 @@ def test_a_viewer_and_an_earlier_release_cannot_deploy(browser, bob, view):
     set_role("flowplane_system")
     Cluster.objects.update(release=PREVIOUS_RELEASE)
     assert "1.7.0" in browser(bob).get(f"{view}/deploy").text
+
+
+def test_only_the_editor_has_its_libraries_and_their_policy(browser, bob, acorn, view, view_engine):
+    client, key = browser(bob), view_engine.deploy(unique("orders"))
+    editor, drafts = client.get(f"{view}/editor?resource={key}"), client.get(f"{view}/drafts")
+    assert "BPMNShape" in editor.context["draft"]["layout"]
+    for response, is_editor in ((editor, True), (drafts, False)):
+        assert ("bpmn-js" in response.text) is ("unsafe-inline" in response["Content-Security-Policy"]) is is_editor
+    queries = ("new=pdf", "resource=x", "resource=1", "draft=../x")
+    assert [client.get(f"{view}/editor?{it}").status_code for it in queries] == [400, 400, 404, 404]
+    viewer = browser(make_person(acorn, role=Role.VIEWER))
+    assert viewer.get(f"{view}/editor").status_code == viewer.post(f"{view}/drafts/a/save").status_code == 403
+
+
+def test_the_largest_draft_is_saved_and_not_deleted_after_an_unseen_change(browser, bob, view):
+    def save(size):
+        file = SimpleUploadedFile("draft", b"x" * size)
+        return client.post(f"{view}/drafts/large/save", {"name": "Large", "file_type": "dmn", "file": file}).json()
+
+    client = browser(bob)
+    assert "at most 2 MB" in save(2 * 2**20 + 1)["detail"]
+    saved = save(2 * 2**20)
+    assert "&lt;b&gt;Mine" in client.post(f"{view}/drafts/large/rename", {"name": "<b>Mine"}, follow=True).text
+    refused = client.post(f"{view}/drafts/large/delete", saved)
+    assert refused.status_code == 409
+    for _ in range(2):
+        confirmed = {"etag": refused.context["draft"]["etag"]}
+        assert "No drafts yet" in client.post(f"{view}/drafts/large/delete", confirmed, follow=True).text

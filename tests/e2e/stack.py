@@ -83,9 +83,9 @@ class Customer(UserClient):
         assert response.ok, response.text
         return response.text
 
-    def upload(self, path: str, file: tuple[str, bytes], field: str = "file") -> int:
+    def upload(self, path: str, file: tuple[str, bytes], field: str = "file", **fields: str) -> int:
         """Submit a form with one file, and return the status."""
-        url, data = f"{self.public_url}{path}", {"csrfmiddlewaretoken": self._csrf_token}
+        url, data = f"{self.public_url}{path}", {**fields, "csrfmiddlewaretoken": self._csrf_token}
         return self._session.post(url, data, files={field: file}, timeout=60, allow_redirects=False).status_code
 
     def create_cluster(self, **overrides: str | int) -> dict[str, Any]:

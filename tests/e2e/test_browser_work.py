@@ -7,6 +7,7 @@ import pytest
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
+from tests.e2e.editor_steps import EditorSteps
 from tests.e2e.form_steps import FormUser, fill_in_forms, open_hostile_form
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.story_journey import follow_story
@@ -67,3 +68,10 @@ def test_forms_keep_every_value_and_run_no_script(ada, cluster_id, checker):
     user = FormUser(ada, cluster_id)
     fill_in_forms(user, checker)
     open_hostile_form(user)
+
+
+def test_models_are_edited_deployed_and_zoomed(ada, cluster_id, checker):
+    steps = EditorSteps(ada, cluster_id, checker)
+    steps.zoom(steps.edit_process())
+    steps.edit_decision()
+    steps.edit_form()

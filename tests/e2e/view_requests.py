@@ -1,6 +1,7 @@
 """Sends canaries through every path below a cluster's `view/`, in requests that succeed and in some that fail."""
 
 import socket
+from base64 import b64encode
 from urllib.parse import quote
 
 import requests
@@ -27,6 +28,8 @@ CONSOLE_PAGES = (
     "counts/problems",
     "exports",
     "exports/new",
+    "drafts",
+    "editor?new=bpmn",
     "limits",
     "limits/change",
     "start",
@@ -118,6 +121,7 @@ QUESTIONS = (
     "sources",
     "alerts",
     "webhooks",
+    "drafts",
     "deliveries",
     "connectors",
     "secrets",
@@ -204,6 +208,7 @@ class ViewRequests:
         assert self._names["variable"] in self._customer.page(self._address("instances"))
         for status, variable in ((400, f"{text}.."), (200, text), (200, "")):
             self.expect(status, "PUT", "processes/{process_id}/business-key", {"variable": variable})
+        self._use_drafts(text)
         self._use_controls(text)
         deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text)
         self._use_connectors(shop, text)
@@ -246,6 +251,22 @@ class ViewRequests:
             if "returned 422" not in str(error):
                 raise
             return None
+
+    def _use_drafts(self, text):
+        fields = {"name": text, "file_type": "bpmn"}
+        self.expect(200, "PUT", "drafts/first", fields | {"content_base64": b64encode(text.encode()).decode()})
+        for path, status in (("drafts/first/save", 412), ("drafts/second/save", 200)):
+            assert self._customer.upload(self._address(path), (text, f"<{text}>".encode()), **fields) == status
+        self.expect(200, "PATCH", "drafts/first", {"name": f"{text} 1"})
+        assert self.submit("drafts/second/rename", name=f"{text} 2")
+        assert text in self.expect(200, "GET", "drafts/second").text
+        for path in ("drafts", "editor?draft=second"):
+            assert text in self._customer.page(self._address(path))
+        key = self.expect(200, "GET", "instances/{instance_key}").json()["definition_key"]
+        self._customer.page(self._address(f"editor?resource={key}"))
+        self.expect(404, "GET", "drafts/{request_text}")
+        self.expect(204, "DELETE", "drafts/first")
+        assert self.submit("drafts/second/delete")
 
     def _use_connectors(self, shop, text):
         secret = self._names["export_credentials"]

@@ -20,6 +20,9 @@ MODULE: Final = "flowplane_engine.view"
 FOLDER: Final = "view"
 EVENTS_FILE: Final = ORIGINALS[EVENTS_COPY]
 MODELS_FOLDER: Final = "monitor-models"
+DRAFTS_FOLDER: Final = "drafts"
+# Each of their files is one large setting.
+SETTINGS_FOLDERS: Final = (MODELS_FOLDER, DRAFTS_FOLDER)
 DAMAGED_FILES: Final = "*.json.damaged-*"
 EVENTS_ROUTE: Final = "POST events"
 REST_TARGET: Final = "v2/"
@@ -45,7 +48,8 @@ class Section(StrEnum):
 
 def has_settings(data: Path) -> bool:
     """Return whether a data folder has settings, or knows that all were deleted."""
-    return Mark.read(data) is not None or any(any(data.glob(f"{it}*.json")) for it in Section)
+    starts = (*Section, f"{DRAFTS_FOLDER}/")
+    return Mark.read(data) is not None or any(any(data.glob(f"{it}*.json")) for it in starts)
 
 
 class ViewSettings(msgspec.Struct, frozen=True):

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from flowplane_engine.contract.protocol import MODELS_FOLDER, Section
+from flowplane_engine.contract.protocol import SETTINGS_FOLDERS, Section
 from flowplane_engine.replication.part import Origin, Part
 from flowplane_engine.support.files import sync, write_privately
 
@@ -28,9 +28,7 @@ class Files(Part):
         self.on_reload: Callable[[], None] = lambda: None
         self._data = data
         self._changed: set[str] = set()
-        self._unreadable = {
-            file for it in (data, data / MODELS_FOLDER) for file in it.glob("*.json") if not _can_read(file)
-        }
+        self._unreadable = {file for file in (*data.glob("*.json"), *self._list_models()) if not _can_read(file)}
 
     def note_change(self, file: Path) -> None:
         """Note that the store has written or deleted a file."""
@@ -38,7 +36,7 @@ class Files(Part):
 
     def list_ids(self) -> set[str]:
         """See `Part`."""
-        return {*map(str, Section), *map(self._find_id, self._data.glob(f"{MODELS_FOLDER}/*.json"))}
+        return {*map(str, Section), *map(self._find_id, self._list_models())}
 
     def take_changed(self) -> set[str]:
         """See `Part`."""
@@ -71,11 +69,14 @@ class Files(Part):
         """See `Part`."""
         self.on_reload()
 
+    def _list_models(self) -> list[Path]:
+        return [file for it in SETTINGS_FOLDERS for file in self._data.glob(f"{it}/*.json")]
+
     def _find_id(self, file: Path) -> str:
-        return file.stem.partition("-")[0] if file.parent == self._data else f"{MODELS_FOLDER}/{file.stem}"
+        return file.stem.partition("-")[0] if file.parent == self._data else f"{file.parent.name}/{file.stem}"
 
     def _find_folder(self, document_id: str) -> Path:
-        return self._data / MODELS_FOLDER if "/" in document_id else self._data
+        return next((self._data / it for it in SETTINGS_FOLDERS if document_id.startswith(f"{it}/")), self._data)
 
     def _read_files(self, document_id: str) -> dict[str, bytes]:
         """Return those that are not damaged, by their names. Raises `OSError`."""

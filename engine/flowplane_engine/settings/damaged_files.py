@@ -8,7 +8,7 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.history import DAMAGED_CHECKPOINT
-from flowplane_engine.contract.protocol import FOLDER, MODELS_FOLDER
+from flowplane_engine.contract.protocol import FOLDER, SETTINGS_FOLDERS
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.storage.versions import RESTORED_SETTINGS
 from flowplane_engine.support.files import rename_durably
@@ -80,7 +80,7 @@ def was_set_aside(path: Path) -> bool:
 def find_damaged_files(data: Path) -> list[Stall]:
     """Return a stall for each file that was set aside lately."""
     stalls = {}
-    for folder in ("", f"{MODELS_FOLDER}/"):
+    for folder in ("", *(f"{it}/" for it in SETTINGS_FOLDERS)):
         for found in _list_recent(data / folder):
             name, (effect, advice) = folder + found[1], _EFFECTS.get(found[1], _SETTINGS_LOST)
             summary = f"The file {name}{'.db' if name in _EFFECTS else ''} was damaged"

@@ -100,7 +100,7 @@ class SettingsStore:
         self.on_change: Callable[[Path], None] | None = None
         self._data = data
         self._files: dict[Section, list[EntryFile[Any]]] = {}
-        self._model_stalls: dict[str, list[Stall]] = {}
+        self._model_stalls: dict[tuple[str, str], list[Stall]] = {}
 
     def open(self, section: Section, kinds: type[_Entry] | Mapping[str, type[_Entry]]) -> Entries[_Entry]:
         """Read a section whose entries have one class, or one for each kind."""
@@ -119,19 +119,22 @@ class SettingsStore:
         """Read entries that only this node has."""
         return EntryFile(self._data / name, kind, lambda _: None)
 
-    def read_model(self, monitor_id: str, kind: type[_Entry]) -> _Entry | None:
-        """Return a monitor's model, if it has a readable one."""
-        file = self._open_model(monitor_id, kind)
-        self._model_stalls[monitor_id] = file.find_stalls()
+    def list_models(self, folder: str) -> list[str]:
+        """Return the ids of a folder's models."""
+        return sorted(it.stem for it in self._data.glob(f"{folder}/*.json"))
+
+    def read_model(self, model_id: str, kind: type[_Entry], folder: str = MODELS_FOLDER) -> _Entry | None:
+        """Return a monitor's model or a draft, if it is readable."""
+        file = self._open_model(model_id, kind, folder)
+        self._model_stalls[folder, model_id] = file.find_stalls()
         return next(iter(file.entries), None)
 
-    def write_model(self, monitor_id: str, kind: type[_Entry], model: _Entry | None) -> None:
-        """Replace or remove a monitor's model. Raises `OSError`."""
-        folder = self._data / MODELS_FOLDER
-        if model is not None or folder.exists():
-            folder.mkdir(mode=0o700, exist_ok=True)
-            self._open_model(monitor_id, kind).write([] if model is None else [model], keeps_unread=False)
-        self._model_stalls.pop(monitor_id, None)
+    def write_model(self, model_id: str, kind: type[_Entry], model: _Entry | None, folder: str = MODELS_FOLDER) -> None:
+        """Replace or remove a monitor's model or a draft. Raises `OSError`."""
+        if model is not None or (self._data / folder).exists():
+            (self._data / folder).mkdir(mode=0o700, exist_ok=True)
+            self._open_model(model_id, kind, folder).write([] if model is None else [model], keeps_unread=False)
+        self._model_stalls.pop((folder, model_id), None)
 
     def find_stalls(self) -> list[Stall]:
         """Return a stall for each file that was set aside, or has something that cannot be read."""
@@ -145,6 +148,6 @@ class SettingsStore:
         if self.on_change is not None:
             self.on_change(file)
 
-    def _open_model(self, monitor_id: str, kind: type[_Entry]) -> EntryFile[_Entry]:
-        # The file's name is the monitor's id, which no log may have.
-        return EntryFile(self._data / MODELS_FOLDER / f"{monitor_id}.json", kind, self._note_change, logged_as="model")
+    def _open_model(self, model_id: str, kind: type[_Entry], folder: str) -> EntryFile[_Entry]:
+        # The file's name is a user's text, which no log may have.
+        return EntryFile(self._data / folder / f"{model_id}.json", kind, self._note_change, logged_as="model")

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.alerts.alerts import Alerts
 from flowplane_engine.contract.key_variables import KeyVariable
 from flowplane_engine.contract.protocol import Section
+from flowplane_engine.drafts.store import DraftStore
 from flowplane_engine.erasure.erasures import Erasures
 from flowplane_engine.events.follower import EventFollower
 from flowplane_engine.events.store import EventStore
@@ -104,6 +105,7 @@ class View:
             ConnectorSettings(store), catalogue, self.follower, settings.networks, send_command
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
+        self.drafts = DraftStore(store)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
@@ -118,6 +120,7 @@ class View:
         for part in (self.exports, self.sources, self.monitors, self.alerts, self.retention, self.erasures):
             part.reload()
         self.connectors.settings.reload()
+        self.drafts.reload()
         self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
 
     def find_stalls(self, now: int | None) -> list[Stall]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.alerts import routes as alerts
+from flowplane_engine.drafts import routes as drafts
 from flowplane_engine.erasure import routes as erasure
 from flowplane_engine.events import routes as events
 from flowplane_engine.exports import routes as exports
@@ -69,6 +70,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     case_routes.route,
     comparison_routes.route,
     sources.route,
+    drafts.route,
     http_connectors.route,
     erasure.route,
 ]

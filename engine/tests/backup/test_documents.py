@@ -10,7 +10,7 @@ from flowplane_engine.support.sealing import Sealer
 from tests.backup.store import back_up, restart, with_limit
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
-from tests.view.settings import OPTIONS, change, read_files, read_settings, set_up
+from tests.view.settings import OPTIONS, add_draft, change, read_files, read_settings, set_up
 
 SEALER = Sealer(["key"])
 
@@ -26,6 +26,7 @@ def test_settings_come_back_on_an_empty_disk_and_paused_in_a_copy(tmp_path, pref
         key = node.create()
         assert back_up(node, 1) == "done"
         set_up(client, node.port)
+        add_draft(client)
         change(client, "POST", "repairs", action={"type": "cancel"}, instances=[*range(2**52, 2**52 + 20_000), key])
         assert (back_up(node, 2), prefix.manifest(2)["archive"]["segments"]) == ("done", 2)
         settings, files = read_settings(client), read_files(node)
@@ -39,6 +40,7 @@ def test_settings_come_back_on_an_empty_disk_and_paused_in_a_copy(tmp_path, pref
         with start("empty", *prefix.restoring(2)) as other, ViewClient(other.port) as others:
             assert (read_settings(others), read_files(other)) == (settings, files)
             assert [it["state"] for it in others.ask("repairs")["items"]] == ["stopped"]
+            assert others.ask("drafts/unfinished")["content_base64"] == "PA=="
             assert others.ask("connectors")["is_enabled"]
         with start("copy", *prefix.restoring(2), "--backup-prefix", "copy") as other, ViewClient(other.port) as others:
             assert read_settings(others) == dict.fromkeys(settings, True) | {"orders": None}

@@ -28,13 +28,17 @@ def set_up(client, port):
     change(client, "PUT", "monitors/orders/model", file_name="orders.bpmn", content_base64=model)
 
 
+def add_draft(client):
+    change(client, "PUT", "drafts/unfinished", name="Order", file_type="bpmn", content_base64="PA==")
+
+
 def read_settings(client):
     """Return whether each setting is paused, by its id."""
     return {it["id"]: it.get("is_paused") for section in SECTIONS for it in client.ask(section)["items"]}
 
 
 def read_files(node):
-    files = [file for it in (*SECTIONS, "monitor-models/") for file in node.folder.glob(f"{it}*.json")]
+    files = [file for it in (*SECTIONS, "monitor-models/", "drafts/") for file in node.folder.glob(f"{it}*.json")]
     return {file.name: (file.read_bytes(), file.stat().st_mode) for file in files}
 
 

@@ -14,6 +14,7 @@ from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
 from tests.view.settings import (
     OPTIONS,
+    add_draft,
     change,
     finish_order,
     list_exported,
@@ -71,6 +72,7 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     first = wait_for_views(cluster)
     client = connect(other := (first + 1) % 3)
     set_up(client, cluster.nodes[other].port)
+    add_draft(client)
     hook = change(client, "POST", "webhooks", url=receiver.url("/hook"), reasons=["incident", "node_down"])
     change(client, "POST", "exports", kind="events", destination={"url": receiver.url("/export")})
     # The logs lose these, so that only the views' files have them.

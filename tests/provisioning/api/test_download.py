@@ -23,6 +23,7 @@ def test_it_has_every_page_and_an_error_breaks_it_off(cluster, view_engine, api,
     many = {f"v{number}": number for number in range(205)}
     keys = [view_engine.start(process, **variables) for variables in ({}, {"long": "x" * 300_000}, many)]
     monitor = view_engine.add_monitor()["monitor_id"]
+    view_engine.add_draft()
     view_engine.command("documents", files={"file": (process, b"content")})
 
     files = read_download(api(bob).get(address))
@@ -31,6 +32,7 @@ def test_it_has_every_page_and_an_error_breaks_it_off(cluster, view_engine, api,
     assert [len(instances[key]["variables"]) for key in keys] == [1, 2, 206]
     assert all(it["timeline"] for it in instances.values())
     assert definitions <= {it["definition_key"] for it in files["definitions"]}
+    assert "e30=" in {it["content_base64"] for it in files["drafts"]}
     assert monitor in {it["monitor_id"] for it in files["monitor-models"]}
     assert process in {it["file_name"] for it in files["documents"]}
     assert files["summary"][0]["cut_off_values"] >= 1

@@ -100,6 +100,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     ids |= view_engine.add_webhook() | view_engine.add_export() | view_engine.add_source() | view_engine.add_erasure()
     view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
     ids |= view_engine.add_decision()
+    ids |= view_engine.add_draft()
     ids |= view_engine.add_monitor(end_activities=["order.shipped"])
     wait_until(lambda: read(client, f"{view}/monitors/orders/comparison")["result"])
     needs = {"value-matches": {"value": "o-1"}, "key-samples": {"processes": process, "variable_key": "order"}}
