@@ -63,7 +63,9 @@ def test_an_order_is_found_by_what_people_recall(browser, alice, view, view_engi
     assert f'href="{view.removesuffix("/view")}"' in text_of(user, page("audit")).partition("Chose the business")[2]
 
 
-def test_a_step_says_what_happened_and_who_intervened(browser, acorn, alice, view, view_engine, process):
+def test_a_step_says_what_happened_and_who_intervened(
+    browser, acorn, alice, view, view_engine, process, django_assert_max_num_queries
+):
     user, key = browser(alice), view_engine.start(process, amount="<i>five")
     view_engine.fail_job(process)
     retry, step = f"{view}/repairs/new/retry?instance={key}", f"{view}/instances/{key}?element=work"
@@ -76,6 +78,11 @@ def test_a_step_says_what_happened_and_who_intervened(browser, acorn, alice, vie
         assert part in shown
     seen = words(browser(make_person(acorn, role=Role.VIEWER)), step)
     assert (seen.count(f"Retried by {alice.user.email}"), "five" in seen) == (2, False)
+    colleague = browser(make_person(acorn, role=Role.DEVELOPER))
+    text_of(colleague, step)
+    for url in (f"{step}&steps=1_1", f"{view}/processes/{process}?variable=nothing"):
+        with django_assert_max_num_queries(20):
+            text_of(colleague, url)
     assert "has no such step" in words(user, f"{view}/instances/{key}?at=99")
 
 

@@ -222,13 +222,12 @@ class Elements:
         if event.variables.find(ENCODED_MARK) > 0:
             self._execute(ADD_REFERENCES, (instance, list_references(event.variables)))
         variables = split(event.variables)
-        if not self.is_restoring:
-            self.writes.add(event, variables, instance, self.now)
+        noted_bytes = 0 if self.is_restoring else self.writes.add(event, variables, instance, self.now)
         for name, value in variables.items():
             self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))
             if len(value) > MAX_VALUE_BYTES:
                 self.buffer.defer(_KEEP_WHOLE, (str(value, "utf-8", "ignore"), instance, event.key, name, len(value)))
-        self._sampler.count(instance, len(event.variables) + ROW_BYTES * len(variables))
+        self._sampler.count(instance, noted_bytes + len(event.variables) + ROW_BYTES * len(variables))
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
         self._execute(

@@ -160,7 +160,7 @@ class LargeTrees:
             execute("DELETE FROM omitted_elements")
             if execute(_OMIT, (instance, first, last)).rowcount:
                 execute("UPDATE instances SET is_partial = ? WHERE key = ?", (SHORTENED, instance))
-                forget_writes(self._database, instance, last)
+                forget_writes(self._database, instance)
                 for table, column in (
                     ("earlier_values", "scope"),
                     ("attempts", "element"),

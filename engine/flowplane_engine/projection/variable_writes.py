@@ -39,9 +39,9 @@ def compute_checksum(stored_value: str) -> int:
     return zlib.crc32(stored_value.encode())
 
 
-def forget_writes(database: sqlite3.Connection, instance: int, last_key: int) -> None:
-    """Delete an instance's writes up to an element, except the first."""
-    database.execute(f"{_MARK} (SELECT max(number) {_LATER} AND last_key <= ?2)", (instance, last_key))
+def forget_writes(database: sqlite3.Connection, instance: int) -> None:
+    """Delete an instance's writes, except the first."""
+    database.execute(f"{_MARK} (SELECT max(number) {_LATER})", (instance,))
     database.execute(_DELETE_MARKED, (instance,))
 
 
@@ -72,8 +72,8 @@ class VariableWrites:
         row = self._partition, position, self._number, self._gap_number, self._earlier_key
         self._execute("REPLACE INTO write_positions VALUES (?, ?, ?, ?, ?)", row)
 
-    def add(self, event: VariablesSet, variables: dict[str, msgspec.Raw], instance: int | None, now: int) -> None:
-        """Note a write. `variables` is its document, split."""
+    def add(self, event: VariablesSet, variables: dict[str, msgspec.Raw], instance: int | None, now: int) -> int:
+        """Note a write, and return its bytes. `variables` is its document, split."""
         document: bytes | None = event.variables
         long_values, size = None, len(event.variables)
         if size > SHORT_BYTES:
@@ -89,6 +89,7 @@ class VariableWrites:
             self._bytes %= _SAMPLE_BYTES
             self._buffer.defer(_MARK_EXCESS, (instance, MAX_BYTES))
             self._buffer.defer(_DELETE_MARKED, (instance,))
+        return _ROW_BYTES + size
 
 
 def _shorten(variables: dict[str, msgspec.Raw]) -> tuple[bytes, str | None]:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.contract.cancellations import CancellationReport
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.rows import read_rows
-from flowplane_engine.support.times import MINUTE
+from flowplane_engine.support.times import MINUTE, SECOND
 
 if TYPE_CHECKING:
     import sqlite3
@@ -52,7 +52,9 @@ WHERE +process_id = ? AND state = 'canceled' AND caller IS NULL AND ended_at BET
 
 def record_intervention(request: ViewRequest, kind: str, instance: int, element: int | None = None) -> None:
     """Note what the caller has done, after the engine has accepted it. `element` is an element instance."""
-    _add(request.database, instance, element, kind, request.actor_id, request.view.follower.progress.now, None)
+    # A time before the command keeps it in a restore that ends with that command. The history's time may lag.
+    time = max(request.now, request.view.follower.progress.now - SECOND)
+    _add(request.database, instance, element, kind, request.actor_id, time, None)
 
 
 def has_starter(database: sqlite3.Connection, instance: int) -> bool:

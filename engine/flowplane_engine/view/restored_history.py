@@ -47,8 +47,7 @@ logger = logging.getLogger(__name__)
 
 _TRANSACTION_BYTES: Final = 256 * 1024
 _MISFITS: Final = (OtherLog, LogDamaged, SnapshotDamaged, LookupError, TypeError, AssertionError)
-# An intervention may be noted a moment after its command.
-_NOTE_UNDONE: Final = "INSERT INTO undone_periods SELECT coalesce(?, max(time) + 1000), ? FROM partitions"
+_NOTE_UNDONE: Final = "INSERT INTO undone_periods SELECT coalesce(?, max(time)), ? FROM partitions"
 _OWN_TABLES: Final = f"tbl_name NOT IN {HISTORY_TABLES} AND name NOT LIKE 'sqlite%'"
 
 

@@ -24,6 +24,15 @@ def add_past(node, client, name):
     return key
 
 
+def count_interventions(client, key):
+    return len(client.ask(f"instances/{key}")["interventions"])
+
+
+def set_variable(client, key, number):
+    change(client, "POST", "repairs", action={"type": "set_variables", "variables": {"n": number}}, instances=[key])
+    wait_until(lambda: count_interventions(client, key) == number)
+
+
 def test_a_restore_and_its_rollback_each_get_their_history(tmp_path, prefix, monkeypatch):
     monkeypatch.setenv("SSL_CERT_FILE", str((receiver := Receiver(tmp_path)).certificate))
     with receiver, NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, ViewClient(node.port) as client:
@@ -33,15 +42,20 @@ def test_a_restore_and_its_rollback_each_get_their_history(tmp_path, prefix, mon
         wait_until(lambda: list_exported(receiver))
         assert back_up(node, 1) == "done"
         finish_order(client)
+        repaired = client.start()
+        client.post(f"jobs/{client.take_jobs('pay')[0]['jobKey']}/failure", retries=0)
+        set_variable(client, repaired, 1)
         send(client, event("in the second segment"))
         backed_up = read_past(client)
         assert (back_up(node, 2), prefix.manifest(2)["archive"]["segments"]) == ("done", 2)
         last = add_past(node, client, "later")
         today = read_past(client)
+        set_variable(client, repaired, 2)
         wait_until(lambda: f"{last}-completed" in [it for _, it in list_exported(receiver)])
 
         restart(node, *OPTIONS, *prefix.restoring(2))
         assert read_past(client) == [backed_up[0], today[1]]
+        assert count_interventions(client, repaired) == 1
         new = finish_order(client)
         wait_until(lambda: f"{new}-completed" in [it for _, it in list_exported(receiver)])
         assert len({source for source, it in list_exported(receiver) if it == f"{oldest}-completed"}) == 1
@@ -53,7 +67,7 @@ def test_a_restore_and_its_rollback_each_get_their_history(tmp_path, prefix, mon
         shutil.rmtree(node.folder)
         node.options = *OPTIONS, *prefix.restoring(2)
         node.start()
-        assert read_past(client) == backed_up
+        assert (read_past(client), count_interventions(client, repaired)) == (backed_up, 1)
         assert "ERROR" not in node.errors
 
 

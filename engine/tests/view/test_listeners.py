@@ -94,7 +94,7 @@ def test_a_repair_does_not_fail_because_listeners_take_long(action, status, stat
 
     runner, key = RepairRunner(scenario.database, scenario.view.follower, send, None), scenario.start()
     repair = runner.add(action, [key], "ada")
-    asyncio.run(runner._carry_out(repair, key, runner._plan(action, repair, key)))
+    asyncio.run(runner._carry_out(action, repair, key, runner._plan(action, repair, key)))
     scenario.view.follower.as_of = scenario.now + 60_000
     runner._check(action, repair, key, scenario.now, scenario.engine.state.last_key)
     assert [it["state"] for it in scenario.ask(f"repairs/{repair}/instances")["items"]] == [state]

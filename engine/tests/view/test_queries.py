@@ -205,7 +205,7 @@ def test_variables_need_their_own_scope(shop):
         ("instances/abc", {}, 400, "not a key"),
         ("instances/1", {}, 404, "no instance 1"),
         ("processes/process", {"version": 2}, 404, "no such version"),
-        ("tasks", {}, 404, "It has: "),
+        ("things", {}, 404, "It has: "),
         ("rebuild", {}, 405, "takes POST"),
     ],
 )
