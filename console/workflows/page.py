@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from http import HTTPStatus
 from typing import Any, TypeAlias
@@ -24,7 +24,7 @@ from provisioning import selectors, workflows
 from provisioning.domain.releases import Feature, supports
 from provisioning.policy import release_refusal
 from provisioning.selectors import ClusterDetail
-from provisioning.workflows.calls import Restarting
+from provisioning.workflows.calls import Restarting, ViewTokens
 from provisioning.workflows.contract import ROUTES
 from provisioning.workflows.filters import tells_errors_apart
 from tenants.actor import Actor
@@ -42,6 +42,7 @@ class ViewPage:
     actor: Actor
     cluster: ClusterDetail
     freshness: Json | None = None
+    view_tokens: ViewTokens = field(default_factory=ViewTokens)
 
     @property
     def is_refresh(self) -> bool:
@@ -68,7 +69,7 @@ class ViewPage:
         """Return the view's answer. Empty parameters are left out."""
         target = "/".join(quote(str(part), safe="") for part in path)
         given = {name: value for name, value in parameters.items() if value}
-        return self.accept(workflows.query(self.actor, self.cluster, target, given))
+        return self.accept(workflows.query(self.actor, self.cluster, target, given, self.view_tokens))
 
     def change(
         self, operation: str, name: object = "", *, body: Mapping[str, Any] | None = None, if_match: str | None = None

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import zlib
 
 from console.workflows.page import Json, ViewPage
 from console.workflows.values import present_value
@@ -29,6 +30,9 @@ def read_step(page: ViewPage, key: int) -> tuple[Json | None, str]:
     step["kind"] = re.sub("(?=[A-Z])", " ", step["element_kind"]).capitalize()
     for attempt in step["job_attempts"]:
         attempt["mark"], attempt["word"] = _OUTCOMES.get(attempt["outcome"], ("", "Outcome unknown"))
+    for number, it in enumerate([*step["job_attempts"], *step["incidents"]]):
+        # A refresh keeps an open message by its id, so no other message may get that.
+        it["trace_id"] = f"{step['key']}-{number}-{zlib.crc32(ascii(it['message']).encode())}"
     for part in ("inputs", "outputs", "client_changes") if step["variables"] else ():
         step[part] = list(map(_present, step["variables"][part]))
     return step, ""

@@ -7,9 +7,11 @@ no row at that point, and the client's timeouts end the call before the database
 from __future__ import annotations
 
 import json
+import time
 from collections.abc import Mapping
 from http import HTTPStatus
 from typing import Any
+from uuid import UUID
 
 from django.conf import settings
 
@@ -26,6 +28,8 @@ from tenants import tokens
 from tenants.actor import Actor
 from tenants.roles import Permission
 
+# A new token's statement also keeps the transaction from being idle for too long.
+_REUSE_SECONDS = 10
 _REFUSALS: Mapping[int, type[ControlPlaneError]] = {
     HTTPStatus.BAD_REQUEST: InvalidRequest,
     HTTPStatus.NOT_FOUND: NotFound,
@@ -72,6 +76,21 @@ class Restarting(ViewUnreachable):
     """The view does not answer, and an open operation starts or restarts its engine."""
 
 
+class ViewTokens:
+    """Lets one page's questions share a token, which costs a statement and a signature."""
+
+    def __init__(self) -> None:
+        self._issued: dict[tuple[Actor, UUID, bool], tuple[float, str]] = {}
+
+    def provide(self, actor: Actor, cluster: ClusterDetail, *, with_identity: bool) -> str:
+        """Return a recent token."""
+        key, now = (actor, cluster.row.audience_id, with_identity), time.monotonic()
+        if key not in self._issued or now - self._issued[key][0] > _REUSE_SECONDS:
+            identity = identify(actor) if with_identity else ()
+            self._issued[key] = now, tokens.issue_view_token(actor, cluster.row.audience_id, identity)
+        return self._issued[key][1]
+
+
 def encode(body: Mapping[str, Any]) -> bytes:
     """Return a body as JSON. Raises `InvalidRequest`."""
     try:
@@ -88,6 +107,7 @@ def send(
     body: bytes | None = None,
     *,
     is_change: bool = False,
+    view_tokens: ViewTokens | None = None,
 ) -> dict[str, Any]:
     """Return the view's response. The caller has checked the actor's right to read or to write."""
     row = cluster.row
@@ -97,7 +117,7 @@ def send(
     policy.enforce(refusal)
     if not (authority := trust.read_certificates(settings.CA_CERT_FILE)):
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
-    token = tokens.issue_view_token(actor, row.audience_id, identify(actor) if route.is_about_tasks else ())
+    token = (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
     try:
         response = ViewClient(row.endpoint_grpc, authority=authority).request(
             route.method, target, token=token, body=body

@@ -6,7 +6,7 @@ from collections.abc import Mapping, Sequence
 from urllib.parse import quote, urlencode
 
 from provisioning.selectors import ClusterDetail
-from provisioning.workflows.calls import send
+from provisioning.workflows.calls import ViewTokens, send
 from provisioning.workflows.contract import Json, find_read_route
 from provisioning.workflows.erasures import add_backups
 from provisioning.workflows.filters import check_filter
@@ -15,7 +15,11 @@ from tenants.roles import Permission
 
 
 def query(
-    actor: Actor, cluster: ClusterDetail, path: str, parameters: Mapping[str, str | Sequence[str]] | None = None
+    actor: Actor,
+    cluster: ClusterDetail,
+    path: str,
+    parameters: Mapping[str, str | Sequence[str]] | None = None,
+    view_tokens: ViewTokens | None = None,
 ) -> Json:
     """Return the view's response. `path` is relative to /view/v1/, with its variable part quoted. One statement.
 
@@ -29,6 +33,10 @@ def query(
     check_filter(cluster.situation.release, parameters or {}, route.query)
     encoded = urlencode(parameters or {}, doseq=True, errors="replace")
     response = send(
-        actor, cluster, route, quote(path, safe="/%", errors="replace") + (f"?{encoded}" if encoded else "")
+        actor,
+        cluster,
+        route,
+        quote(path, safe="/%", errors="replace") + (f"?{encoded}" if encoded else ""),
+        view_tokens=view_tokens,
     )
     return add_backups(actor, cluster, response) if route.path.startswith("erasures") else response
