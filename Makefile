@@ -28,7 +28,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
 .PHONY: chaos-moves drill-region contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
-.PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-releases
+.PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-first-work bench-releases
 .PHONY: docs docs-serve testbed-build chaos-kills chaos-cases chaos-product chaos-nodes chaos-releases chaos-waves chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-operator bench-doors bench-installation bench-k8s bench-k8s-fleet \
 	chaos chaos-k8s chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories static-stability format lock
@@ -226,6 +226,9 @@ bench-product: setup-development ## Measure the time to a healthy cluster, an id
 
 bench-first-demo: setup ## Time the first demo with empty caches, beside that of 0.2.0 (git history, Python 3.11 or 3.12; 5 minutes)
 	@$(BIN)/python -m tools.bench.first_demo
+
+bench-first-work: setup-browser ## Time the way from sign-up to a completed instance in a browser (2 minutes)
+	@$(BIN)/python -m tools.bench.first_work
 
 bench-queue: setup-development ## Compare the queue with bare Celery and procrastinate (about 10 minutes)
 	$(BIN)/python -m tools.bench.queue

@@ -34,6 +34,12 @@ TOPICS = {
     "docs/run/maintenance.md": ("cluster_maintenance", "maintenance"),
     "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
     "docs/run/models.md#editing": ("view_editor", "view_draft"),
+    "docs/run/models.md#starting-and-stepping-through": (
+        "view_start",
+        "view_publish",
+        "view_step_action",
+        "view_sample",
+    ),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
     "docs/run/tasks.md": ("view_task", "tasks", "group"),

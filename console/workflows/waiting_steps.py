@@ -91,7 +91,7 @@ def list_waiting_steps(page: ViewPage, instance: Json) -> Json:
 
 def _link_actions(page: ViewPage, step: Json) -> list[tuple[str, str]]:
     if step["kind"] == "user_task":
-        return []  # TASK
+        return [("Open task", page.url("task", step["key"]))] if Permission.TASKS_WORK in page.actor.permissions else []
     if step["kind"] == "condition":
         return [("Set a variable", page.url("repair_new", "set_variables", instance=step["instance_key"]))]
     return [(ACTIONS[name].label, page.url("step_action", step["key"], name)) for name in _list_actions(step)]

@@ -5,23 +5,19 @@ import json
 from playwright.sync_api import expect
 
 from tests.views import MODEL
+from tools.bench.first_work import DROP_FILES
 
-_DROP = """(files) => {
-  const dataTransfer = new DataTransfer();
-  for (const [name, text, size] of files) dataTransfer.items.add(new File([text.padEnd(size)], name));
-  document.body.dispatchEvent(new DragEvent("drop", { dataTransfer, bubbles: true, cancelable: true }));
-}"""
 _FORM = {"id": "parcel", "type": "default", "components": [{"type": "textfield", "key": "zip", "label": "Postcode"}]}
 
 
 def drop_preview_and_download(ada, cluster_id, checker):
     page, view, model = ada.page, f"/clusters/{cluster_id}/view", MODEL.format(process_id="parcels", revision="ü")
     ada.open(f"{view}/deploy")
-    page.evaluate(_DROP, [["large.bpmn", model, 20_000_000]])
+    page.evaluate(DROP_FILES, [["large.bpmn", model, 20_000_000]])
     expect(page.get_by_role("alert")).to_contain_text("at most 100 files and 4 MB")
     with page.expect_navigation():
         broken = model.replace('type="check"', "")
-        page.evaluate(_DROP, [["parcels.bpmn", broken, 0], ["parcel.form", json.dumps(_FORM), 0]])
+        page.evaluate(DROP_FILES, [["parcels.bpmn", broken, 0], ["parcel.form", json.dumps(_FORM), 0]])
     page.locator("[data-element=check].is-error").click()
     expect(page.locator(":target")).to_contain_text("job type")
     _choose(page, model.encode())

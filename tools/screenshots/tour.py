@@ -12,6 +12,7 @@ import os
 import shutil
 import sys
 import tempfile
+import time
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
@@ -90,6 +91,7 @@ class BrowserUser:
     public_url: str
     email: str = field(default_factory=lambda: f"ada-{uuid4().hex[:6]}@example.com")
     errors: list[str] = field(default_factory=list)
+    arrived_at: float = field(default_factory=time.monotonic)
 
     def __post_init__(self) -> None:
         self.page.on("console", self._record_error)

@@ -67,6 +67,17 @@ def test_a_cycle_repeats_the_given_number_of_times():
         assert scenario.jobs().count("remind") == count
 
 
+def test_a_cycle_that_is_fired_early_skips_that_time_and_keeps_the_next():
+    scenario = Scenario(reminder("R2/PT5S"))
+    scenario.start()
+    (key,) = (key for key, wait in scenario.engine.state.waits.items() if wait.due)
+    scenario.do(scenario.engine.fire_timer, key)
+    assert scenario.jobs().count("remind") == 1
+    for count in (1, 2, 2):
+        scenario.wait(5)
+        assert scenario.jobs().count("remind") == count
+
+
 def test_an_endless_cycle_ends_with_its_activity():
     scenario = Scenario(reminder("R/PT5S"))
     scenario.start()
