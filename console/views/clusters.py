@@ -111,6 +111,7 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
 @organization_page
 def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Render the creation preview fragment, which is refreshed while the form is filled in."""
+    actor.require(Permission.CLUSTERS_READ)
     backup, point = _source_backup(request, actor), None
     if not backup and (chosen := _source_time(request)):
         try:

@@ -23,7 +23,7 @@ from tenants.services import groups
 class GroupForm(forms.Form):
     """The name of a group."""
 
-    name = name_field(help_text="Its members see the tasks that have this name as a candidate group, in any case.")
+    name = name_field(help_text="Its members see the tasks that have this name as a candidate group. Case is ignored.")
 
 
 @require_http_methods(["GET", "POST"])

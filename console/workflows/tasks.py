@@ -60,7 +60,10 @@ class TaskScheduleForm(forms.Form):
         widget=forms.DateTimeInput({"type": "datetime-local"}, "%Y-%m-%dT%H:%M"),
     )
     priority = forms.IntegerField(
-        min_value=0, max_value=_MAX_PRIORITY, show_hidden_initial=True, help_text=f"From 0 to {_MAX_PRIORITY}, highest."
+        min_value=0,
+        max_value=_MAX_PRIORITY,
+        show_hidden_initial=True,
+        help_text=f"From 0 to {_MAX_PRIORITY}. Higher ones come first.",
     )
 
     def read_changes(self) -> Json:

@@ -37,6 +37,7 @@ from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery
 from tenants.api.serializers import CredentialChangeBody, CredentialShape, EmptyBody, NewSecretShape
 from tenants.api.strict import accepts
+from tenants.roles import Permission
 from tenants.services import NewSecret
 
 _OPERATION_PAGE = page_serializer("Operation", schemas.OperationSchema)
@@ -58,6 +59,9 @@ class CatalogueView(ActorView):
     )
     def get(self, request: Request) -> Response:
         """Return the available regions, sizes (`plan_types`), channels with their releases, and stages."""
+        # It shows what the plan still allows. A credential needs no scope for it.
+        if self.actor.sees_only_tasks:
+            self.actor.require(Permission.CLUSTERS_READ)
         options = selectors.catalogue()
         offers = size_offers(self.actor, [*options.sizes, *options.unsupported_sizes])
         return Response(schemas.CatalogueSchema.build(schemas.PricedCatalogue(options, offers)))

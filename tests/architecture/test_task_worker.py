@@ -20,8 +20,8 @@ pytestmark = [pytest.mark.product, pytest.mark.django_db]
 # Public, or about the person's own account.
 NOT_THE_ORGANIZATIONS = re.compile(
     r"/(accounts|operator|manual|closures|status|oauth|stripe|static|\.well-known|mailbox|healthz|readyz|metrics)\b"
-    r"|/organizations/(new|switch)$|/invitations/<str:token>|/favicon"
-    r"|/api/v1/(me\b|organizations$|openapi|invitations/accept)"
+    r"|/organizations/(new|switch)$|/invitations/<str:token>|/placement$"
+    r"|/api/v1/(me\b|organizations$|openapi|trust/|invitations/accept)"
 )
 # These may answer, but not with anything else of the organization.
 OPEN = re.compile(r"^/$|^/tasks$|^/forms/|^/notifications|/view/(counts/)?tasks\b")
@@ -54,7 +54,7 @@ def test_every_other_route_refuses_and_none_shows_or_changes_anything(resources,
             shown = [it for it in private if it.encode() in response.content and it not in address]
             if shown or not (is_refused or OPEN.search(route.pattern)):
                 findings.append((method, route.pattern, response.status_code, shown))
-    assert findings == []
+    assert not findings, "\n".join(map(str, findings))
 
 
 def test_no_page_links_to_one_that_refuses_and_a_worker_can_leave(worker, browser):

@@ -48,6 +48,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/restore-backup"): {"backup": str(uuid4())},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/restore-to-time"): {"as_of": "2030-01-02T03:04Z"},
     ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
+    ("patch", "/api/v1/groups/<uuid:group_id>"): {"name": "mine"},
     ("post", "/members/<uuid:membership_id>/role"): {"role": "viewer"},
 }
 
