@@ -30,7 +30,7 @@ def test_a_valid_form_creates_a_cluster_and_shows_it(
     assert response.redirect_chain == [(page("cluster_connect", row.pk), 302)]
     text = response.client.get(page("cluster", row.pk)).content.decode()
     assert "Creating" in text
-    assert "<li>Development</li>" in text
+    assert "Stage: </span>Development<" in text
     assert "Start the engine" in text
 
 
