@@ -31,10 +31,8 @@ class TaskResultForm(forms.Form):
 def task(page: ViewPage, key: int) -> HttpResponse:
     """Show a task, and complete it."""
     form = TaskResultForm(page.request.POST if page.request.method == "POST" else None)
-    if form.is_valid():
-        name = "form_data" if form.cleaned_data["form_data"] else "variables"
-        if call_service(form, lambda: page.change("complete_task", key, body={name: form.cleaned_data[name]})):
-            return redirect(page.url("tasks", did="completed"))
+    if form.is_valid() and call_service(form, lambda: page.change("complete_task", key, body=form.cleaned_data)):
+        return redirect(page.url("tasks", did="completed"))
     refuse_script(page, form)
     found = page.query("tasks", key, "form")
     shown, variables = found["form"], found["variables"]

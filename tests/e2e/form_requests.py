@@ -16,6 +16,7 @@ def fill_in_marked_forms(view, customer, cluster_id, text):
 
     def fill_in(page, upload, download):
         reference = view.expect(201, "POST", upload, file).json()["reference"]
+        assert view.upload(download, (text, text.encode())) == 200
         assert text in customer.page(pages + page)
         assert customer.page(f"{pages}{download}?id={reference['documentId']}") == text
         assert view.submit(page, form_data=json.dumps({"note": text, "scan": [reference]}))

@@ -29,9 +29,9 @@ HOSTILE = [
     {"type": "iframe", "url": "https://localhost/", "label": "Map", "security": {"allowScripts": True}},
     {"type": "textfield", "key": "markup", "label": "{{markup}}", "description": MARKUP},
 ]
-_CALL = """async ([url, body]) => {
+_CALL = """async ([url, method, body]) => {
   const headers = { ...JSON.parse(document.body.getAttribute("hx-headers")), "Content-Type": "application/json" };
-  const response = await fetch(url, body ? { method: "POST", headers, body } : {});
+  const response = await fetch(url, body ? { method, headers, body } : {});
   if (!response.ok) throw new Error(await response.text());
   return response.json();
 }"""
@@ -55,8 +55,8 @@ class FormUser:
         wait_for(lambda: self.page.request.get(tasks).ok or None, seconds=120, what="The task list")
         self.page.goto(tasks)
 
-    def call(self, path, **body):
-        return self.page.evaluate(_CALL, [f"/api/v1{self.view}/{path}", json.dumps(body) if body else None])
+    def call(self, path, method="POST", **body):
+        return self.page.evaluate(_CALL, [f"/api/v1{self.view}/{path}", method, json.dumps(body) if body else None])
 
     def deploy(self, model):
         files = [{"name": "model.bpmn", "content_base64": b64encode(model.encode()).decode()}]
@@ -121,14 +121,15 @@ def fill_in_forms(ada, checker):
     page.reload()
     page.get_by_label("Email").fill(ada.user.email)
     page.get_by_label("Password").fill(PASSWORD)
-    page.get_by_role("button", name="Sign in", exact=True).click()
+    page.get_by_role("button", name="Sign in", exact=True).click(timeout=120_000)
+    page.wait_for_url(f"**/{task}", timeout=120_000)
     expect(form.get_by_label("Note")).to_have_value("typed")
     form.get_by_label("Receipt").set_input_files(chosen[:1])
-    ada.call(f"{task}/assignment", assignee="grace")
+    ada.call("limits", "PATCH", document_count=1)
     ada.submit()
-    expect(ada.note).to_contain_text("assigned to grace")
+    expect(ada.note).to_contain_text("was not stored")
     ada.user.errors[:] = [it for it in ada.user.errors if "409" not in it]
-    ada.call(f"{task}/assignment", assignee=ada.user.email)
+    ada.call("limits", "PATCH", document_count=None)
     ada.submit()
     page.wait_for_url("**/tasks?*")
 
@@ -164,3 +165,14 @@ def open_hostile_form(ada):
     page.wait_for_url("**/tasks?*")
     assert ("ran" in logged, [it for it in responses if "logout" in it]) == (False, [])
     ada.user.errors[:] = [it for it in ada.user.errors if "Content Security Policy" not in it]
+
+
+def skip_broken_form(ada):
+    """A task keeps its version of a form, so a correction would not help it."""
+    ada.call("instances", definition_key=ada.deploy(write_model("broken", schema=write_form([{"type": "dial"}]))))
+    ada.user.open(f"{ada.view}/tasks/{ada.call('tasks?sort=newest')['items'][0]['key']}")
+    expect(ada.note).to_contain_text("dial")
+    ada.page.get_by_text("Skip the form").click()
+    ada.page.get_by_role("button", name="Complete with these variables").click()
+    ada.page.wait_for_url("**/tasks?*")
+    ada.user.errors[:] = [it for it in ada.user.errors if "dial" not in it]

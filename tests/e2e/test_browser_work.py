@@ -10,7 +10,7 @@ from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.editor_steps import EditorSteps
-from tests.e2e.form_steps import FormUser, fill_in_forms, open_hostile_form
+from tests.e2e.form_steps import FormUser, fill_in_forms, open_hostile_form, skip_broken_form
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.sample_pages import run_and_remove_sample
 from tests.e2e.story_journey import follow_story
@@ -86,6 +86,7 @@ def test_forms_keep_every_value_and_run_no_script(ada, cluster_id, checker):
     user = FormUser(ada, cluster_id)
     fill_in_forms(user, checker)
     open_hostile_form(user)
+    skip_broken_form(user)
 
 
 def test_models_are_edited_deployed_and_zoomed(ada, cluster_id, checker):

@@ -82,7 +82,7 @@
   addEventListener("pageshow", ({ persisted }) => persisted && isSending && location.reload());
   form.addEventListener("submit", (event) => {
     event.preventDefault();
-    if (!frame) send();
+    if (!frame || event.submitter?.name === "without_form") send();
     else if ("shown" in host.dataset) tell("submit");
   });
 

@@ -106,7 +106,7 @@ async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTa
     """
     caller, variables = read_caller(request), read_variables_input(body.variables)
     if body.form_data and variables != b"{}":
-        raise Refused("Give either variables or form_data.")
+        raise Refused("Give either variables or the form's data, but not both.")
     is_from_form = bool(body.form_data) or not request.may(Scope.WRITE)
     work = TaskWork(caller, TaskAction.COMPLETE, {}, body.form_data.encode() or variables, is_from_form=is_from_form)
     # A command of its own, because the task's listeners may deny it. Invalid variables refuse it too.

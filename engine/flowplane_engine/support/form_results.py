@@ -43,7 +43,7 @@ class FormFields:
         self._root = _Slot()
         self._texts: list[str] = []
         with suppress(ValueError, RecursionError):
-            self._add(json.loads(schema, object_hook=self._note_texts), self._root, is_locked=False)
+            self._add(json.loads(schema, object_hook=self._note_texts), self._root)
 
     def select_used(self, variables: bytes) -> bytes:
         """Return the variables that a key, an expression or a template may mean."""
@@ -68,10 +68,11 @@ class FormFields:
                 self._texts += [part.rpartition("}}")[0] for part in it.split("{{")[1:]]
         return members
 
-    def _add(self, component: Any, slot: _Slot, *, is_locked: bool) -> None:
+    def _add(self, component: Any, slot: _Slot) -> None:
         if not isinstance(component, dict) or (kind := component.get("type")) in _WITHOUT_VALUE:
             return
-        is_locked = is_locked or component.get("readonly") is True or component.get("disabled") is True
+        # In form-js, a group does not pass these on to its fields.
+        is_locked = component.get("readonly") is True or component.get("disabled") is True
         children = component.get("components")
         path = component.get("path" if isinstance(children, list) else "key")
         names = path.split(".") if path and isinstance(path, str) else []
@@ -82,7 +83,7 @@ class FormFields:
                 slot.is_list = True
                 slot.may_resize |= bool(component.get("allowAddRemove")) and not is_locked
             for child in children:
-                self._add(child, slot, is_locked=is_locked)
+                self._add(child, slot)
         elif names:
             slot.is_writable |= not is_locked
             slot.defaults += [component.get("defaultValue"), None, "", False, []]

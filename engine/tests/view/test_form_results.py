@@ -10,7 +10,7 @@ LIST = {"type": "dynamiclist", "isRepeating": True, "components": [COUNT]}
 COMPONENTS = [
     {"type": "text", "text": "The salary of {{ first name }}", "conditional": {"hide": "=level > 2"}},
     {"type": "group", "path": "order", "components": [COUNT, {"type": "number", "key": "price", "readonly": True}]},
-    {"type": "group", "disabled": True, "components": [{"type": "number", "key": "rate", "defaultValue": 7}]},
+    {"type": "group", "components": [{"type": "number", "key": "rate", "defaultValue": 7, "readonly": True}]},
     {**LIST, "path": "lines", "allowAddRemove": True},
     {**LIST, "path": "fixed"},
     {"type": "button", "key": "send"},
