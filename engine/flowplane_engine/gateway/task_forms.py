@@ -12,8 +12,8 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.task_work import find_task_for
 from flowplane_engine.core.variables import visible_document
 from flowplane_engine.gateway.user_task_rows import UserTaskRow
-from flowplane_engine.projection.attachments import find_references
 from flowplane_engine.support.form_results import FormFields, NotInForm
+from flowplane_engine.support.references import find_references
 
 if TYPE_CHECKING:
     from flowplane_engine.core.state import State

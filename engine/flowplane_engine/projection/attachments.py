@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import json
-from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core import events as e
 from flowplane_engine.core.attachment_rows import REFERENCE_MARK
+from flowplane_engine.support.references import find_references
 
 if TYPE_CHECKING:
     import sqlite3
@@ -35,21 +35,6 @@ def find_appliers(database: sqlite3.Connection) -> dict[type[e.Event], Callable[
 def list_references(variables: bytes) -> str:
     """Return the ids of the references at any depth, as JSON."""
     return json.dumps(list(find_references(variables)))
-
-
-def find_references(variables: bytes) -> dict[str, str]:
-    """Return the file names of the references at any depth, by their ids."""
-    names = {}
-
-    def note(members: dict[str, Any]) -> dict[str, Any] | None:
-        if REFERENCE_MARK in members and isinstance(found := members.get("documentId"), str) and found.isprintable():
-            name = metadata.get("fileName") if isinstance(metadata := members.get("metadata"), dict) else None
-            names[found] = name if name and isinstance(name, str) else found
-        return members if "fileName" in members else None
-
-    with suppress(ValueError, RecursionError):
-        json.loads(variables, object_hook=note, parse_int=float)
-    return names
 
 
 def select_ids(instances: str) -> str:

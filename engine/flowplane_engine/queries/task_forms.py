@@ -10,7 +10,6 @@ from flowplane_engine.contract.routes import FIRST_TASKS, Router
 from flowplane_engine.contract.task_forms import ModelForm, describe_unlinked, upload_prefix
 from flowplane_engine.contract.types import about
 from flowplane_engine.core.documents import join, split
-from flowplane_engine.projection.attachments import find_references
 from flowplane_engine.queries.attachments import DocumentPart, DocumentPartQuery, read_part
 from flowplane_engine.queries.request import ViewRequest, not_found
 from flowplane_engine.queries.searches.user_tasks import FORM_KEY
@@ -18,6 +17,7 @@ from flowplane_engine.queries.story.variables import VariableHistory
 from flowplane_engine.queries.task_commands import read_open_task
 from flowplane_engine.queries.tasks import Task, find_task
 from flowplane_engine.support.form_results import FormFields
+from flowplane_engine.support.references import find_references
 
 _ENDED: Final = f"""
 SELECT {FORM_KEY}, form_id, coalesce(external_form, form_key), (SELECT xml FROM definitions WHERE key = ?)
