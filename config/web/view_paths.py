@@ -24,6 +24,8 @@ _FINDER = "/find"
 _RETURN_PAGE = "after-sign-in"
 _RETURN_COOKIE = "return_to"
 _RETURN_SECONDS = 900
+# What a script has asked for is no page to return to.
+_SCRIPT_HEADERS = ("HX-Request", "Form-Script")
 
 
 def cluster_of(path: str) -> str | None:
@@ -71,7 +73,7 @@ def _sign_in(request: HttpRequest, cluster_page: str) -> HttpResponseBase:
     """Redirect to the sign-in. It keeps `next` in the session, so only the browser may remember the page."""
     return_page = f"{cluster_page}/view/{_RETURN_PAGE}"
     response = HttpResponseRedirect(f"{resolve_url(settings.LOGIN_URL)}?{urlencode({'next': return_page})}")
-    if request.method == "GET" and "HX-Request" not in request.headers:
+    if request.method == "GET" and not any(it in request.headers for it in _SCRIPT_HEADERS):
         response.set_cookie(
             _RETURN_COOKIE,
             quote(request.get_full_path(), safe=""),

@@ -14,7 +14,13 @@
 
   // form-js fetches documents itself, which this frame cannot.
   const documentEndpointBuilder = ["value", { buildUrl: (it) => `document:${encodeURIComponent(it.documentId)}` }];
-  window.fetch = async (url) => new Response(await ask("download", { id: decodeURIComponent(url.split(":")[1]) }));
+  // It asks for each picture again after every keystroke.
+  const downloads = new Map();
+  window.fetch = async (url) => {
+    if (!downloads.has(url)) downloads.set(url, ask("download", { id: decodeURIComponent(url.split(":")[1]) }));
+    downloads.get(url).catch(() => downloads.delete(url));
+    return new Response(await downloads.get(url));
+  };
 
   const toNumber = Numberfield.config.sanitizeValue;
   Numberfield.config.sanitizeValue = (given) => (
