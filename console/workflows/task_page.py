@@ -6,6 +6,7 @@ import json
 import re
 
 from django import forms
+from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_http_methods
@@ -32,7 +33,8 @@ def task(page: ViewPage, key: int) -> HttpResponse:
     """Show a task, and complete it."""
     form = TaskResultForm(page.request.POST if page.request.method == "POST" else None)
     if form.is_valid() and call_service(form, lambda: page.change("complete_task", key, body=form.cleaned_data)):
-        return redirect(page.url("tasks", did="completed"))
+        messages.success(page.request, "Task completed.")
+        return redirect(page.url("tasks"))
     refuse_script(page, form)
     found = page.query("tasks", key, "form")
     shown, variables = found["form"], found["variables"]

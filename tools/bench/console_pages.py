@@ -130,8 +130,11 @@ def read_statements(bench: Testbench, reader: PageReader, pages: Sequence[Measur
             log.read()
             reader.get(page.path)
             page.statements = LOGGED_STATEMENT.findall(log.read())
-            if "COMMIT" not in page.statements:
+            # A view without a query begins no transaction.
+            if "BEGIN" in page.statements and "COMMIT" not in page.statements:
                 raise SetupError(f"PostgreSQL's log does not have the transaction of {page.route}.")
+    if not any("COMMIT" in page.statements for page in pages):
+        raise SetupError("PostgreSQL's log has no transaction of any page.")
 
 
 def _figures(pages: Sequence[MeasuredPage]) -> list[dict[str, object]]:
