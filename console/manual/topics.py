@@ -42,7 +42,7 @@ TOPICS = {
     ),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
-    "docs/run/tasks.md": ("view_task", "tasks", "group"),
+    "docs/run/tasks.md": ("form_", "view_task", "tasks", "group"),
     "docs/run/view.md": ("view_",),
     "docs/run/view.md#decisions": ("view_decision",),
     "docs/run/view.md#what-is-stuck": ("view_attention",),
