@@ -104,7 +104,7 @@ def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:
 
 
 def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[FinderEntry]:
-    """Yield a cluster's processes and monitors, and the instances with this key or value. Raises as `workflows.query`."""
+    """Yield a cluster's processes and monitors, and instances with this key or value. Raises as `workflows.query`."""
     cluster_id, name = detail.row.pk, detail.row.name
     if _INSTANCE_KEY.fullmatch(query):
         with suppress(NotFound):

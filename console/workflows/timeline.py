@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from datetime import datetime, timedelta
 
+from console.workflows.error_texts import headline
 from console.workflows.page import Json
 from console.workflows.words import count_of, token_mark, token_reason
 
@@ -68,6 +69,6 @@ def _note(element: Json, token: Json | None) -> str:
         "Outcome unknown" if element["state"] == "unknown" else state,
         element["worker"] and f"Worker {element['worker']}",
         element["attempts"] > 1 and count_of(element["attempts"], "attempt"),
-        element["failure"] and not element["is_blocked"] and f"Last failure: {element['failure']}",
+        element["failure"] and not element["is_blocked"] and f"Last failure: {headline(element['failure'])}",
     )
     return " · ".join(fact for fact in facts if fact)
