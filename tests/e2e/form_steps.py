@@ -175,4 +175,3 @@ def skip_broken_form(ada):
     ada.page.get_by_text("Skip the form").click()
     ada.page.get_by_role("button", name="Complete with these variables").click()
     ada.page.wait_for_url("**/tasks?*")
-    ada.user.errors[:] = [it for it in ada.user.errors if "dial" not in it]

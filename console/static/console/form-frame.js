@@ -19,8 +19,12 @@
   window.fetch = async (url) => {
     if (!downloads.has(url)) downloads.set(url, ask("download", { id: decodeURIComponent(url.split(":")[1]) }));
     downloads.get(url).catch(() => downloads.delete(url));
-    return new Response(await downloads.get(url));
+    return { ok: true, blob: () => downloads.get(url) };
   };
+  // It would also revoke the address of a picture that is still loading.
+  const [addresses, createAddress] = [new WeakMap(), URL.createObjectURL.bind(URL)];
+  URL.createObjectURL = (blob) => addresses.get(blob) ?? addresses.set(blob, createAddress(blob)).get(blob);
+  URL.revokeObjectURL = () => {};
 
   const toNumber = Numberfield.config.sanitizeValue;
   Numberfield.config.sanitizeValue = (given) => (
@@ -101,15 +105,16 @@
     tell("shown");
   };
 
-  addEventListener("message", ({ source, data }) => {
+  addEventListener("message", async ({ source, data }) => {
     if (source !== parent) return;
     if (data.type === "theme") document.documentElement.dataset.theme = data.theme;
-    if (data.type === "show") show(data);
-    if (data.type === "submit") form.submit();
+    try {
+      if (data.type === "show") await show(data);
+      if (data.type === "submit") form.submit();
+    } catch (error) {
+      tell("failed", { reason: error.message });
+    }
   });
-  for (const name of ["error", "unhandledrejection"]) {
-    addEventListener(name, ({ error, reason = error }) => reason && tell("failed", { reason: String(reason.message) }));
-  }
 
   // A link must not replace the form. The bpmn.io mark handles its own clicks.
   addEventListener("click", (event) => {
