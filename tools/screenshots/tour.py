@@ -228,7 +228,6 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         writer.capture(ada.page, "new-cluster", DESKTOP)
         cluster_id = ada.create_cluster()
         ada.wait_for_phase("healthy")
-        overview = ada.page.url
         shop = ada.connect_shop(cluster_id)
         shop.fill()
         ada.page.reload()
@@ -243,11 +242,6 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
             ada.open("/usage")
             expect(ada.page.locator("#net")).to_be_visible()
             writer.capture(ada.page, "usage", DESKTOP)
-        ada.page.goto(overview)
-        expect(ada.page.locator("#view-main")).to_contain_text(CARRIER_ERROR)
-        ada.page.emulate_media(color_scheme="dark")
-        writer.capture(ada.page, "cluster-dark-phone", PHONE)
-        ada.page.emulate_media(color_scheme="light")
         ada.watch_shop(cluster_id, shop)
         writer.capture(ada.page, "monitors", (DESKTOP[0], 1200))
     if ada.errors:
