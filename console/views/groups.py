@@ -49,7 +49,7 @@ def group_page(request: HttpRequest, actor: Actor, group_id: UUID) -> HttpRespon
     group = selectors.group(actor, group_id)
     form = GroupForm(request.POST or None, initial={"name": group.name})
     rename = partial(groups.rename_group, actor=actor, group_id=group_id)
-    if form.is_valid() and call_service(form, partial(rename, **form.cleaned_data)):
+    if form.is_valid() and call_service(form, partial(rename, **form.cleaned_data)) is not None:
         messages.success(request, "Group renamed.")
         return redirect("console:group", group_id)
     members, others = selectors.split_members(actor, group_id)

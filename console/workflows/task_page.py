@@ -32,7 +32,10 @@ class TaskResultForm(forms.Form):
 def task(page: ViewPage, key: int) -> HttpResponse:
     """Show a task, and complete it."""
     form = TaskResultForm(page.request.POST if page.request.method == "POST" else None)
-    if form.is_valid() and call_service(form, lambda: page.change("complete_task", key, body=form.cleaned_data)):
+    if (
+        form.is_valid()
+        and call_service(form, lambda: page.change("complete_task", key, body=form.cleaned_data)) is not None
+    ):
         messages.success(page.request, "Task completed.")
         return redirect(page.url("tasks"))
     refuse_script(page, form)

@@ -24,7 +24,7 @@ class AuditedCluster(NamedTuple):
 def audited_clusters(actor: Actor, events: Iterable[AuditEvent]) -> dict[str, AuditedCluster]:
     """Return the cluster of each target that is or belongs to one, by the target's id. One query."""
     actor.require(Permission.AUDIT_READ)
-    ids = {it.target_id for it in events if it.target_kind in ("cluster", "backup", "operation", "credential")}
+    ids = {UUID(it.target_id) for it in events if it.target_kind in ("cluster", "backup", "operation", "credential")}
     clusters, own = Cluster.objects.for_organization(actor.organization), AuditedCluster._fields
     related = [f"cluster__{name}" for name in own]
     rows = (

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 from urllib.parse import quote
+from uuid import UUID
 
 from allauth.account.models import EmailAddress
 
@@ -23,7 +24,7 @@ def identify(actor: Actor) -> list[str]:
         return []
     addresses = _list_addresses(actor.principal_id)
     groups = MemberGroup.objects.for_organization(actor.organization)
-    names = groups.filter(places__membership__user=actor.principal_id).values_list("name", flat=True)
+    names = groups.filter(places__membership__user=UUID(actor.principal_id)).values_list("name", flat=True)
     return [
         *(f"address:{quote(it, safe='@')}" for it in addresses[:1]),
         *(_digest("user", it) for it in addresses),
@@ -47,7 +48,7 @@ def check_assignee(actor: Actor, address: str) -> str:
     return str(owner.email).lower()
 
 
-def _list_addresses(user_id: object) -> list[str]:
+def _list_addresses(user_id: UUID | str) -> list[str]:
     verified = EmailAddress.objects.filter(user_id=user_id, verified=True).order_by("-primary", "pk")
     return list(verified.values_list("email", flat=True)[:MAX_ADDRESSES])
 

@@ -8,7 +8,7 @@ from base64 import b64decode, b64encode
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 
 from flowplane_engine.app.connector_support import SWITCHED_OFF, uses_connectors
 from flowplane_engine.app.node_requests import GatewayRequest
@@ -55,7 +55,7 @@ async def deploy_models(
         return await _preview(request, files)
     call = PreviewedDeployment(list(files.items()), body.preview_id)
     try:
-        deployed: DeployedVersions = await with_statuses(request.handlers["DeployPreviewed"])(call)
+        deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
     except RpcError as error:
         # A 503 would leave open whether anything was deployed.
         if error.status is RpcStatus.RESOURCE_EXHAUSTED:

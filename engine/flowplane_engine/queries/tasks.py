@@ -87,7 +87,7 @@ def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
 
     Without `tasks:manage`, these are only those that name you or one of your groups.
     """
-    caller, order = read_caller(request), query.sort or ("newest" if query.list == Inbox.DONE else "priority")
+    caller, order = read_caller(request), query.sort or ("newest" if query.list == "done" else "priority")
     page = _open_inboxes(request, _name_inboxes(caller, query.list), order).read(request.database, query, _ITEM)
     page["items"] = [task for row in page["items"] if (task := _describe(request, row, caller))]
     return page

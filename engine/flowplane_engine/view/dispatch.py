@@ -54,6 +54,23 @@ def respond(view: View, call: ClientRequest) -> Response:
         return _describe_error(error)
 
 
+@types.coroutine
+def _limit_steps(view: View, handler: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
+    """Limit the time between a handler's waits. During them, the limit would interrupt others who use the file."""
+    error: BaseException | None = None
+    while True:
+        with _limiting_time(view.database):
+            try:
+                awaited = handler.send(None) if error is None else handler.throw(error)
+            except StopIteration as end:
+                return end.value
+        try:
+            error = None
+            yield awaited
+        except BaseException as thrown:  # noqa: BLE001 - the handler gets it, above all a cancellation
+            error = thrown
+
+
 async def respond_later(view: View, call: ClientRequest) -> Response:
     """Answer a client, at any route."""
     if not sends_commands(call):
@@ -75,23 +92,6 @@ def _begin(view: View, call: ClientRequest) -> Any:
     request = _read_request(view, call, name, checks_etag=route.checks_etag)
     with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
         return route.run(request)
-
-
-@types.coroutine
-def _limit_steps(view: View, handler: Coroutine[Any, Any, Any]) -> Generator[Any, None, Any]:
-    """Limit the time between a handler's waits. During them, the limit would interrupt others who use the file."""
-    error: BaseException | None = None
-    while True:
-        with _limiting_time(view.database):
-            try:
-                awaited = handler.send(None) if error is None else handler.throw(error)
-            except StopIteration as end:
-                return end.value
-        try:
-            error = None
-            yield awaited
-        except BaseException as thrown:  # noqa: BLE001 - the handler gets it, above all a cancellation
-            error = thrown
 
 
 async def count_events(view: View, appended: Appended) -> Counted:
