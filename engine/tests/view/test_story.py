@@ -34,6 +34,14 @@ def first(scenario, key):
     return json.loads(found["document"]), found["is_complete"]
 
 
+def test_only_a_writer_sees_a_webhooks_path():
+    hook = '<zeebe:properties><zeebe:property name="inbound.context" value="hidden-path"/></zeebe:properties>'
+    scenario = ViewScenario(process(start(extensions=hook), end()))
+    path, support = f"instances/{scenario.start()}/step", READER | {"variables:read"}
+    assert scenario.ask(path, scopes=support, number=1)["settings"] == []
+    assert b"hidden-path" in scenario.request(path, support | {"workflows:write"}, number=1).body
+
+
 def test_a_step_has_its_input_output_and_changes_from_outside():
     scenario = ViewScenario(ORDER)
     key = scenario.start(given := {"amount": 5, "note": "a" * 300})

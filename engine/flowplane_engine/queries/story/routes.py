@@ -71,7 +71,7 @@ def get_step(request: ViewRequest, query: schemas.ElementQuery) -> schemas.Eleme
         "is_path_known": not instance["is_partial"],
         "elements": elements,
         "taken_flows": taken_flows,
-        "settings": list_settings(xml, element["element_id"]) if may_read else [],
+        "settings": list_settings(xml, element["element_id"], may_write=request.may(Scope.WRITE)) if may_read else [],
         "variables": VariableHistory(database, request.key).describe_step(key) if may_read else None,
         "job_attempts": attempts,
         "unknown_attempt_count": element["attempts"] - len(numbers),

@@ -42,11 +42,15 @@ _TITLES: Final = {
 }
 
 
-def list_settings(xml: bytes, element_id: str) -> list[ElementSetting]:
-    """Return an element's settings, and the conditions of the flows that leave it."""
+def list_settings(xml: bytes, element_id: str, *, may_write: bool) -> list[ElementSetting]:
+    """Return an element's settings, and the conditions of the flows that leave it.
+
+    Properties hold a webhook's path and keys, with which a mere reader could start instances.
+    """
     by_id = {document.attribute(it, "id"): it for it in document.parse_xml(xml).iter(f"{document.BPMN}*")}
     pairs = islice(_list_own(by_id, element_id), _MAX_SETTINGS) if element_id in by_id else ()
-    return [{"name": _cut(name), "value": _cut(value)} for name, value in pairs if value]
+    shown = (it for it in pairs if may_write or not it[0].startswith("Property "))
+    return [{"name": _cut(name), "value": _cut(value)} for name, value in shown if value]
 
 
 def _list_own(by_id: dict[str, XmlElement], element_id: str) -> Iterator[tuple[str, str]]:
