@@ -63,6 +63,7 @@ def test_a_task_is_claimed_changed_handed_over_and_completed(
     assert [it.post(f"{task}/act").status_code for it in (cy, ann, ann, ben)] == [404, 302, 302, 409]
     assert [listed(ben, f"{tasks}?list={it}") for it in ("mine", "groups", "unassigned")] == [set(), {key}, set()]
 
+    assert "four digits" in ann.post(f"{task}/change", {"priority": 1, "due_at": "0027-01-31T09:00"}).text
     ann.cookies["time_zone"] = "Europe/Berlin"
     for wrong in ({"priority": 101}, {"priority": 1, "due_at": "0001-01-01T00:00"}, {"assignee": charlie.user.email}):
         assert ann.post(f"{task}/change", wrong).status_code == 422

@@ -17,6 +17,7 @@ from flowplane_engine.contract.variables import FormData, VariablesInput, read_v
 from flowplane_engine.core.task_work import TaskAction, TaskWork
 from flowplane_engine.queries.interventions import record_intervention
 from flowplane_engine.queries.request import ViewRequest
+from flowplane_engine.support.times import to_ms
 
 route = Router[ViewRequest](FIRST_TASKS)
 
@@ -91,6 +92,9 @@ async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
     """Change a task's due date or priority."""
     changes = {} if body.priority is UNSET else {"priority": str(body.priority)}
     if body.due_at is not UNSET:
+        # A browser sends a typed "27" as the year 0027, which the lists would show as 1970.
+        if body.due_at and to_ms(body.due_at) < 0:
+            raise Refused("The due date is before 1970. Enter all four digits of its year.")
         changes["dueDate"] = body.due_at.isoformat() if body.due_at else ""
     if not changes:
         raise Refused("Give due_at, priority or both.")

@@ -16,6 +16,10 @@ _ROW: Final = "$row"
 # Old files give a button a key too.
 _WITHOUT_VALUE: Final = ("button", "text", "html", "image", "iframe", "table", "spacer", "separator", "documentPreview")
 _NULL: Final = Raw(b"null")
+# A string, a member or a comment. The group keeps a range's dots and a quoted name from being read as one of them.
+_NO_VARIABLE: Final = re.compile(r'(\.\.|`[^`]*`)|"(?:[^"\\]|\\.)*+"?|\.\s*\w+|/\*.*?(?:\*/|\Z)|//[^\n]*', re.DOTALL)
+# In form-js, the members of these can be the variables themselves.
+_WHOLE_DATA: Final = re.compile(r"\b_?(?:this|parent)_?\b")
 _split = msgspec.json.Decoder(dict[str, Raw]).decode
 _split_list = msgspec.json.Decoder(list[Raw]).decode
 
@@ -47,7 +51,7 @@ class FormFields:
 
     def select_used(self, variables: bytes) -> bytes:
         """Return the variables that a key, an expression or a template may mean."""
-        text = "\n".join(self._texts)
+        text = "\n".join(map(_keep_variables, self._texts))
         words = {*re.findall(r"\w+", text), *self._root.members}
         values = _split(variables)
         used = (it for it in values if it in words or (not re.fullmatch(r"\w*", it) and it in text))
@@ -88,6 +92,12 @@ class FormFields:
             slot.is_writable |= not is_locked
             slot.defaults += [component.get("defaultValue"), None, "", False, []]
             self.takes_files |= kind == "filepicker" and not is_locked
+
+
+def _keep_variables(expression: str) -> str:
+    """`order.salary` and `"salary"` must not show a task worker the variable `salary`."""
+    rest = _NO_VARIABLE.sub(r" \1 ", expression)
+    return expression if _WHOLE_DATA.search(rest) else rest
 
 
 def _merge_members(slot: _Slot, stored: dict[str, Raw], given: dict[str, Raw], above: str) -> dict[str, object]:

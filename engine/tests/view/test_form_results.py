@@ -56,3 +56,20 @@ def test_a_form_shows_only_the_variables_that_it_uses():
     assert list(json.loads(FORM.select_used(stored))) == ["first name", "level", "order"]
     for broken in ("", "[", "[1]", '{"components": [7, {"key": 1, "type": []}]}'):
         assert FormFields(broken).select_used(stored) == b"{}"
+
+
+@pytest.mark.parametrize(
+    ("text", "used"),
+    [
+        ("{{a.b}}", ["a"]),
+        ('=if a then "this \\" b" else "https://b" + c', ["a", "c"]),
+        ('=a /* 5" b */ + c // b', ["a", "c"]),
+        ("=a in [1..b]", ["a", "b"]),
+        ("{{#loop a}}{{parent.b}}{{/loop}}", ["a", "b"]),
+        ('=get value(this, "b")', ["b"]),
+        ("=`x.y`", ["x.y"]),
+    ],
+)
+def test_a_member_or_a_string_is_no_variable(text, used):
+    form = FormFields(json.dumps({"components": [{"type": "text", "text": text}]}))
+    assert list(json.loads(form.select_used(b'{"a":1,"b":2,"c":3,"x.y":4}'))) == used
