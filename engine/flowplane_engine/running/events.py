@@ -16,6 +16,8 @@ from flowplane_engine.support.times import SECOND
 _MAX_RECEIVERS: Final = 100
 _MAX_SUGGESTED: Final = 100
 _CATCH_UP_SECONDS: Final = 3
+_POLL_SECONDS: Final = 0.05
+_WAS_TAKEN: Final = "SELECT 1 FROM messages WHERE key = ? AND state = 'received'"
 _RECEIVERS: Final = f"""
 SELECT instance, coalesce(owner, element) FROM correlations
 WHERE (correlation_key = ?1 OR correlation_key IS nullif(?1, '')) AND message = ?2 LIMIT {_MAX_RECEIVERS}"""
@@ -67,10 +69,21 @@ async def publish_message(request: RunRequest, body: schemas.MessageToPublish) -
         "messageId": identify(body),
     }
     key = int((await request.view.commands.call("messages/publication", message))["messageKey"])
-    if not await _catch_up(request):
-        return {"instance_keys": None}
-    receivers = request.database.execute(_RECEIVERS, (body.correlation_key, key)).fetchall()
-    return _record(request, "publish_message", receivers)
+    receivers = await find_receivers(request, body.correlation_key, key)
+    return {"instance_keys": None} if receivers is None else _record(request, "publish_message", receivers)
+
+
+async def find_receivers(request: RunRequest, correlation_key: str, key: int) -> list[tuple[int, int]] | None:
+    """Return a message's receivers, if the history can tell. Other partitions get it only after its publication."""
+    with suppress(TimeoutError):
+        async with asyncio.timeout(_CATCH_UP_SECONDS):
+            while True:
+                await request.view.commands.catch_up()
+                receivers = request.database.execute(_RECEIVERS, (correlation_key, key)).fetchall()
+                if receivers or not request.database.execute(_WAS_TAKEN, (key,)).fetchone():
+                    return receivers
+                await asyncio.sleep(_POLL_SECONDS)
+    return None
 
 
 @route("POST", "signals")
