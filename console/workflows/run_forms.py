@@ -8,7 +8,7 @@ from uuid import uuid4
 
 from django import forms
 
-from common.errors import ControlPlaneError
+from common.errors import Conflict, ControlPlaneError
 from console.workflows.page import Json, ViewPage
 from console.workflows.typed_variables import CODE_INPUT, VariablesField
 from provisioning.workflows.contract import max_length, members_of
@@ -47,7 +47,11 @@ class RunForm(forms.Form):
         try:
             return self._page.change(operation, key, body=self.cleaned_data | members)
         except ControlPlaneError as error:
-            self.add_error(None, error.message)
+            # The view refuses an unconfirmed request's id for good. Only a start is always safe to repeat with its id.
+            if isinstance(error, Conflict) and operation != "start_instance":
+                self.allow_repeat(error.message)
+            else:
+                self.add_error(None, error.message)
             return None
 
 

@@ -13,11 +13,12 @@ CODE_INPUT = {"class": "mono", "autocomplete": "off", "autocapitalize": "off", "
 _HINT = 'One on each line, such as amount = 42.5, city = Bonn or zip = "10115", or a JSON object.'
 _QUOTED = r"""(?:(?<!\\)"(?:[^"\\\n]|\\.)*+"|'[^'\n]*'|[“„][^“„”\n]*[“”]|‘[^‘’\n]*’)"""
 _NAME = r"[^\W\d]\w*"
-_ENTRY = re.compile(rf"\s*({_QUOTED}|[\w$-]+(?: [\w$-]+)*)[ \t]*[=:][^\S\n]*")
+_ENTRY = re.compile(rf"\s*({_QUOTED}|[\w$-]+(?: [\w$-]+)*)[ \t]*(?:=|:(?!//))[^\S\n]*")
 _TOKEN = re.compile(rf"({_QUOTED})|\b({_NAME})(\s*:)?|,(?=\s*[]}}])")
 _NESTING = re.compile(rf"{_QUOTED}|[][{{}}\n]")
+_SPACE = re.compile(r"\s+")
 _NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?")
-_LOCAL_NUMBER = re.compile(r"-?(\d*,\d+|\.\d+|\d{1,3}([.,'’\s]\d{3})+([.,]\d+)?)")
+_LOCAL_NUMBER = re.compile(r"[\u2212\u2013][\d.,]+|-?(\d*,\d+|\.\d+|\d{1,3}([.,'’\s]\d{3})+([.,]\d+)?)")
 _SECOND_ENTRY = re.compile(rf"^=|[,;]$|[,;\s]{_NAME}\s*=|[,;] ?{_NAME}: ")
 _CONSTANTS = {"true": "true", "false": "false", "null": "null"}
 
@@ -71,8 +72,17 @@ def _split(text: str) -> Iterator[tuple[str, str]]:
             line = text[end:].strip().partition("\n")[0]
             _refuse(f'Write “{line[:60]}” as name = value. Members go into braces: order = {{"id": 7}}.')
         name, start = entry[1], entry.end()
+        # As in YAML. Its members would become variables of their own.
+        if text[start] == "\n" and _measure_indent(text, start) > _measure_indent(text, end):
+            _refuse(f'Begin the value of “{name[:60]}” on its line. Members go into braces: order = {{"id": 7}}.')
         end = _find_end(text, start) if text[start] in "[{" else text.index("\n", start)
         yield json.loads(_read_json(name, "A name")) if re.match(_QUOTED, name) else name, text[start:end].strip()
+
+
+def _measure_indent(text: str, start: int) -> int:
+    """Return that of the next line with any text."""
+    found = _SPACE.match(text, start)
+    return len(found[0].rpartition("\n")[2]) if found else 0
 
 
 def _find_end(text: str, start: int) -> int:
@@ -112,6 +122,8 @@ def _read_json(text: str, subject: str) -> str:
 
 def _respell(found: re.Match[str]) -> str:
     quoted, word, colon = found.groups("")
+    if "\\" in quoted and quoted[0] != '"':
+        _refuse(f"Put {quoted[:60]} in straight double quotes. There, \\n is a new line and \\\\ a backslash.")
     if quoted:
         return quoted if quoted[0] == '"' else json.dumps(quoted[1:-1])
     return f'"{word}":' if colon else "null" if word == "None" else _CONSTANTS.get(word.lower(), word)

@@ -113,7 +113,8 @@ def test_a_job_and_its_boundary_events_offer_their_actions(ann):
     assert "Nothing catches the error 'EMPTY'" in ann.open(first)
     assert set(ann.actions(first)) == {"Publish message", "Fire timer"}
     ann.submit(f"pause-process?name={process}")
-    assert "stands still" in ann.refuse(actions["Fire timer"])
+    refused = ann.refuse(actions["Fire timer"], request_id="used-up")
+    assert ("stands still" in refused, "used-up" in refused) == (True, False)
     ann.submit(f"resume-process?name={process}")
     ann.submit(actions["Fire timer"])
     assert ann.read(first)["state"] == "completed"

@@ -13,6 +13,7 @@ from console.workflows.typed_variables import read_variables, write_variables
     ("text", "wanted"),
     [
         (" ", {}),
+        ("  a = 1\n  unused =\n \n  b = C:\\new", {"a": 1, "b": "C:\\new"}),
         ("\ufeffa = 1\r\n\r\nb: True\r\nunused = \r\nc=Köln, Altstadt", {"a": 1, "b": True, "c": "Köln, Altstadt"}),
         ("zip = 01067\nid = 1e5\nday = 2026-01-02", {"zip": "01067", "id": "1e5", "day": "2026-01-02"}),
         ("a = “7”\nb = O'Neil\nc = https://a.test/?b=1&c=2", {"a": "7", "b": "O'Neil", "c": "https://a.test/?b=1&c=2"}),
@@ -30,6 +31,7 @@ def test_what_is_clear_is_read(text, wanted):
         *("a = 1,50", "a = 1.234,50", "a = 1 000", "a = 1, b = 2", "a=1 b=2", "a: 1, b: 2", "a = 1,", "a == 1"),
         *("a = 1\na = 2", '{"a": 1, "a": 2}', '{"a": NaN}', "[1]", "Bonn", "a.b = 1", 'a = "x', "a = [1", "{a: b}"),
         'a = "x", "b": 1',
+        *("order:\n  id: 7", "url =\nhttps://a.test", "a = \u22125", r"{'a': 'x\ny'}", r"a = “C:\\new”"),
         pytest.param("a = " + "[" * 200_000, id="deep"),
     ],
 )
