@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from datetime import timedelta
 from typing import Any
 from uuid import UUID
 
 from django.db.models import Model
+from django.db.models.functions import Now
 
 from tenants.actor import Actor
 from tenants.models import AuditEvent
@@ -27,6 +29,14 @@ def record(actor: Actor, *, action: str, target: Model, changes: Changes | None 
     event = _build_event(actor, action, changes, **_identify(actor, target))
     event.save(force_insert=True)
     return event
+
+
+def record_once(actor: Actor, *, action: str, target: Model, changes: Changes, within: timedelta) -> None:
+    """Record an event like `record`, unless the actor has caused an equal one `within` this time."""
+    event = _build_event(actor, action, changes, **_identify(actor, target))
+    names = ("organization_id", "actor_kind", "actor_id", "source_address", "action", "target_id", "changes")
+    if not AuditEvent.objects.filter(at__gt=Now() - within, **{it: getattr(event, it) for it in names}).exists():
+        event.save(force_insert=True)
 
 
 def record_each(actor: Actor, *, action: str, changes: Mapping[Model, Changes]) -> None:

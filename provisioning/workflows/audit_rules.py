@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from datetime import timedelta
 from typing import NamedTuple
 
 from common.errors import NotFound
@@ -32,12 +33,14 @@ class Rule(NamedTuple):
         of_request: what is known even if the view does not confirm. It gets the body, and the path's part as `id`.
         of_response: what is added once the view has.
         needs: a permission besides the route's scopes.
+        once_within: for how long an event also stands for its repeats.
     """
 
     action: str
     of_request: Callable[[Json], Changes] = lambda _: {}
     of_response: Callable[[Json], Changes] = lambda _: {}
     needs: Permission | None = None
+    once_within: timedelta | None = None
 
 
 def _id_of(kind: str, member: str = "id") -> Callable[[Json], Changes]:
@@ -102,7 +105,8 @@ RULES = {
     "change_connectors": Rule("cluster.connectors_switched"),
     "store_connector_secret": Rule("cluster.connector_secret_stored"),
     "delete_connector_secret": Rule("cluster.connector_secret_deleted"),
-    "store_draft": Rule("cluster.draft_stored", needs=Permission.MODELS_WRITE),
+    # The editor saves by itself, and audit events are never deleted.
+    "store_draft": Rule("cluster.draft_stored", needs=Permission.MODELS_WRITE, once_within=timedelta(hours=1)),
     "rename_draft": Rule("cluster.draft_renamed", needs=Permission.MODELS_WRITE),
     "delete_draft": Rule("cluster.draft_deleted", needs=Permission.MODELS_WRITE),
     "create_monitor": Rule("cluster.monitor_created", needs=_READ),

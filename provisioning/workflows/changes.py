@@ -109,13 +109,17 @@ def _run(
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
         return call()
     rule = RULES[route.id]
-    known, record = (
-        rule.of_request(body | {"id": name}),
-        partial(audit.record, actor, action=rule.action, target=cluster.row),
-    )
+    known = rule.of_request(body | {"id": name})
+
+    def record(changes: audit.Changes) -> None:
+        if rule.once_within:
+            audit.record_once(actor, action=rule.action, target=cluster.row, changes=changes, within=rule.once_within)
+        else:
+            audit.record(actor, action=rule.action, target=cluster.row, changes=changes)
+
     # No rollback undoes the request. A database that cannot take the audit event must refuse now.
     with transaction.atomic():
-        record()
+        audit.record(actor, action=rule.action, target=cluster.row)
         transaction.set_rollback(True)
     try:
         response = call(is_change=True)

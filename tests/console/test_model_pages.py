@@ -2,12 +2,14 @@
 
 import re
 from base64 import b64decode, b64encode
+from datetime import timedelta
 from html import unescape
 
 import pytest
 from django.core.files.uploadedfile import SimpleUploadedFile
 
 from provisioning.models import Cluster
+from tenants.audit import record_once
 from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.conftest import set_role
@@ -15,7 +17,7 @@ from tests.console.pages import page, text_of
 from tests.engine_releases import PREVIOUS_RELEASE
 from tests.factories import make_person, unique
 from tests.provisioning.rows import make_healthy
-from tests.views import MODEL, make_webhook_model, view_engine
+from tests.views import DRAFT_BODY, MODEL, make_webhook_model, view_engine
 from tools.scratch import free_port
 
 __all__ = ["view_engine"]
@@ -166,3 +168,16 @@ def test_the_largest_draft_is_saved_and_not_deleted_after_an_unseen_change(brows
     for _ in range(2):
         confirmed = {"etag": refused.context["draft"]["etag"]}
         assert "No drafts yet" in client.post(f"{view}/drafts/large/delete", confirmed, follow=True).text
+
+
+def test_each_persons_saves_are_audited_once_an_hour(api, alice, bob, orders, view):
+    saves = AuditEvent.objects.filter(action="cluster.draft_stored")
+    address = f"/api/v1{view}/drafts/often"
+    for person in (alice, alice, bob, alice):
+        assert api(person).put(address, DRAFT_BODY, format="json").status_code == 200
+    assert api(bob).delete(address).status_code == 204
+    set_role("flowplane_system")
+    assert sorted(it.actor_id for it in saves.all()) == sorted(str(it.user.pk) for it in (alice, bob))
+    for _ in range(2):
+        record_once(bob.actor, action="cluster.draft_stored", target=orders.row, changes={}, within=timedelta())
+    assert saves.count() == 4

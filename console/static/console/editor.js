@@ -1,6 +1,6 @@
 // Saves the editor's work as a draft in the cluster, and sends it to the deployment's preview.
 (async () => {
-  // Each save is an entry in the audit trail, so only the first one comes at once.
+  // Each save replicates the whole file, so only the first one comes at once.
   const FIRST_SAVE_MS = 2000;
   const SAVE_EVERY_MS = 30_000;
   const TIMEOUT_MS = 60_000;
