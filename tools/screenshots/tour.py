@@ -193,7 +193,9 @@ class BrowserUser:
         self.page.get_by_role("button", name=name, exact=True).click()
 
     def _record_error(self, message: ConsoleMessage) -> None:
-        if message.type in ("error", "warning"):
+        # htmx logs these two when a click leaves the page during a poll. A failed request also logs its cause.
+        is_cancelled = message.text.startswith(("htmx:afterRequest", "htmx:sendAbort"))
+        if message.type in ("error", "warning") and not is_cancelled:
             self.errors.append(f"{self.page.url}: {message.text}")
 
     def _record_external_request(self, request: Any) -> None:
