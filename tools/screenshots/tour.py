@@ -41,7 +41,7 @@ PHONE = (390, 844)
 PHASE_TIMEOUT_MILLISECONDS = 600_000.0
 
 # Pages load slowly while an engine is starting. Playwright's default of 5 s assumes an idle machine.
-PAGE_TIMEOUT_MILLISECONDS = 30_000.0
+PAGE_TIMEOUT_MILLISECONDS = 60_000.0
 
 PASSWORD = "a quiet harbour 7"
 
@@ -78,6 +78,7 @@ def browser(scheme: Literal["light", "dark"] = "light") -> Iterator[BrowserConte
             color_scheme=scheme,
             viewport={"width": DESKTOP[0], "height": DESKTOP[1]},
         )
+        context.set_default_timeout(PAGE_TIMEOUT_MILLISECONDS)
         expect.set_options(timeout=PAGE_TIMEOUT_MILLISECONDS)
         with contextlib.closing(context):
             yield context
