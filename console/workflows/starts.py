@@ -68,11 +68,11 @@ def _read_start(page: ViewPage) -> Json:
     is_outdated = event["kind"] in _SENDERS and versions[0]["version"] != process["version"]
     context = {"options": options, "process": process, "event": event, "versions": versions, "earlier": earlier}
     context |= {"needs_latest": process["is_deleted"] or is_outdated, "initial": {}}
-    context["model_form"] = options["form"] if event["kind"] == "none" else {}
+    # The first variables include what the start form gave. Beside them, its fields would overrule each edit.
+    context["model_form"] = options["form"] if event["kind"] == "none" and not earlier else {}
     if earlier:
         first = page.query("instances", earlier["key"], "first-variables")
         context["initial"] = {"variables": write_variables(first["document"]), "business_key": earlier["business_id"]}
-        context["model_form"]["variables"] = first["document"]
         context["lacks_values"] = not first["is_complete"]
     return context
 

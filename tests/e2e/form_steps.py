@@ -87,14 +87,18 @@ def fill_in_forms(ada, checker):
     page, form = ada.page, ada.form
     picker = {"type": "filepicker", "key": "scans", "label": "Scans", "multiple": True}
     key = ada.deploy(write_model("checks", start_schema=write_form([picker])))
-    earlier = ada.call("instances", definition_key=key, variables=f'{{"order": {ORDER}}}')["instance_key"]
-    ada.user.open(f"{ada.view}/start?definition={key}&like={earlier}")
+    ada.user.open(f"{ada.view}/start?definition={key}")
+    expect(page.locator("#model-form[data-shown]")).to_be_visible()
+    page.get_by_text("Business key and other variables").click()
+    page.locator("#id_variables").fill(f'{{"order": {ORDER}}}')
     files = ("a.png", "image/png", PIXEL), ("b.svg", "image/svg+xml", SVG.encode())
     chosen = [{"name": name, "mimeType": kind, "buffer": content} for name, kind, content in files]
     form.get_by_label("Scans").set_input_files(chosen)
     checker.check()
     ada.submit()
-    page.wait_for_url("**/instances/*")
+    page.get_by_role("link", name="Run again").click()
+    expect(page.locator("#id_variables")).to_contain_text("b.svg")
+    expect(page.locator("#model-form")).to_have_count(0)
 
     task = ada.open_newest_task()
     expect(form.get_by_role("heading")).to_have_text(f"Order {LONG}")
@@ -131,14 +135,14 @@ def fill_in_forms(ada, checker):
     ada.user.errors[:] = [it for it in ada.user.errors if "409" not in it]
     ada.call("limits", "PATCH", document_count=None)
     ada.submit()
-    page.wait_for_url("**/tasks?*")
+    page.wait_for_url("**/tasks")
 
     found = {it["name"]: json.loads(it["value"], parse_float=Decimal) for it in ada.call(f"{task}/form")["variables"]}
     changed = {"note": "typed", "lines": [{"sku": "b", "count": 5, "serial": LONG}]}
     assert found["order"] == json.loads(ORDER, parse_float=Decimal) | changed
     assert (found["account"], found["copy"], found["approved"]) == (LONG + 2, LONG, False)
     assert [it["metadata"]["fileName"] for it in found["receipt"]] == ["a.png"]
-    assert "typed" not in page.evaluate("Object.keys(sessionStorage).join()")
+    assert "typed" not in page.evaluate("Object.values(sessionStorage).join()")
     ada.user.open(f"{ada.view}/{task}")
     expect(form.get_by_label("Note")).not_to_be_editable()
     checker.check()
@@ -162,7 +166,7 @@ def open_hostile_form(ada):
     assert page.frames[1].evaluate("origin") == "null"
     assert ada.call(task)["state"] == "open"
     ada.submit()
-    page.wait_for_url("**/tasks?*")
+    page.wait_for_url("**/tasks")
     assert ("ran" in logged, [it for it in responses if "logout" in it]) == (False, [])
     ada.user.errors[:] = [it for it in ada.user.errors if "Content Security Policy" not in it]
 
@@ -174,4 +178,4 @@ def skip_broken_form(ada):
     expect(ada.note).to_contain_text("dial")
     ada.page.get_by_text("Skip the form").click()
     ada.page.get_by_role("button", name="Complete with these variables").click()
-    ada.page.wait_for_url("**/tasks?*")
+    ada.page.wait_for_url("**/tasks")
