@@ -91,7 +91,7 @@ class ViewEngine:
         self.kafka = {"bootstrap_servers": f"localhost:{self.port}", "username": "ann", "password": "hidden-word"}
 
     @contextmanager
-    def running(self):
+    def running(self, release_folder=None):
         chain, key = write_certificate(self._folder)
         self._publish([])
         options = {
@@ -104,7 +104,7 @@ class ViewEngine:
             "audience": f"{self.audience_id}/1",
             "alert-delay": 1,
         }
-        program = provide_engine(locate().cache) / "flowplane-engine"
+        program = (release_folder or provide_engine(locate().cache)) / "flowplane-engine"
         with subprocess.Popen([program, *(f"--{name}={value}" for name, value in options.items())]) as process:
             try:
                 wait_for(self._has_view, seconds=120, what="The engine's view")
