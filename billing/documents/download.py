@@ -10,7 +10,7 @@ from typing import cast
 from django.http import HttpResponse, StreamingHttpResponse
 from django.utils.http import content_disposition_header
 
-from billing.documents.exports import format_csv
+from billing.documents.exports import Cell, format_csv
 
 PDF = "application/pdf"
 XML = "application/xml"
@@ -37,7 +37,7 @@ def zip_response(name: str, chunks: Iterator[bytes]) -> HttpResponse:
     return _stream(f"{name}.zip", ZIP, chunks)
 
 
-def csv_response(name: str, columns: Sequence[str], rows: Iterator[Sequence[str]]) -> HttpResponse:
+def csv_response(name: str, columns: Sequence[str], rows: Iterator[Sequence[Cell]]) -> HttpResponse:
     """Return a table that is written while it is sent."""
 
     def write() -> Iterator[bytes]:

@@ -63,7 +63,7 @@ def format_csv(columns: Sequence[str], rows: Iterable[Mapping[str, Cell]], *, ha
     text = StringIO()
     table = csv.DictWriter(text, columns)
     if has_header:
-        table.writeheader()
+        table.writerow({column: _format_cell(column) for column in columns})
     table.writerows({column: _format_cell(cell) for column, cell in row.items()} for row in rows)
     return text.getvalue()
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 from typing import Any
 from uuid import UUID
@@ -81,9 +81,9 @@ def view_state(kind: str, state: str) -> SafeString:
 
 
 @register.simple_tag
-def csv_url(cluster_id: UUID, wanted: dict[str, Any]) -> str:
+def csv_url(cluster_id: UUID, wanted: dict[str, Any], columns: Iterable[tuple[str, str]]) -> str:
     """Return the address of the file with all instances that match a filter."""
-    return reverse("console:view_instances_csv", args=[cluster_id], query=wanted)
+    return reverse("console:view_instances_csv", args=[cluster_id], query=wanted | {"column": list(dict(columns))})
 
 
 @register.simple_tag

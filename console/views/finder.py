@@ -90,10 +90,14 @@ def _respond(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None)
 
 def _search_view(actor: Actor, cluster_id: UUID, query: str) -> dict[str, object]:
     detail = selectors.cluster(actor, cluster_id)
+    entries: list[FinderEntry] = []
     try:
-        return {"matches": _match(_workflows(actor, detail, query), query)}
+        entries.extend(_workflows(actor, detail, query))
     except ControlPlaneError as error:
-        return {"matches": [], "unsearched": detail.row.name, "reason": error.message}
+        # The search for values comes last and may give up. A process that was found before still counts.
+        if not _match(entries, query):
+            return {"matches": [], "unsearched": detail.row.name, "reason": error.message}
+    return {"matches": _match(entries, query)}
 
 
 def _match(entries: Iterable[FinderEntry], query: str) -> list[FinderEntry]:

@@ -16,8 +16,11 @@ from provisioning.workflows.download import download_instances
 @require_GET
 @view_page()
 def instances_csv(page: ViewPage) -> HttpResponse:
-    """Send all instances that match the list's filter."""
-    form = InstanceFilterForm(page.request.GET, (), zone=reader_zone(page.request))
+    """Send all instances that match the list's filter, with its columns."""
+    form = InstanceFilterForm(page.request.GET, ("column",), zone=reader_zone(page.request))
     if form.problem:
         raise InvalidRequest(form.problem)
-    return download_instances(page.actor, page.cluster, form.to_filter(timezone.now()))
+    wanted = form.to_filter(timezone.now())
+    if columns := page.request.GET.getlist("column"):
+        wanted["column"] = columns
+    return download_instances(page.actor, page.cluster, wanted)

@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+import json
+import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from decimal import Decimal
 from urllib.parse import quote
 
 from django.conf import settings
@@ -12,6 +15,7 @@ from django.db import transaction
 from django.http import HttpResponse
 
 from billing.documents.download import csv_response
+from billing.documents.exports import Cell
 from common.errors import ControlPlaneError, NotFound
 from common.zip_stream import stream_zip
 from provisioning.domain.releases import is_at_least
@@ -55,8 +59,19 @@ def download_instances(actor: Actor, cluster: ClusterDetail, wanted: Json) -> Ht
     """Record a download, and return all instances that match a filter as CSV. Raises what `query` does."""
     query(actor, cluster, "instances", wanted | {"limit": "1"})
     audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
-    columns = (*_INSTANCE_COLUMNS, "Current step", "Error message", "Link")
+    variables = (f"Variable {path}" for path in wanted.get("column", ()))
+    columns = (*_INSTANCE_COLUMNS, "Current step", "Error message", "Link", *variables)
     return csv_response("instances", columns, _Reader(actor, cluster).list_rows(wanted))
+
+
+def _to_cell(column: Json) -> Cell:
+    text: str = column["value"] or ""
+    if column["is_cut_off"]:
+        return f"{text}…"
+    # As a text, a negative number would get the apostrophe of a formula.
+    if re.fullmatch("-[0-9.]+", text):
+        return Decimal(text)
+    return str(json.loads(text)) if text.startswith('"') else text
 
 
 @contextmanager
@@ -78,7 +93,7 @@ class _Reader:
         with _aborting_quietly():
             yield from stream_zip(self._list_files(processes))
 
-    def list_rows(self, wanted: Json) -> Iterator[tuple[str, ...]]:
+    def list_rows(self, wanted: Json) -> Iterator[tuple[Cell, ...]]:
         with _aborting_quietly():
             for row in self._read_list("instances", wanted):
                 yield (
@@ -87,6 +102,7 @@ class _Reader:
                     next((it["message"] for token in row["tokens"] for it in token["incidents"]), ""),
                     # A spreadsheet rounds a key to 15 digits, but leaves it whole in here.
                     f"{settings.PUBLIC_URL}/clusters/{self.cluster.row.pk}/view/instances/{row['key']}",
+                    *map(_to_cell, row.get("columns", ())),
                 )
 
     def _list_files(self, processes: Json) -> Iterator[tuple[str, Iterable[Json]]]:

@@ -7,8 +7,9 @@ import pytest
 
 from console.csp import POLICY
 from embedded.http_client import wait_for
-from provisioning import services
+from provisioning import services, workflows
 from provisioning.backends.engine.view import ViewClient
+from provisioning.errors import SearchTooBroad
 from provisioning.models import Cluster
 from provisioning.workflows import download
 from tenants.models import AuditEvent
@@ -252,14 +253,27 @@ def test_summaries_say_what_each_engine_can_tell(user, view, view_engine, proces
 
 def test_a_filtered_list_is_downloaded_whole(user, api, alice, view, view_engine, process, monkeypatch):
     monkeypatch.setattr(download, "PAGE_ITEMS", 1)
-    keys = [view_engine.start(process, total=total) for total in range(3)]
+    keys = [view_engine.start(process, total=total, due=-total) for total in range(3)]
     view_engine.fail_job(process, "=2+3\n\tat Pay.run")
-    query = f"?process={process}&variable=total<2"
+    query = f"?process={process}&variable=total<2&column=order&column=due&column=nothing"
     link = unescape(re.search('id="download-instances" href="([^"]+)', text_of(user, f"{view}/instances{query}"))[1])
     for client, url in ((user, link), (api(alice), f"/api/v1{view}/instances.csv{query}")):
-        rows = [(row["Instance"], row["Error message"]) for row in read_download(client.get(url))]
+        table = read_download(client.get(url))
+        assert [table[0][f"Variable {name}"] for name in ("order", "due", "nothing")] == ["o-1", "-1", ""]
+        rows = [(row["Instance"], row["Error message"]) for row in table]
         assert rows == [(keys[1], ""), (keys[0], "'=2+3\n\tat Pay.run")]
         assert [client.get(url + wrong).status_code for wrong in ("&limit=1", "&variable==")] == [400, 400]
+
+
+def test_the_finder_keeps_a_process_if_the_search_for_values_gives_up(user, view, process, monkeypatch):
+    def query(actor, cluster, path, parameters=None, real=workflows.query):
+        if path == "value-matches":
+            raise SearchTooBroad("That took too long.")
+        return real(actor, cluster, path, parameters)
+
+    monkeypatch.setattr(workflows, "query", query)
+    assert f'/processes/{process}"' in text_of(user, f"{view}/matches?q={process}")
+    assert "That took too long." in text_of(user, f"{view}/matches?q=A-1")
 
 
 def test_stop_reaches_the_view(alice, user, view, view_engine, process):
