@@ -25,9 +25,8 @@ from provisioning import selectors as fleet
 from provisioning.selectors.service_notices import NoticeDetail, current_notices, public_notices
 from tenants import selectors
 from tenants.actor import Actor
-from tenants.auth import actor_of, sign_up
+from tenants.auth import actor_of, known_memberships, sign_up
 from tenants.paging import Page
-from tenants.scoping import scope
 
 # While a console view runs, `request.META` holds its actor, whose row-level security scope is set.
 VIEW_ACTOR_KEY = "flowplane.view_actor"
@@ -42,9 +41,11 @@ class PageFrame:
         # allauth renders its pages after the request's transaction, and so its row-level security scope, has ended.
         with transaction.atomic(savepoint=False):
             self.actor: Actor = request.META.get(VIEW_ACTOR_KEY) or actor_of(request)
-            self.organizations = _disambiguate_names(selectors.organizations_of(self.actor))
+            self.organizations = _disambiguate_names(selectors.organizations_of(self.actor, known_memberships(request)))
             concerned = None if self.actor.sees_only_tasks else self.actor.organization_id
             self.arrears = concerned and load_arrears_notice(concerned)
+            # A view keeps its scope, so there the notices are read only by a page that shows them.
+            self._notices = None if VIEW_ACTOR_KEY in request.META else self._load_notices()
 
     @property
     def organization(self) -> Any:
@@ -54,12 +55,10 @@ class PageFrame:
     @property
     def notices(self) -> Sequence[NoticeDetail]:
         """The service notices that concern the organization."""
-        if self.actor.sees_only_tasks:
-            return ()
-        with transaction.atomic(savepoint=False):
-            if VIEW_ACTOR_KEY not in self._request.META:
-                scope(organization_id=self.actor.organization_id)
-            return current_notices(self.actor)
+        return self._load_notices() if self._notices is None else self._notices
+
+    def _load_notices(self) -> Sequence[NoticeDetail]:
+        return () if self.actor.sees_only_tasks else current_notices(self.actor)
 
     @property
     def help_url(self) -> str:

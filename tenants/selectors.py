@@ -53,8 +53,8 @@ class InvitationDetail:
     expires_at: datetime
 
 
-def organizations_of(actor: Actor) -> list[OrganizationEntry]:
-    """Return a user's organizations ordered by name, or a credential's only organization. One query."""
+def organizations_of(actor: Actor, known: list[Membership] | None = None) -> list[OrganizationEntry]:
+    """Return a user's organizations ordered by name, or a credential's only organization. One query, unless `known`."""
     without_membership = []
     if actor.kind is not PrincipalKind.PERSON:
         current = organization(actor)
@@ -73,7 +73,7 @@ def organizations_of(actor: Actor) -> list[OrganizationEntry]:
             membership.role,
             membership.organization.created_at,
         )
-        for membership in memberships.order_by("organization__name", "organization_id")
+        for membership in known or memberships.order_by("organization__name", "organization_id")
     ]
 
 
@@ -152,8 +152,10 @@ def actor_names(actor: Actor, principal_ids: Iterable[str]) -> dict[str, str]:
     return {str(pk): name + suffix for pk, name, suffix in rows}
 
 
-def read_notifications(actor: Actor) -> set[UUID]:
-    """Return the ids of the notifications that the user has read in this organization. One query."""
+def read_notifications(actor: Actor, known: list[Membership] | None = None) -> set[UUID]:
+    """Return the ids of the notifications that the user has read in this organization. One query, unless `known`."""
+    if known:
+        return {key for row in known if row.organization_id == actor.organization for key in row.read_notifications}
     own = Membership.objects.for_organization(actor.organization).filter(user_id=actor.principal_id)
     return set(own.values_list("read_notifications", flat=True).first() or ())
 

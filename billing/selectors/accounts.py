@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from decimal import Decimal
+from typing import Any
 from uuid import UUID
 
 from django.conf import settings
+from django.db.models import QuerySet
 from django.db.models.functions import Now
 
 from billing.models import BillingAccount, Seller, VatRate
@@ -49,7 +51,18 @@ def find_account(organization_id: UUID) -> BillingAccount:
 
 def load_currencies(organization_ids: Collection[UUID], period: Period | None = None) -> dict[UUID, str]:
     """Return each organization's currency in a period, by default the running one. One query."""
-    accounts = BillingAccount.objects.filter(organization_id__in=organization_ids).annotate(now=Now())
+    return choose_currencies(organization_ids, query_accounts(organization_ids), period)
+
+
+def query_accounts(organization_ids: Collection[UUID]) -> QuerySet[BillingAccount]:
+    """Return these organizations' stored accounts, each with the time as `now`."""
+    return BillingAccount.objects.filter(organization_id__in=organization_ids).annotate(now=Now())
+
+
+def choose_currencies(
+    organization_ids: Collection[UUID], accounts: Iterable[Any], period: Period | None
+) -> dict[UUID, str]:
+    """Like `load_currencies`, from the rows of `query_accounts`."""
     chosen = {row.organization_id: row.currency_in(period or Period.at(row.now)) for row in accounts}
     return dict.fromkeys(organization_ids, settings.BILLING_CURRENCY) | chosen
 

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from datetime import datetime
+from typing import Any
 from uuid import UUID
 
-from django.db.models import Exists, F, Q, Sum
+from django.db.models import Exists, F, Q, QuerySet, Sum
 
 from billing.enums import Meter
 from billing.models import Adjustment, DraftProgress, Invoice, LateCount
@@ -27,25 +28,32 @@ def find_month_to_adjust(organization_id: UUID, *, now: datetime) -> tuple[Perio
     return Period.at(now), load_currencies([organization_id], Period.at(now))[organization_id]
 
 
-def load_open_adjustments(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[OpenAdjustment]]:
-    """Return the adjustments that the invoices of other months have not used up, oldest first. One query."""
+def query_open_adjustments(organization_ids: Collection[UUID], period: Period) -> QuerySet[Adjustment]:
+    """Return the adjustments that the invoices of other months have not used up, oldest first, with their `rest`."""
     # What an earlier month leaves over is unknown until it has been drafted.
     is_rest_known = Exists(DraftProgress.objects.filter(month=period.previous.month, is_finished=True))
     rows = Adjustment.objects.filter(
-        Q(month=period.month) | Q(is_rest_known, month__lt=period.month), organization_id__in=currencies
+        Q(month=period.month) | Q(is_rest_known, month__lt=period.month), organization_id__in=organization_ids
     )
     used = Sum("lines__amount", filter=~Q(lines__invoice__month=period.month), default=0)
+    return rows.annotate(rest=F("amount") - used).exclude(rest=0).order_by("created_at", "pk")
+
+
+def group_adjustments(currencies: Mapping[UUID, str], rows: Iterable[Any]) -> dict[UUID, list[OpenAdjustment]]:
+    """Return those rows of `query_open_adjustments` that are in their organization's currency."""
     adjustments = defaultdict(list)
-    for row in rows.annotate(rest=F("amount") - used).exclude(rest=0).order_by("created_at", "pk"):
+    for row in rows:
         if row.currency == currencies[row.organization_id]:
             adjustments[row.organization_id].append(OpenAdjustment(row.pk, row.reason, int(row.rest)))
     return adjustments
 
 
-def load_late_charges(currencies: Mapping[UUID, str], period: Period, *, until: datetime) -> dict[UUID, list[Charge]]:
-    """Return the charges for late instances that were read in this period. One query if there are none."""
+def load_late_charges(
+    currencies: Mapping[UUID, str], period: Period, late: Iterable[LateCount]
+) -> dict[UUID, list[Charge]]:
+    """Return the charges for late instances that were read in this period. No query if there are none."""
     counts: dict[Period, dict[UUID, list[LateCount]]] = defaultdict(lambda: defaultdict(list))
-    for row in LateCount.objects.filter(organization_id__in=currencies, read_at__lt=until):
+    for row in late:
         counts[Period.at(row.hour)][row.organization_id].append(row)
     charges = defaultdict(list)
     for own_period, by_organization in sorted(counts.items()):

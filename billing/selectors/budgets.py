@@ -13,10 +13,10 @@ from billing.models import Budget, BudgetThreshold
 from billing.pricing.periods import Period
 from billing.pricing.thresholds import BudgetRules, SleepOrder, Threshold, list_orders
 from billing.selectors.accounts import load_currencies
-from billing.selectors.forecast import Forecast, forecast_month
-from billing.selectors.statements import compute_statements
+from billing.selectors.forecast import Forecast, forecast_months
 from common.errors import NotFound
 from tenants.actor import Actor
+from tenants.joint_reads import read_together, set_prefetched
 from tenants.roles import Permission
 
 
@@ -45,7 +45,7 @@ class BudgetReport:
 def report_budget(budget: Budget, now: datetime) -> BudgetReport:
     """Compare a budget with the present figures, which are those of the usage page."""
     key = budget.organization_id
-    statement, forecast = compute_statements([key], Period.at(now), now=now)[key], forecast_month(key, now)
+    statement, forecast = forecast_months([key], now)[key]
     thresholds = []
     for row in budget.thresholds.all():
         is_reached = row.rule.is_reached(budget.amount, spent=statement.net, forecast=forecast.net)
@@ -62,7 +62,14 @@ def load_currency(organization_id: UUID, now: datetime) -> str:
 def find_budget(actor: Actor) -> Budget | None:
     """Return the organization's budget, if it has one."""
     actor.require(Permission.BILLING_READ)
-    return Budget.objects.for_organization(actor.organization).prefetch_related("thresholds").first()
+    budgets, thresholds = read_together(
+        Budget.objects.for_organization(actor.organization),
+        BudgetThreshold.objects.for_organization(actor.organization),
+    )
+    budget: Budget | None = next(iter(budgets), None)
+    if budget:
+        set_prefetched(budget, "thresholds", thresholds)
+    return budget
 
 
 def get_budget(actor: Actor) -> Budget:

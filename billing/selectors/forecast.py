@@ -9,46 +9,41 @@ from datetime import UTC, datetime
 from uuid import UUID
 
 from billing.enums import Meter
-from billing.models import UsageSpan
 from billing.pricing.adjustments import apply_adjustments
 from billing.pricing.periods import Period, start_of
 from billing.pricing.projection import HISTORY, Forecast, price_forecast, project_usage
 from billing.pricing.rating import Charge, rate
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
-from billing.selectors.adjustments import load_late_charges, load_open_adjustments
-from billing.selectors.statements import measure_terms
+from billing.selectors.statements import MonthlyStatement, measure_months
 from billing.selectors.terms import load_terms
-from billing.selectors.usage import measure_usage
+from billing.selectors.usage import group_levels, measure_usage, query_open_spans
 
-__all__ = ["Forecast", "estimate_saving", "forecast_month", "forecast_months", "load_history"]
-
-
-def forecast_month(organization_id: UUID, now: datetime) -> Forecast:
-    """Return the forecast for the month of `now`."""
-    return forecast_months([organization_id], now)[organization_id]
+__all__ = ["Forecast", "estimate_saving", "forecast_months", "list_month_windows"]
 
 
-def forecast_months(organization_ids: Collection[UUID], now: datetime) -> dict[UUID, Forecast]:
-    """Return these organizations' forecasts. The number of queries does not depend on theirs."""
+def forecast_months(organization_ids: Collection[UUID], now: datetime) -> dict[UUID, tuple[MonthlyStatement, Forecast]]:
+    """Return each organization's statement so far, and its forecast. More organizations take no more queries."""
     now = now.replace(microsecond=0)
-    period, levels = Period.at(now), _load_levels(organization_ids)
-    currencies = load_currencies(organization_ids, period)
-    history = load_history(organization_ids, start_of(now.astimezone(UTC).date()) - HISTORY, now)
-    late, adjustments = load_late_charges(currencies, period, until=now), load_open_adjustments(currencies, period)
-    forecasts = {}
-    for key, measured in measure_terms(currencies, period, until=now).items():
-        rated = price_forecast(measured, project_usage(levels[key], history[key], now), now)
-        amounts = (amount + _sum(late.get(key, [])) for amount in astuple(rated))
-        forecasts[key] = Forecast(
-            *(net + _sum(apply_adjustments(period, net, adjustments.get(key, []))) for net in amounts)
-        )
-    return forecasts
+    period = Period.at(now)
+    history = _load_history(organization_ids, start_of(now.astimezone(UTC).date()) - HISTORY, now)
+    months = {}
+    for key, month in measure_months(organization_ids, period, now=now, with_levels=True).items():
+        rated = price_forecast(month.parts, project_usage(month.levels, history[key], now), now)
+        amounts = (amount + _sum(month.late) for amount in astuple(rated))
+        forecast = Forecast(*(net + _sum(apply_adjustments(period, net, month.adjustments)) for net in amounts))
+        months[key] = month.to_statement(), forecast
+    return months
 
 
-def load_history(organization_ids: Collection[UUID], since: datetime, until: datetime) -> dict[UUID, list[Usage]]:
+def list_month_windows(organization_ids: Collection[UUID], since: datetime, until: datetime) -> list[UsageWindow]:
+    """Return a window for each organization and each month of a time."""
+    return [UsageWindow(key, *part) for key in organization_ids for part in _split_by_month(since, until)]
+
+
+def _load_history(organization_ids: Collection[UUID], since: datetime, until: datetime) -> dict[UUID, list[Usage]]:
     """Return the usage by day in a time that may span several months. One statement."""
-    windows = [UsageWindow(key, *part) for key in organization_ids for part in _split_by_month(since, until)]
+    windows = list_month_windows(organization_ids, since, until)
     history = defaultdict(list)
     for window, usage in zip(windows, measure_usage(windows, by_day=True), strict=True):
         history[window.organization_id].extend(usage)
@@ -66,13 +61,6 @@ def _split_by_month(since: datetime, until: datetime) -> Iterator[tuple[datetime
         since = end
 
 
-def _load_levels(organization_ids: Collection[UUID]) -> dict[UUID, list[Usage]]:
-    levels = defaultdict(list)
-    for span in UsageSpan.objects.filter(organization_id__in=organization_ids, until=None):
-        levels[span.organization_id].append(Usage(span.resource_id, Meter(span.meter), span.size, span.level))
-    return levels
-
-
 def estimate_saving(
     organization_id: UUID, resource_id: UUID, size: str, *, share_asleep: float, now: datetime
 ) -> tuple[int, str]:
@@ -86,7 +74,7 @@ def estimate_saving(
     seconds = int((period.until - period.since).total_seconds())
     others = [
         replace(level, quantity=level.quantity * seconds)
-        for level in _load_levels([organization_id])[organization_id]
+        for level in group_levels(query_open_spans([organization_id]))[organization_id]
         if (level.resource_id, level.meter) != (resource_id, Meter.RUNNING_TIME)
     ]
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
@@ -11,7 +11,7 @@ from billing.enums import InvoiceKind
 from billing.models import Invoice, InvoiceLine
 from billing.pricing.periods import Period
 from billing.selectors.lines import build_lines
-from billing.selectors.statements import compute_statements
+from billing.selectors.statements import MonthlyStatement, compute_statements
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,8 +28,17 @@ class BilledMonth:
         return sum(line.amount for line in self.lines)
 
 
-def load_months(organization_ids: Collection[UUID], period: Period, *, now: datetime) -> dict[UUID, BilledMonth]:
-    """Return these organizations' months. The number of queries does not depend on theirs."""
+def load_months(
+    organization_ids: Collection[UUID],
+    period: Period,
+    *,
+    now: datetime,
+    known: Mapping[UUID, MonthlyStatement] | None = None,
+) -> dict[UUID, BilledMonth]:
+    """Return these organizations' months. The number of queries does not depend on theirs.
+
+    A caller that has all their statements already passes them as `known`.
+    """
     invoices = Invoice.objects.filter(
         organization_id__in=organization_ids, month=period.month, kind=InvoiceKind.INVOICE
     )
@@ -38,7 +47,7 @@ def load_months(organization_ids: Collection[UUID], period: Period, *, now: date
         for invoice in invoices.prefetch_related("lines")
     }
     if waiting := set(organization_ids) - set(months):
-        statements = compute_statements(waiting, period, now=now)
+        statements = {key: known[key] for key in waiting} if known else compute_statements(waiting, period, now=now)
         months |= {key: BilledMonth(statement.currency, []) for key, statement in statements.items()}
         for line in build_lines([Invoice(organization_id=key) for key in waiting], statements):
             months[line.organization_id].lines.append(line)

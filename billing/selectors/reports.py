@@ -13,7 +13,7 @@ from billing.models import InvoiceLine
 from billing.pricing.money import allocate
 from billing.pricing.periods import Period, start_of
 from billing.pricing.usage import Usage, UsageWindow
-from billing.selectors.forecast import Forecast, forecast_month
+from billing.selectors.forecast import Forecast, forecast_months
 from billing.selectors.months import BilledMonth, load_months
 from billing.selectors.usage import Gap, list_gaps, measure_usage
 from common.errors import InvalidRequest
@@ -69,10 +69,12 @@ def report_usage(actor: Actor, month: str = "") -> UsageReport:
     if period > present:
         raise InvalidRequest(f"This month has not begun. The latest is {present}.", field="month")
     until = min(now, period.until)
-    billed = load_months([organization_id], period, now=now)[organization_id]
+    known, forecast = {}, None
+    if period == present:
+        known[organization_id], forecast = forecast_months([organization_id], now)[organization_id]
+    billed = load_months([organization_id], period, now=now, known=known)[organization_id]
     (by_day,) = measure_usage([UsageWindow(organization_id, period.since, until)], by_day=True)
     gaps = list_gaps(organization_id, period, now)
-    forecast = forecast_month(organization_id, now) if period == present else None
     return UsageReport(period, until, billed, _split_by_resource(billed.lines, by_day), gaps, forecast)
 
 

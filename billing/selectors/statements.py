@@ -7,14 +7,20 @@ from dataclasses import dataclass
 from datetime import datetime
 from uuid import UUID
 
-from billing.pricing.adjustments import apply_adjustments
+from billing.models import LateCount
+from billing.pricing.adjustments import OpenAdjustment, apply_adjustments
 from billing.pricing.periods import Period
 from billing.pricing.rating import Charge, Terms, rate_month
 from billing.pricing.usage import Usage, UsageWindow
-from billing.selectors.accounts import load_currencies
-from billing.selectors.adjustments import load_late_charges, load_open_adjustments
+from billing.selectors.accounts import choose_currencies, query_accounts
+from billing.selectors.adjustments import (
+    group_adjustments,
+    load_late_charges,
+    query_open_adjustments,
+)
 from billing.selectors.terms import load_terms
-from billing.selectors.usage import measure_usage
+from billing.selectors.usage import group_levels, measure_usage, query_open_spans
+from tenants.joint_reads import read_together
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,19 +38,50 @@ class MonthlyStatement:
         return sum(charge.amount for charge in self.charges)
 
 
+@dataclass(frozen=True, slots=True)
+class MeasuredMonth:
+    """What an organization's statement is computed from. Its forecast needs the same, and the present `levels`."""
+
+    period: Period
+    until: datetime
+    currency: str
+    parts: list[tuple[Terms, list[Usage]]]
+    late: list[Charge]
+    adjustments: list[OpenAdjustment]
+    levels: list[Usage]
+
+    def to_statement(self) -> MonthlyStatement:
+        """Return the charges. No query."""
+        charges = [*rate_month(self.parts, until=self.until), *self.late]
+        charges.extend(apply_adjustments(self.period, sum(charge.amount for charge in charges), self.adjustments))
+        return MonthlyStatement(self.period, self.until, self.currency, charges)
+
+
 def compute_statements(
     organization_ids: Collection[UUID], period: Period, *, now: datetime
 ) -> dict[UUID, MonthlyStatement]:
     """Return these organizations' statements as they stand now. The number of queries does not depend on theirs."""
+    return {key: month.to_statement() for key, month in measure_months(organization_ids, period, now=now).items()}
+
+
+def measure_months(
+    organization_ids: Collection[UUID], period: Period, *, now: datetime, with_levels: bool = False
+) -> dict[UUID, MeasuredMonth]:
+    """Return these organizations' months as they stand now. Three queries, unless there are late instances."""
     until = min(period.until, now.replace(microsecond=0))
-    currencies = load_currencies(organization_ids, period)
-    parts = measure_terms(currencies, period, until=until)
-    statements = {
-        key: MonthlyStatement(period, until, currency, list(rate_month(parts[key], until=until)))
+    accounts, counts, open_adjustments, spans = read_together(
+        query_accounts(organization_ids),
+        LateCount.objects.filter(organization_id__in=organization_ids, read_at__lt=until),
+        query_open_adjustments(organization_ids, period),
+        query_open_spans(organization_ids if with_levels else ()),
+    )
+    currencies = choose_currencies(organization_ids, accounts, period)
+    parts, late = measure_terms(currencies, period, until=until), load_late_charges(currencies, period, counts)
+    adjustments, levels = group_adjustments(currencies, open_adjustments), group_levels(spans)
+    return {
+        key: MeasuredMonth(period, until, currency, parts[key], late[key], adjustments[key], levels[key])
         for key, currency in currencies.items()
     }
-    _add_adjustments(statements, period, until)
-    return statements
 
 
 def measure_terms(
@@ -56,11 +93,3 @@ def measure_terms(
     windows = [UsageWindow(key, terms.since, min(terms.until, until)) for key, terms in begun]
     usage = {(it.organization_id, it.since): used for it, used in zip(windows, measure_usage(windows), strict=True)}
     return {key: [(terms, usage.get((key, terms.since), [])) for terms in all_terms[key]] for key in all_terms}
-
-
-def _add_adjustments(statements: dict[UUID, MonthlyStatement], period: Period, until: datetime) -> None:
-    currencies = {key: statement.currency for key, statement in statements.items()}
-    for key, charges in load_late_charges(currencies, period, until=until).items():
-        statements[key].charges.extend(charges)
-    for key, adjustments in load_open_adjustments(currencies, period).items():
-        statements[key].charges.extend(apply_adjustments(period, statements[key].net, adjustments))

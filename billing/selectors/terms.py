@@ -3,31 +3,42 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from datetime import datetime
 from uuid import UUID
 
-from django.db.models import Q
+from django.db.models import Q, QuerySet
 
 from billing.enums import Meter
-from billing.models import PastSubscription, Plan, PriceBook, Redemption, Subscription
+from billing.models import PastSubscription, Plan, Price, PriceBook, Redemption, Subscription
 from billing.plans import FREE
 from billing.pricing.periods import Period
 from billing.pricing.rating import PriceList, RedeemedCoupon, Terms, Tier
 from billing.pricing.timeline import NEVER, BookSpan, PlanSpan, Timeline
+from tenants.joint_reads import read_together, set_prefetched
 from tenants.models import Organization
 
 
 def load_terms(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[Terms]]:
     """Return the terms of these organizations in their currencies. Each one's terms cover the period, in order.
 
-    At most seven queries, for any number of organizations.
+    One query, for any number of organizations.
     """
-    rows = Organization.objects.filter(pk__in=currencies).values_list("pk", "created_at", "closes_at")
-    created, closes = {key: at for key, at, _ in rows}, {key: at for key, _, at in rows}
-    plans = _load_plans(currencies, period)
-    books = _load_books(currencies, period)
-    coupons = _load_coupons(currencies, period)
+    published = _query_books(currencies, period)
+    redeemed = Redemption.objects.filter(organization_id__in=currencies, since__lt=period.until, until__gt=period.since)
+    organizations, all_plans, subscriptions, ended, book_rows, prices, redemptions = read_together(
+        Organization.objects.filter(pk__in=currencies).only("created_at", "closes_at"),
+        Plan.objects.only("name"),
+        Subscription.objects.filter(organization_id__in=currencies),
+        PastSubscription.objects.filter(organization_id__in=currencies, until__gt=period.since).order_by("until", "pk"),
+        published.select_related("plan", "organization").order_by("-version"),
+        Price.objects.filter(book__in=published).order_by("pk"),
+        redeemed.select_related("coupon"),
+    )
+    created = {row.pk: row.created_at for row in organizations}
+    closes = {row.pk: row.closes_at for row in organizations}
+    plans = _group_plans(currencies, {row.slug: row.name for row in all_plans}, subscriptions, ended)
+    books, coupons = _group_books(book_rows, prices), _group_coupons(currencies, redemptions)
     return {
         key: Timeline(
             _to_second(created.get(key, NEVER)),
@@ -41,36 +52,42 @@ def load_terms(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, lis
     }
 
 
-def _load_plans(organization_ids: Collection[UUID], period: Period) -> dict[UUID, list[PlanSpan]]:
-    names = dict(Plan.objects.values_list("slug", "name"))
-
+def _group_plans(
+    organization_ids: Collection[UUID],
+    names: Mapping[str, str],
+    subscriptions: Iterable[Subscription],
+    ended: Iterable[PastSubscription],
+) -> dict[UUID, list[PlanSpan]]:
     def span_of(slug: str | None = None, trial_until: datetime | None = None, until: datetime = NEVER) -> PlanSpan:
         slug = slug or FREE.slug
         return PlanSpan(slug, names.get(slug, slug), _to_second(trial_until) if trial_until else None, until)
 
-    # The present is read first. A change between the two queries then only repeats the state that it ended.
-    subscriptions = Subscription.objects.filter(organization_id__in=organization_ids)
     present = {row.organization_id: span_of(row.plan_id, row.trial_until) for row in subscriptions}
     past = defaultdict(list)
-    ended = PastSubscription.objects.filter(organization_id__in=organization_ids, until__gt=period.since)
-    for row in ended.order_by("until", "pk"):
+    for row in ended:
         past[row.organization_id].append(span_of(row.plan_id, row.trial_until, row.until))
     return {key: [*past[key], present.get(key) or span_of()] for key in organization_ids}
 
 
-def _load_books(
-    currencies: Mapping[UUID, str], period: Period
-) -> dict[tuple[UUID | None, str], dict[str, list[BookSpan]]]:
-    """Return the published books by organization and currency, and then by plan."""
-    rows = PriceBook.objects.filter(
+def _query_books(currencies: Mapping[UUID, str], period: Period) -> QuerySet[PriceBook]:
+    return PriceBook.objects.filter(
         Q(organization=None) | Q(organization_id__in=currencies),
         currency__in=set(currencies.values()),
         published_at__isnull=False,
         valid_from__lt=period.until,
     )
-    rows = rows.select_related("plan", "organization").order_by("-version")
+
+
+def _group_books(
+    rows: Iterable[PriceBook], prices: Iterable[Price]
+) -> dict[tuple[UUID | None, str], dict[str, list[BookSpan]]]:
+    """Return the books by organization and currency, and then by plan."""
+    by_book = defaultdict(list)
+    for price in prices:
+        by_book[price.book_id].append(price)
     books: dict[tuple[UUID | None, str], dict[str, list[BookSpan]]] = defaultdict(dict)
-    for row in rows.prefetch_related("prices"):
+    for row in rows:
+        set_prefetched(row, "prices", by_book[row.pk])
         span = BookSpan(read_book(row), _to_second(row.valid_from or NEVER), _to_second(row.valid_until or NEVER))
         books[row.organization_id, row.currency].setdefault(row.plan_id, []).append(span)
     return books
@@ -85,10 +102,11 @@ def read_book(book: PriceBook) -> PriceList:
     return PriceList(book.pk, str(book), tiers, book.monthly_fee, book.commitment, book.discount_percent)
 
 
-def _load_coupons(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, list[tuple[datetime, RedeemedCoupon]]]:
-    rows = Redemption.objects.filter(organization_id__in=currencies, since__lt=period.until, until__gt=period.since)
+def _group_coupons(
+    currencies: Mapping[UUID, str], rows: Iterable[Redemption]
+) -> dict[UUID, list[tuple[datetime, RedeemedCoupon]]]:
     coupons = defaultdict(list)
-    for row in rows.select_related("coupon"):
+    for row in rows:
         coupon = row.coupon
         # An amount means nothing in another currency.
         if not coupon.amount_off or coupon.currency == currencies[row.organization_id]:

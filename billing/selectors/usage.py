@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import defaultdict
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
 from uuid import UUID
 
 from django.db import connection
-from django.db.models import Q
+from django.db.models import Q, QuerySet
 
 from billing.enums import Meter
-from billing.models import InstanceGap
+from billing.models import InstanceGap, UsageSpan
 from billing.pricing.periods import Period
 from billing.pricing.usage import Usage, UsageWindow
 
@@ -106,3 +107,16 @@ def list_gaps(organization_id: UUID, period: Period, now: datetime) -> list[Gap]
         for row in rows.order_by("since", "id")
     )
     return [gap for gap in gaps if gap.since < gap.until]
+
+
+def query_open_spans(organization_ids: Collection[UUID]) -> QuerySet[UsageSpan]:
+    """Return what these organizations are using now."""
+    return UsageSpan.objects.filter(organization_id__in=organization_ids, until=None)
+
+
+def group_levels(spans: Iterable[UsageSpan]) -> dict[UUID, list[Usage]]:
+    """Return each organization's usage in one second of these spans."""
+    levels = defaultdict(list)
+    for span in spans:
+        levels[span.organization_id].append(Usage(span.resource_id, Meter(span.meter), span.size, span.level))
+    return levels

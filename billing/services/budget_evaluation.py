@@ -15,7 +15,6 @@ from billing.pricing.money import format_money
 from billing.pricing.periods import Period
 from billing.selectors.forecast import forecast_months
 from billing.selectors.recipients import list_recipients
-from billing.selectors.statements import compute_statements
 from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import SYSTEM
@@ -53,7 +52,9 @@ def evaluate_budgets(*, organization_ids: Collection[UUID], now: datetime) -> li
     """
     rows = Budget.objects.filter(organization_id__in=organization_ids).order_by("pk").select_for_update()
     budgets = {row.organization_id: row for row in rows.prefetch_related("thresholds")}
-    statements, forecasts = compute_statements(budgets, Period.at(now), now=now), forecast_months(budgets, now)
+    months = forecast_months(budgets, now)
+    statements = {key: statement for key, (statement, _) in months.items()}
+    forecasts = {key: forecast for key, (_, forecast) in months.items()}
     for key, budget in budgets.items():
         budget.due_at = min(now + INTERVAL, Period.at(now).until)
         budget.spent, budget.forecast = statements[key].net, forecasts[key].net

@@ -12,7 +12,7 @@ from django.utils.timesince import timeuntil
 from console.labels import operation_title
 from console.notifications import billing
 from console.notifications.notification import SHOWN_FOR, Notification, Source
-from provisioning.domain.enums import BackupState
+from provisioning.domain.enums import BackupState, OperationState
 from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
@@ -37,20 +37,14 @@ def _clusters_with_alerts(actor: Actor) -> Iterator[Notification]:
         yield Notification(f"attention/{row.pk}/{row.attention}", f"{row.name} has a problem", "waits", url)
 
 
-def _blocked_operations(actor: Actor) -> Iterator[Notification]:
-    for operation in notices.waiting_operations(actor):
-        if operation.verdict is Verdict.NEEDS_YOU:
+def _operations(actor: Actor) -> Iterator[Notification]:
+    for operation in notices.notable_operations(actor, SHOWN_FOR):
+        if operation.state == OperationState.FAILED:
+            yield _describe_operation(operation, "has failed", "stops")
+        elif operation.state == OperationState.SUCCEEDED:
+            yield _describe_operation(operation, "is complete", "done")
+        elif operation.verdict is Verdict.NEEDS_YOU:
             yield _describe_operation(operation, "needs your action", "waits")
-
-
-def _failed_operations(actor: Actor) -> Iterator[Notification]:
-    for operation in notices.failed_operations(actor, SHOWN_FOR):
-        yield _describe_operation(operation, "has failed", "stops")
-
-
-def _completed_operations(actor: Actor) -> Iterator[Notification]:
-    for operation in notices.own_completed_operations(actor, SHOWN_FOR):
-        yield _describe_operation(operation, "is complete", "done")
 
 
 def _describe_operation(operation: OperationDetail, outcome: str, mark: str) -> Notification:
@@ -97,9 +91,7 @@ def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
 SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_service_notices, Permission.ORGANIZATION_READ),
     (_clusters_with_alerts, Permission.WORKFLOWS_READ),
-    (_blocked_operations, Permission.CLUSTERS_READ),
-    (_failed_operations, Permission.CLUSTERS_READ),
-    (_completed_operations, Permission.CLUSTERS_READ),
+    (_operations, Permission.CLUSTERS_READ),
     (_failed_backups, Permission.CLUSTERS_READ),
     (_pending_maintenance, Permission.CLUSTERS_READ),
     (_expiring_credentials, Permission.CREDENTIALS_READ),

@@ -11,10 +11,10 @@ from django.views.decorators.http import require_GET, require_POST
 from console.navigation import organization_url
 from console.notifications.sources import notifications_for
 from console.views.common import organization_page
-from provisioning.selectors import cluster_names
-from provisioning.selectors.alerts import clusters_with_alert_mails
+from provisioning.selectors.alerts import list_alert_mail_choices
 from tenants import selectors, services
 from tenants.actor import Actor, PrincipalKind
+from tenants.auth import known_memberships
 from tenants.roles import Permission
 
 
@@ -23,10 +23,10 @@ from tenants.roles import Permission
 def notification_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List the notifications. The bell takes the list or only the count from this."""
     if "HX-Request" in request.headers:
-        return render(request, "console/notifications/refresh.html", _context(actor))
-    context = _context(actor)
+        return render(request, "console/notifications/refresh.html", _context(request, actor))
+    context = _context(request, actor)
     if Permission.WORKFLOWS_READ in actor.permissions and actor.kind is PrincipalKind.PERSON:
-        context |= {"cluster_names": cluster_names(actor), "subscribed": clusters_with_alert_mails(actor)}
+        context["mail_choices"] = list_alert_mail_choices(actor)
     return render(request, "console/notifications/page.html", context)
 
 
@@ -38,12 +38,12 @@ def notifications_read(request: HttpRequest, actor: Actor) -> HttpResponse:
     ids = [it.id for it in notifications_for(actor) if str(it.id) in shown]
     services.mark_notifications_read(actor=actor, notification_ids=ids)
     if "HX-Request" in request.headers:
-        return render(request, "console/notifications/refresh.html", _context(actor))
+        return render(request, "console/notifications/refresh.html", _context(request, actor))
     return redirect(organization_url(actor, "notifications"))
 
 
-def _context(actor: Actor) -> dict[str, Any]:
-    read = selectors.read_notifications(actor)
+def _context(request: HttpRequest, actor: Actor) -> dict[str, Any]:
+    read = selectors.read_notifications(actor, known_memberships(request))
     entries = [(it, it.id not in read) for it in notifications_for(actor)]
     return {
         "notifications": entries,

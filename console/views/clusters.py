@@ -102,8 +102,9 @@ def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
             preview = call_service(form, partial(services.preview, create))
         elif operation := call_service(form, create):
             return lead_to_first_credential(request, operation.cluster_id)
-    context = {"form": form, "backup": backup, "point": point, "preview": preview, "quota": cluster_quota(actor)}
-    offers = {"size_offers": offer_sizes(actor, form)}
+    context = {"form": form, "backup": backup, "point": point, "preview": preview}
+    sizes = offer_sizes(actor, form)
+    offers = {"size_offers": sizes, "quota": sizes.quota if sizes else cluster_quota(actor)}
     return render(request, "console/cluster_new.html", context | offers, status=status_of(form))
 
 

@@ -16,7 +16,7 @@ from billing.selectors.prices import load_current_prices, may_see_prices
 from billing.selectors.resource_costs import RunningCost, list_running_costs
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Size
-from provisioning.selectors.quota import cluster_quota
+from provisioning.selectors.quota import ClusterQuota, cluster_quota
 from tenants.actor import Actor
 
 
@@ -50,6 +50,7 @@ class SizeOffers:
 
     currency: str | None
     by_size: dict[str, SizeOffer]
+    quota: ClusterQuota
 
 
 def size_offers(actor: Actor, sizes: Iterable[Size], resized: Cluster | None = None) -> SizeOffers:
@@ -64,7 +65,7 @@ def size_offers(actor: Actor, sizes: Iterable[Size], resized: Cluster | None = N
         needs = quota.needs_of(size, replaced)
         return SizeOffer(price, next((capacity for capacity, more in needs if not capacity.fits(more)), None))
 
-    return SizeOffers(prices.currency if prices else None, {size.slug: offer(size) for size in sizes})
+    return SizeOffers(prices.currency if prices else None, {size.slug: offer(size) for size in sizes}, quota)
 
 
 def cluster_costs(actor: Actor) -> dict[UUID, RunningCost]:

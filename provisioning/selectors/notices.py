@@ -27,22 +27,20 @@ def clusters_with_alerts(actor: Actor) -> list[Cluster]:
     return list(rows.filter(lifecycle=Lifecycle.RUNNING, attention__gt=0).order_by("name")[:LIMIT])
 
 
-def waiting_operations(actor: Actor) -> list[OperationDetail]:
-    """Return the open operations whose last attempt ended in an error."""
-    return operations_matching(actor, Q(state__in=OPEN_STATES) & ~Q(error_code=""), limit=LIMIT)
+def notable_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
+    """Return the open operations whose last attempt ended in an error, recent failures, and the actor's successes.
 
-
-def failed_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
-    """Return the recent failures, except those that `failed_backups` has."""
-    has_failed = Q(state=OperationState.FAILED, finished_at__gt=Now() - span, cluster__drill_of=None)
-    return operations_matching(actor, has_failed & ~Q(kind=OperationKind.BACK_UP), limit=LIMIT)
-
-
-def own_completed_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
-    """Return the actor's operations that have completed recently, except updates, which complete at once."""
-    has_completed = Q(state=OperationState.SUCCEEDED, finished_at__gt=Now() - span)
-    is_own = Q(actor_kind=actor.kind, actor_label=actor.label)
-    return operations_matching(actor, has_completed & is_own & ~Q(kind=OperationKind.UPDATE), limit=LIMIT)
+    It leaves out the failures that `failed_backups` has, and successful updates, which complete at once.
+    """
+    is_recent, is_own = Q(finished_at__gt=Now() - span), Q(actor_kind=actor.kind, actor_label=actor.label)
+    kinds = (
+        Q(state__in=OPEN_STATES) & ~Q(error_code=""),
+        Q(is_recent, state=OperationState.FAILED, cluster__drill_of=None) & ~Q(kind=OperationKind.BACK_UP),
+        Q(is_recent, is_own, state=OperationState.SUCCEEDED) & ~Q(kind=OperationKind.UPDATE),
+    )
+    rows = Operation.objects.for_organization(actor.organization).order_by("-created_at").values("pk")
+    first, *others = (rows.filter(kind)[:LIMIT] for kind in kinds)
+    return operations_matching(actor, Q(pk__in=first.union(*others)), limit=len(kinds) * LIMIT)
 
 
 def failed_backups(actor: Actor, span: timedelta) -> list[tuple[Backup, datetime]]:

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 ORGANIZATION_KEY = "organization_id"
 ORGANIZATION_HEADER = "X-Organization"
 REQUEST_ORGANIZATION_KEY = "flowplane.organization_id"
+_MEMBERSHIPS_KEY = "flowplane.memberships"
 REQUEST_ID_KEY = "flowplane.request_id"
 
 
@@ -64,6 +65,11 @@ def switch_organization(request: HttpRequest, organization_id: UUID) -> None:
     request.session[ORGANIZATION_KEY] = str(organization_id)
 
 
+def known_memberships(request: HttpRequest) -> list[Membership] | None:
+    """Return the user's memberships as `actor_of` read them, unless this request may have changed them since."""
+    return request.META.get(_MEMBERSHIPS_KEY) if request.method == "GET" else None
+
+
 def source_address_of(request: HttpRequest | Request) -> str:
     """Return the client's IP address."""
     return str(request.META.get("REMOTE_ADDR", ""))
@@ -79,7 +85,8 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     if not isinstance(user, User) or not user.is_active:
         raise SignInNeeded("Sign in first.")
     scope(user_id=user.pk)
-    actor = actor_for(request, user, _membership(user, organization))
+    memberships = request.META[_MEMBERSHIPS_KEY] = _load_memberships(user)
+    actor = actor_for(request, user, _membership(memberships, organization))
     if actor.organization_id is None and (granted := support_session.permissions_in(request, user, organization)):
         actor = replace(actor, kind=PrincipalKind.OPERATOR, organization_id=UUID(organization), permissions=granted)
     if actor.organization_id is None and is_strict:
@@ -88,22 +95,24 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     return actor
 
 
-def _membership(user: User, organization: str) -> Membership | None:
+def _load_memberships(user: User) -> list[Membership]:
+    rows = Membership.objects.filter(user_id=user.pk).select_related("organization")
+    if user.closes_at:
+        # An owner who closes both still has the last invoice to fetch and to pay.
+        rows = rows.filter(organization__closes_at__isnull=False, role=Role.OWNER)
+    return list(rows.order_by("organization__name", "organization_id"))
+
+
+def _membership(memberships: list[Membership], organization: str) -> Membership | None:
     """Return the user's membership in the requested organization, or their oldest one if none was requested.
 
     A user who was removed from the session's organization has none until they choose one. A change meant for one
     organization must never be written to another.
     """
-    memberships = list(
-        Membership.objects.filter(user_id=user.pk).select_related("organization").order_by("created_at", "pk")
-    )
-    if user.closes_at:
-        # An owner who closes both still has the last invoice to fetch and to pay.
-        memberships = [row for row in memberships if row.organization.closes_at and row.role == Role.OWNER]
     for membership in memberships:
         if str(membership.organization_id) == organization.lower():
             return membership
-    return memberships[0] if memberships and not organization else None
+    return min(memberships, key=lambda row: (row.created_at, row.pk)) if memberships and not organization else None
 
 
 def actor_for(request: HttpRequest | Request, user: User, membership: Membership | None = None) -> Actor:

@@ -6,7 +6,7 @@ import pytest
 
 from billing.enums import Meter
 from billing.pricing.projection import Forecast
-from billing.selectors.forecast import forecast_month
+from billing.selectors.forecast import forecast_months
 from billing.selectors.statements import compute_statements
 from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource, make_span
 
@@ -22,6 +22,10 @@ def resource(acorn):
     resource = make_resource(acorn)
     make_span(resource, DAYS[0], meter=Meter.STORAGE, level=1024)
     return resource
+
+
+def forecast_month(key, now):
+    return forecast_months([key], now)[key][1]
 
 
 def final_net(acorn):

@@ -90,13 +90,13 @@ def test_nothing_is_due_for_the_time_before_an_organization_existed(acorn):
     assert (amounts(NOVEMBER.previous), amounts(NOVEMBER), amounts(NOVEMBER.next)) == ([], [1000, 1000], [3000, 3000])
 
 
-def test_a_thousand_organizations_take_seven_queries(plans, django_assert_num_queries):
+def test_a_thousand_organizations_take_one_query(plans, django_assert_num_queries):
     organizations = Organization.objects.bulk_create(Organization(name=f"Team {number}") for number in range(1000))
     Subscription.objects.bulk_create(
         Subscription(organization=organization, plan_id="team", created_at=day(9)) for organization in organizations
     )
     make_price_book("team")
     make_price_book("team", organization=organizations[0])
-    with django_assert_num_queries(7):
+    with django_assert_num_queries(1):
         terms = load_terms({organization.pk: "EUR" for organization in organizations}, NOVEMBER)
     assert [len(parts) for parts in terms.values()] == [2] * 1000

@@ -5,17 +5,21 @@ from __future__ import annotations
 from allauth.usersessions.models import UserSession
 from django.db import connection
 from django.test.utils import CaptureQueriesContext
+from django.urls import reverse
 
 from provisioning import services
 from provisioning.domain.spec import ClusterRequest
+from tests.billing.budget_rows import make_question
+from tests.billing.rows import make_price_book
 from tests.console.conftest import REGION
 from tests.console.pages import page, text_of
+from tools.bench.console_pages import GOAL_STATEMENTS, MeasuredPage
 
 
 def statements_of(session, url):
     with CaptureQueriesContext(connection) as captured:
         text_of(session, url)
-    return [query["sql"] for query in captured]
+    return [query["sql"] or "" for query in captured]  # Django has no text of a prepared statement
 
 
 def test_a_page_resolves_its_actor_once_and_records_the_session_with_one_statement(browser, alice) -> None:
@@ -36,3 +40,18 @@ def test_another_cluster_adds_no_statement_to_the_list(browser, alice, orders) -
     before = statements_of(session, page("clusters"))
     services.create_cluster(actor=alice.actor, request=ClusterRequest("payments", "dev", REGION, "small", "stable"))
     assert len(statements_of(session, page("clusters"))) == len(before)
+
+
+def test_the_pages_that_read_most_stay_within_the_limit(browser, alice, orders) -> None:
+    make_price_book()
+    make_question(alice)
+    session = browser(alice)
+    text_of(session, page("operations"))
+    names = ("notifications", "cluster_new", "usage", "budget", "budget_simulation", "budget_question")
+    for url in (*map(page, names), reverse("usersessions_list")):
+        statements = statements_of(session, url)
+        # The test client sets and resets its role and scope, and it lacks the check of the connection.
+        assert len(statements) - 4 + 1 <= GOAL_STATEMENTS, "\n".join(sql[:80] for sql in (url, *statements))
+        assert not MeasuredPage(url, url, statements=statements).is_preview
+    url = f"/clusters/{orders.row.pk}/delete"
+    assert MeasuredPage(url, url, statements=statements_of(session, url)).is_preview

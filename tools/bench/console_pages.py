@@ -34,6 +34,7 @@ _OVERHEAD = {
     "row-level security set-up": re.compile(r"SELECT set_config"),
     "connection check": re.compile(r"SELECT 1$"),
 }
+_CHANGE = re.compile(r"^(INSERT|UPDATE|DELETE) | FOR (NO KEY )?UPDATE\b")
 
 
 @dataclass
@@ -48,6 +49,16 @@ class MeasuredPage:
     @property
     def p95(self) -> float:
         return percentile(self.milliseconds, 0.95)
+
+    @property
+    def is_preview(self) -> bool:
+        """Whether the page writes or locks rows, and rolls that back."""
+        for end, sql in enumerate(self.statements):
+            if sql.startswith("ROLLBACK TO "):
+                start = self.statements.index(sql.removeprefix("ROLLBACK TO "))
+                if any(map(_CHANGE.search, self.statements[start:end])):
+                    return True
+        return False
 
     @property
     def overhead(self) -> str:
@@ -87,7 +98,8 @@ def measure_console(*, shows_statements: bool = False) -> list[dict[str, object]
         bench.stop()
     for page in pages:
         times = f"p50 {statistics.median(page.milliseconds):5.1f} ms, p95 {page.p95:5.1f} ms"
-        print(f"{times}, {len(page.statements):2} statements  {page.route}", file=sys.stderr)
+        kind = " (previews a change)" if page.is_preview else ""
+        print(f"{times}, {len(page.statements):2} statements  {page.route}{kind}", file=sys.stderr)
         if shows_statements:
             print(*(f"    {sql}" for sql in page.statements), sep="\n", file=sys.stderr)
     return _figures(pages)
@@ -140,7 +152,9 @@ def read_statements(bench: Testbench, reader: PageReader, pages: Sequence[Measur
 def _figures(pages: Sequence[MeasuredPage]) -> list[dict[str, object]]:
     slowest = max(pages, key=lambda page: page.p95)
     by_statements = sorted(pages, key=lambda page: len(page.statements))
-    fewest, most = by_statements[0], by_statements[-1]
+    reading = [page for page in by_statements if not page.is_preview]
+    previews = ", ".join(f"`{page.route}` {len(page.statements)}" for page in by_statements if page.is_preview)
+    fewest, most = reading[0], reading[-1]
     return [
         {
             "what": f"console at {CLUSTERS:,} clusters: p95 of the slowest page",
@@ -152,12 +166,13 @@ def _figures(pages: Sequence[MeasuredPage]) -> list[dict[str, object]]:
             "without the pages that need a log archive, and the demo's mailbox",
         },
         {
-            "what": f"console at {CLUSTERS:,} clusters: most SQL statements of a page",
+            "what": f"console at {CLUSTERS:,} clusters: most SQL statements of a page that only reads",
             "value": len(most.statements),
             "goal": GOAL_STATEMENTS,
             "unit": "statements",
             "method": f"`{most.route}`; the same pages; every statement in PostgreSQL's log counts, including the "
-            f"session's and these: {most.overhead}; the fewest are {len(fewest.statements)}",
+            f"session's and these: {most.overhead}; the fewest are {len(fewest.statements)}; "
+            f"pages that preview a change by making it and rolling it back: {previews}",
         },
     ]
 
