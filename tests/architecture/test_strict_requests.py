@@ -24,7 +24,7 @@ def requests(resources, paths):
     for route in all_routes("/api/"):
         operations = paths.get(re.sub(r"<\w+:(\w+)>", r"{\1}", route.pattern), {})
         for method in route.methods:
-            known = {param["name"]: param["in"] for param in operations.get(method, {}).get("parameters", ())}
+            known = {param["name"]: param for param in operations.get(method, {}).get("parameters", ())}
             found.append((method.upper(), route.address(resources.ids_for(route.pattern)), known))
     assert len(found) > 60
     before = fingerprint_rows(resources.owner.organization)
@@ -56,8 +56,8 @@ def test_an_undocumented_parameter_is_refused_by_name(requests, assert_rejected)
 
 def test_an_empty_or_repeated_parameter_is_refused_by_name(requests, assert_rejected):
     for method, address, known in requests:
-        for name in (name for name, location in known.items() if location == "query"):
-            if name != "variable":  # a search can have several
+        for name in (name for name, param in known.items() if param["in"] == "query"):
+            if known[name]["schema"].get("type") != "array":
                 assert_rejected(name, method, f"{address}?{name}=true&{name}=false")
             assert_rejected(name, method, f"{address}?{name}={'odd' if name == 'cursor' else ''}")
 
@@ -117,6 +117,9 @@ def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
             continue
         address = path.format(**resources.ids)
         items = client.get(address).json()["items"]
+        if schemas.pop("group", None):  # a member does not list its groups
+            members = client.get(address, {"group": resources.ids["group_id"]}).json()["items"]
+            assert [item["role"] for item in members] == ["developer"]
         for name in schemas.keys() - {"limit", "cursor"}:
             values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
             present = next(filter(None, values))
