@@ -13,7 +13,7 @@ def work_through_a_group(ada, cluster_id, checker):
         shop.start("refund", assignee=assignee, groups=["accounting"])
     ada.open("/groups")
     page.get_by_label("Name", exact=True).fill("Accounting")
-    page.get_by_role("button", name="Create group").click()
+    page.get_by_role("button", name="Create group").dblclick(delay=30)
     page.get_by_label("Member to add").select_option(label=ada.email)
     page.get_by_role("button", name="Add member").click()
     expect(page.get_by_text("Member added.")).to_be_visible()

@@ -124,4 +124,10 @@
   document.addEventListener("submit", ({ target }) => {
     if (target.matches("[action$='/logout/']")) sessionStorage.clear();
   });
+
+  // A second request would replace the answer to the first with an error, such as a name that is taken.
+  document.addEventListener("click", (event) => {
+    const button = event.target.closest("button");
+    if (event.detail > 1 && button?.type === "submit" && button.form?.matches("[method=post]")) event.preventDefault();
+  });
 })();
