@@ -9,7 +9,15 @@ ORDER = f"""{{"id": {LONG}, "share": 0.1234567890123456789012, "note": "old", "d
 FIELDS = [
     {"type": "text", "text": "## Order {{order.id}}\nCheck the lines, and attach the **receipt**."},
     {"type": "textfield", "key": "order.note", "label": "Note", "validate": {"required": True}},
-    {"type": "number", "key": "order.share", "label": "Share", "readonly": True, "layout": {"row": "a"}},
+    # The share breaks its rule, and nobody can correct it.
+    {
+        "type": "number",
+        "key": "order.share",
+        "label": "Share",
+        "readonly": True,
+        "validate": {"min": 1},
+        "layout": {"row": "a"},
+    },
     {"type": "number", "key": "account", "label": "Account", "layout": {"row": "a"}},
     {"type": "expression", "key": "copy", "expression": "=order.id", "computeOn": "change"},
     {

@@ -75,6 +75,16 @@
     }
   };
 
+  // As in HTML, a read-only field is not checked, because nobody could correct it. Another field may write its key, though.
+  const dropUnmeetableRules = () => {
+    const fields = form.get("formFieldRegistry");
+    const isFixed = (field) => field && (field.readonly === true || isFixed(fields.get(field._parent)));
+    const written = new Set(fields.getAll().filter((it) => it.type === "expression" || !isFixed(it)).map((it) => it.key));
+    const validator = form.get("validator");
+    const validate = validator.validateFieldInstance.bind(validator);
+    validator.validateFieldInstance = (it, value) => (written.has(fields.get(it.id)?.key) ? validate(it, value) : []);
+  };
+
   const show = async ({ schema: text, variables, draft, isReadOnly }) => {
     const schema = JSON.parse(text);
     const stored = formValues.markRows(schema, formValues.parse(variables));
@@ -82,6 +92,7 @@
     form = new Form({ container, properties, debounce: false, additionalModules: [{ documentEndpointBuilder }] });
     for (const [{ config }, it] of replacements) form.get("formFields").register(config.type, Object.assign(it, { config }));
     await form.importSchema(schema, stored);
+    dropUnmeetableRules();
     const first = form._getState().initialData;
     if (draft) form._setState({ data: formValues.applyChanges(schema, structuredClone(first), draft) });
     form.on("changed", ({ data: now, errors }) => {
