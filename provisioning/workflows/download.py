@@ -60,7 +60,7 @@ def download_instances(actor: Actor, cluster: ClusterDetail, wanted: Json) -> Ht
     query(actor, cluster, "instances", wanted | {"limit": "1"})
     audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
     variables = (f"Variable {path}" for path in wanted.get("column", ()))
-    columns = (*_INSTANCE_COLUMNS, "Current step", "Error message", "Link", *variables)
+    columns = (*_INSTANCE_COLUMNS, "Current steps (up to 3)", "First error message", "Link", *variables)
     return csv_response("instances", columns, _Reader(actor, cluster).list_rows(wanted))
 
 

@@ -260,7 +260,7 @@ def test_a_filtered_list_is_downloaded_whole(user, api, alice, view, view_engine
     for client, url in ((user, link), (api(alice), f"/api/v1{view}/instances.csv{query}")):
         table = read_download(client.get(url))
         assert [table[0][f"Variable {name}"] for name in ("order", "due", "nothing")] == ["o-1", "-1", ""]
-        rows = [(row["Instance"], row["Error message"]) for row in table]
+        rows = [(row["Instance"], row["First error message"]) for row in table]
         assert rows == [(keys[1], ""), (keys[0], "'=2+3\n\tat Pay.run")]
         assert [client.get(url + wrong).status_code for wrong in ("&limit=1", "&variable==")] == [400, 400]
 
