@@ -12,6 +12,7 @@ from console.urls import urlpatterns
 from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
+from tenants.services import groups
 from tests.billing.invoice_rows import make_invoice
 from tests.conftest import WebClient
 from tests.console.pages import Browser, page
@@ -39,10 +40,12 @@ CLUSTER_WRITE_PAGES = (
     "cluster_upgrade",
     "cluster_downgrade",
 )
+# tests/architecture/test_task_worker.py covers the remaining role.
+READERS = [role for role in Role if role is not Role.TASK_WORKER]
 ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organization", "notifications")
 
 
-@pytest.mark.parametrize("role", list(Role))
+@pytest.mark.parametrize("role", READERS)
 @pytest.mark.parametrize("name", ORGANIZATION_PAGES)
 def test_every_role_can_view_organization_pages(
     browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, name: str
@@ -51,7 +54,7 @@ def test_every_role_can_view_organization_pages(
     assert browser(reader).get(page(name)).status_code == 200
 
 
-@pytest.mark.parametrize("role", list(Role))
+@pytest.mark.parametrize("role", READERS)
 @pytest.mark.parametrize("name", CLUSTER_PAGES)
 def test_every_role_can_view_cluster_pages(
     browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, name: str
@@ -121,6 +124,10 @@ def test_another_organizations_objects_return_404(
         "export_id": "ex_1",
         "source_id": "so_1",
         "secret_name": "TOKEN",
+        "draft_id": "dr_1",
+        "wait_key": 1,
+        "verb": "complete",
+        "group_id": groups.create_group(actor=alice.actor, name="sales").pk,
         "name": "no-such-page",
     }
     visited = set()

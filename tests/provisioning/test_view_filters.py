@@ -17,6 +17,6 @@ def test_it_reads_conditions_as_the_engine_does():
 
 def test_an_earlier_engine_gets_no_filter_that_it_would_misread_or_lacks():
     with pytest.raises(InvalidRequest, match="more than one condition"):
-        check_filter("1.6.0", {"variable": ["id != A-1 and id != A-2"]}, "InstanceQuery")
+        check_filter("1.6.0", {"variable": ["id != A-1 and id != A-2"]}, "InstanceListQuery")
     with pytest.raises(NoView, match="Upgrade the cluster"):
-        check_filter("1.6.0", {"message": "declined"}, "InstanceQuery")
+        check_filter("1.6.0", {"message": "declined"}, "InstanceListQuery")

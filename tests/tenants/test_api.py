@@ -38,6 +38,8 @@ def test_me_returns_the_caller_and_its_permissions(api: Any, bob: Person) -> Non
             "members:read",
             "models:write",
             "organization:read",
+            "tasks:manage",
+            "tasks:work",
             "variables:read",
             "workflows:read",
             "workflows:write",

@@ -92,7 +92,7 @@ def test_an_owner_changes_a_members_role(alice: Person, bob: Person) -> None:
 def test_ungrantable_role_is_rejected_with_the_choices(alice: Person, bob: Person, role: str) -> None:
     with pytest.raises(InvalidMember) as raised:
         services.change_role(actor=alice.actor, membership_id=bob.membership.pk, role=role)
-    assert "Choose one of: admin, billing, developer, viewer." in raised.value.message
+    assert "Choose one of: admin, billing, developer, task_worker, viewer." in raised.value.message
     assert roles_in(alice.organization)[bob.user.email] == "developer"
 
 
