@@ -91,8 +91,11 @@ def test_a_restore_leaves_the_outside_events_as_they_are(node, prefix):
     assert prefix.fetch(node, 1) == "done"
     restart(node, "--view", "yes")
     with ViewClient(node.port) as client:
+        client.ask("overview")
         assert send(client, event(1)) == (1, 0)
         restart(node, *prefix.restoring(1), "--view", "yes")
+        # Until the view has started, a node counts every event as new.
+        client.ask("overview")
         assert send(client, event(1)) == (0, 1)
 
 
