@@ -202,7 +202,8 @@ class ViewEngine:
         erasure_id = self.request("POST", "/view/v1/erasures", json={"business_key": "nobody"}).json()["id"]
         path = f"/view/v1/erasures/{erasure_id}"
         if waits:
-            wait_for(lambda: self.request("GET", path).json()["state"] == "clean" or None, seconds=60, what="The log")
+            # The view rests for a multiple of its last rewrite's time, and itself estimates five minutes.
+            wait_for(lambda: self.request("GET", path).json()["state"] == "clean" or None, seconds=300, what="The log")
         return {"erasure_id": erasure_id}
 
     def add_decision(self, decision_id="price"):
