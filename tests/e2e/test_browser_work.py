@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import sys
-
 import pytest
 
 from tests.e2e.cluster_figures import read_figures
@@ -15,7 +13,7 @@ from tests.e2e.page_checks import PageChecker
 from tests.e2e.sample_pages import run_and_remove_sample
 from tests.e2e.story_journey import follow_story
 from tests.e2e.task_journey import work_through_a_group
-from tools.bench.first_work import describe_time, finish_first_order
+from tools.bench.first_work import finish_first_order
 from tools.screenshots.tour import BrowserUser, browser
 
 pytestmark = [pytest.mark.browser, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -48,11 +46,9 @@ def checker(ada):
     assert (checker.findings, errors) == ([], [])
 
 
-def test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task(ada, cluster_id, checker, capsys):
+def test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task(ada, cluster_id, checker):
     """It comes first, because it needs a new cluster."""
     finish_first_order(ada)
-    with capsys.disabled():
-        print(describe_time(ada), file=sys.stderr)
     ada.page.get_by_role("link", name="Run again").click()
     assert ada.page.get_by_label("Variables").input_value().count(" = ") == 3
     checker.check()
