@@ -161,7 +161,7 @@ def test_only_the_lists_that_take_patterns_offer_a_part_of_what_was_seen():
 def test_a_model_is_uploaded_compared_and_removed(user, monitor):
     assert "has no model" in text_of(user, user.post(f"{monitor}/model/delete")["Location"])
     # The last file is too large for memory, and must not be written to the disk.
-    for content, sentence in ((b"no XML", "XML"), (b" " * 2**21, "at most 1 MiB"), (b" " * 2**22, "at most 1 MiB")):
+    for content, sentence in ((b"no XML", "XML"), (b" " * 2**21, "at most 1 MiB"), (b" " * 2**24, "at most 1 MiB")):
         response = upload(user, monitor, content)
         assert (response.status_code, sentence in response.text) == (422, True)
     assert not response.wsgi_request.FILES
