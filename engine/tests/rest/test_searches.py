@@ -152,7 +152,7 @@ def test_a_view_adds_the_tasks_that_the_history_of_an_earlier_release_lacks(node
     before = rest.find_tasks(state={"$exists": True})
     node.stop()
     with closing(sqlite3.connect(node.folder / ORIGINALS[HISTORY_COPY])) as database, database:
-        database.execute("DELETE FROM migrations WHERE number = 6")
+        database.execute("DELETE FROM migrations WHERE number >= 6")
     node.start()
     assert rest.find_tasks(state={"$exists": True}) == before
 
