@@ -248,7 +248,7 @@ def test_no_repair_starts_while_it_cannot_be_audited(bearer, alice, view, view_e
         ("instances?process=" + "x" * 200_000, None, 400, "too large"),
         ("repairs", {"action": CANCEL, "filter": {"variable": ["id != A-1, A-2"]}}, 400, "more than one"),
         ("repairs/x/stop", {}, 400, "is a number"),
-        ("repairs/999999/stop", {}, 404, "no repair"),
+        ("repairs/999999/stop", {}, 404, "no batch operation"),
         ("repairs", {"action": CANCEL}, 400, "either"),
         ("repairs", {"action": {"type": "explode"}, "instances": [1]}, 400, "Choose one of"),
         ("repairs", {"action": {"type": "cancel", "target": "a"}, "instances": [1]}, 400, "target"),
