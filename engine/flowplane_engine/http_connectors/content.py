@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote, urlencode
 
 from multipart import parse_options_header
-from urllib3 import encode_multipart_formdata
 
 from flowplane_engine.feel import EvaluationError, as_text, decode_json, due_time, encode_json, type_name
 from flowplane_engine.http_connectors.errors import Unusable
@@ -89,6 +88,9 @@ def encode_form(values: Json) -> str:
 
 def encode_multipart(fields: Iterable[tuple[str, Any]]) -> tuple[bytes, str]:
     """Return a body and its type."""
+    # Every view loads this module, and few send a file.
+    from urllib3 import encode_multipart_formdata  # noqa: PLC0415
+
     parts: list[tuple[str, Any]] = []
     for name, value in fields:
         if isinstance(value, FilePart):

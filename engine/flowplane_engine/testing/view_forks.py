@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gc
 import logging
 import os
 import signal
@@ -69,7 +68,7 @@ def _fork(work: Callable[..., None], *arguments: object) -> int:
 
 
 def _serve(node: socket.socket) -> None:
-    from flowplane_engine.view.__main__ import main  # noqa: PLC0415
+    from flowplane_engine.view.__main__ import load_code, main  # noqa: PLC0415
 
     def run_view(settings: bytes, connection: int) -> None:
         node.close()
@@ -77,7 +76,7 @@ def _serve(node: socket.socket) -> None:
         sys.argv[1:] = [settings.decode()]
         main()
 
-    gc.freeze()
+    load_code()
     while True:
         message, connections, _, _ = socket.recv_fds(node, _MESSAGE_BYTES, 1)
         if connections:

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import gc
 import logging
 import os
 import socket
 import sys
 from contextlib import suppress
 from pathlib import Path
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 import msgspec
 
@@ -19,11 +20,23 @@ from flowplane_engine.events.file import EventsDamaged
 from flowplane_engine.projection.database import is_damage
 from flowplane_engine.settings.damaged_files import set_aside, set_view_aside
 from flowplane_engine.support.redaction import describe_failure
-from flowplane_engine.view.process import ViewProcess
+
+if TYPE_CHECKING:
+    from flowplane_engine.view.process import ViewProcess
 
 logger = logging.getLogger("flowplane_engine.view")
 
 _NICENESS: Final = 5
+
+
+def load_code() -> type[ViewProcess]:
+    """Import the view. What that creates lives as long as the process, so no garbage collection needs to visit it."""
+    gc.disable()
+    from flowplane_engine.view.process import ViewProcess  # noqa: PLC0415
+
+    gc.freeze()
+    gc.enable()
+    return ViewProcess
 
 
 def main() -> None:
@@ -31,13 +44,14 @@ def main() -> None:
     settings = msgspec.json.decode(sys.argv[1], type=ViewSettings)
     folder = Path(settings.data) / FOLDER
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
+    process_class = load_code()
     _give_way_to_node()
     try:
         # Not its parents: if the node's folder was deleted, it must stay so.
         folder.mkdir(mode=0o700, exist_ok=True)
         # A copy, because the node kills a view whose socket has closed, and damage is dealt with after that.
         connection = socket.socket(fileno=os.dup(sys.stdin.fileno()))
-        asyncio.run(ViewProcess(settings).run(connection))
+        asyncio.run(process_class(settings).run(connection))
     except Exception as error:  # noqa: BLE001 - a traceback may show workflow data
         name = getattr(error, "sqlite_errorname", "")
         logger.error("view_exited code=%s reason=%s", name, describe_failure(error))
