@@ -17,8 +17,8 @@ import psutil
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto import gateway_pb2_grpc
 from tests.bpmn.build import end, process, service_task, start
+from tests.node.forks import ROOT, Child
 
-ROOT = Path(__file__).parents[2]
 ONE_TASK = process(start(), service_task("pay"), end())
 # A view would cost each test a further process. `--view yes` overrides this.
 NO_VIEW = {"FLOWPLANE_ENGINE_VIEW": "no"}
@@ -129,10 +129,7 @@ class NodeProcess(NodeQueries):
         address = f"{self._host}:{self.port}"
         command = [sys.executable, *(program or self._program), "--data", str(self.folder), "--listen", address]
         command += ["--management", f"unix:{self.socket}", *self.options]
-        with self._errors.open("ab") as errors:
-            self.process = subprocess.Popen(
-                [*self._wrapper, *command], cwd=ROOT, stderr=errors, env=os.environ | NO_VIEW | self.environment
-            )
+        self.process = Child([*self._wrapper, *command], os.environ | NO_VIEW | self.environment, self._errors)
         self.channel = self.connect()
         self.gateway = gateway_pb2_grpc.GatewayStub(self.channel)
 

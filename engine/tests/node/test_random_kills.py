@@ -69,7 +69,7 @@ def kill(node, victim, rng):
         node.kill()
         if rng.random() < 0.25:
             node.launch()
-            time.sleep(rng.uniform(0, 0.8))
+            time.sleep(rng.uniform(0, 0.3))
             node.kill()
         node.start()
 

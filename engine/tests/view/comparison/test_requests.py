@@ -42,6 +42,7 @@ def await_result(client):
 @pytest.mark.faults
 def test_the_result_follows_the_cases_and_survives_the_end_of_either_process(node, client):
     client.ask("monitors")
+    view = find_view(node)
     monitor = {"name": "Orders", "event_types": ["*"], "end_activities": ["com.example.shipped"]}
     result_of(client.request("POST", "monitors", json=monitor))
     send(client, "1", "placed", "paid", "shipped")
@@ -49,7 +50,6 @@ def test_the_result_follows_the_cases_and_survives_the_end_of_either_process(nod
     result_of(client.http.put(address_of(client, PATH), content=ORDER))
 
     assert client.ask("monitors/orders/comparison")["state"] == "computing"
-    view = find_view(node)
     wait_until(view.children)[0].kill()
     assert "monitor is not affected" in await_comparison(client, lambda it: it["state"] == "failed")["detail"]
     result = await_result(client)
