@@ -6,9 +6,9 @@ CHAOS = pytest.mark.chaos
 
 
 def seeds(count):
-    """Return seeds of which `make test` runs the first tenth, CI the first third, and `make chaos` the others."""
+    """Return seeds of which `make test` runs the first twentieth, CI the first sixth, and `make chaos` the others."""
     return [
-        pytest.param(seed, marks=() if seed * 10 < count else pytest.mark.product if seed * 3 < count else CHAOS)
+        pytest.param(seed, marks=() if seed * 20 < count else pytest.mark.product if seed * 6 < count else CHAOS)
         for seed in range(count)
     ]
 

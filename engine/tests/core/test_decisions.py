@@ -56,13 +56,17 @@ def test_a_missing_or_failing_decision_is_an_incident_that_can_be_resolved():
 def test_many_evaluations_of_a_large_table_let_other_commands_in_between():
     rules = [[str(number), "1"] for number in range(2000)]
     again = [decision_task(f"rate-{number}", "large") for number in range(100)]
-    scenario = Scenario(process(start(), *again, end()), decisions(decision("large", table(["x"], ["y"], *rules))))
+    large = decisions(decision("large", table(["x"], ["y"], *rules)))
+    # Each check reads the table twice more.
+    scenario = Scenario(process(start(), *again, end()), large, checks_each_command=False)
 
     key = scenario.start({"x": 1})
 
     assert key not in scenario.results
+    scenario.check()
     while key not in scenario.results:
         scenario.wait(1)
+    scenario.check()
 
 
 def test_only_a_changed_file_gets_a_new_version():

@@ -4,7 +4,7 @@ import json
 
 import msgspec
 import pytest
-from flowplane_engine.core import limits
+from flowplane_engine.core import execution, limits
 from flowplane_engine.core.engine import CommandRejected
 from flowplane_engine.core.limits import MAX_CALL_DEPTH, MAX_STEPS
 from flowplane_engine.core.room import MEGABYTE
@@ -30,6 +30,7 @@ from tests.bpmn.build import (
     when,
 )
 from tests.core.scenario import Scenario
+from tests.seeds import sample
 
 LARGEST_RECORD = 32 * MEGABYTE
 
@@ -228,9 +229,14 @@ def test_calls_that_double_forever_are_stopped(monkeypatch):
     assert "More than 5,000 elements are active" in scenario.problems()[0]
 
 
-@pytest.mark.parametrize(("script", "megabytes"), [("=count(for i in 1..100000 return i)", 0), ("=a", 3)])
+@pytest.mark.parametrize(("script", "megabytes"), [("=count(for i in 1..{} return i)", 0), ("=a", 3)])
+@pytest.mark.parametrize("divisor", sample([1, 10], in_ci=[10]))
 @pytest.mark.product
-def test_costly_steps_are_postponed_sooner(script, megabytes):
+def test_costly_steps_are_postponed_sooner(monkeypatch, script, megabytes, divisor):
+    for module in (execution, limits):
+        monkeypatch.setattr(module, "MAX_EFFORT", module.MAX_EFFORT / divisor)
+        monkeypatch.setattr(module, "MAX_WRITTEN_BYTES", module.MAX_WRITTEN_BYTES // divisor)
+    script, megabytes = script.format(100_000 // divisor), megabytes / divisor
     scenario = Recorder(process(start(), *(script_task(f"step-{number}", script, "n") for number in range(20))))
     for _ in range(3):
         scenario.start({"a": text(megabytes)})

@@ -39,13 +39,17 @@ def sampling(node):
         return sum(int(line.split()[1]) for line in lines if line.startswith("Pss_Anon")) // 1024
 
     def sample():
+        children = []
         while not is_done.wait(0.05):
             with suppress(psutil.Error, OSError):
                 main = psutil.Process(node.process.pid)
+                try:
+                    total = sum(map(measure, [main, *children]))
+                finally:
+                    # This reads every process of the machine, so one list serves two samples.
+                    before, children = children, main.children()
                 # If a fork ends or begins meanwhile, shared pages could count twice.
-                children = main.children()
-                total = sum(map(measure, [main, *children]))
-                if children == main.children():
+                if children == before:
                     samples.append(total)
 
     (thread := threading.Thread(target=sample)).start()

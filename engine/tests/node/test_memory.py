@@ -77,7 +77,11 @@ IN_A_POD, LOCAL = ("--memory-limit", "128"), ("--memory-limit", "320", "--memory
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize(
     ("options", "item_bytes", "items"),
-    [((*IN_A_POD, "--partitions", "3"), 1, 1000), (IN_A_POD, 200_000, 5), (LOCAL, 8000, 200)],
+    [
+        pytest.param((*IN_A_POD, "--partitions", "3"), 1, 1000, marks=pytest.mark.chaos),
+        (IN_A_POD, 200_000, 5),
+        (LOCAL, 8000, 200),
+    ],
     ids=["pod, small rows", "pod, large rows", "local, small rows"],
 )
 def test_a_full_node_takes_a_snapshot_and_restarts_within_its_size(tmp_path, options, item_bytes, items):

@@ -76,7 +76,7 @@ def test_a_large_instance_from_an_earlier_release_evicts_nothing(rest):
 
 @pytest.mark.parametrize("journal", [RowJournal, TransitionJournal])
 def test_an_export_that_has_not_sent_the_omitted_steps_counts_the_loss(journal):
-    scenario, _ = run(BUSY, PAY, journal=journal)
+    scenario, _ = run(BUSY, PAY, items=2500, text=600, journal=journal)
     assert journal(scenario.database).count_lost("ex") == 1
 
 

@@ -7,6 +7,7 @@ from flowplane_engine.stalls.own_lag import find_own_lag
 from flowplane_engine.support.times import HOUR, MINUTE
 from tests.bpmn.build import catch, end, message, process, service_task, start, timer, user_task
 from tests.core.scenario import NOON
+from tests.seeds import sample
 from tests.view.scenario import ViewScenario, run_for_a_while
 
 PAYMENT = process(start(), service_task("pay"), end())
@@ -14,8 +15,9 @@ USER_TASKS = "io.camunda.zeebe:userTask"
 
 
 @pytest.mark.product
-def test_generated_cases_are_judged_right():
-    score = evaluate(range(TUNING_SEEDS.stop, TUNING_SEEDS.stop + 2 * len(FAMILIES)))
+@pytest.mark.parametrize("rounds", sample([1, 2], in_ci=[1]))
+def test_generated_cases_are_judged_right(rounds):
+    score = evaluate(range(TUNING_SEEDS.stop, TUNING_SEEDS.stop + rounds * len(FAMILIES)))
     assert min(score.precision, score.recall) >= 0.95, score
 
 
