@@ -265,8 +265,11 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
     steps = _steps_of(operation, result)
     current = _current_position(steps, inputs, result)
     for index, step in enumerate(steps):
+        before = _progress_of(step)
         _update_step(step, index - current, result, inputs.now)
-    OperationStep.objects.bulk_update(steps, ["state", "waits_for", "started_at", "finished_at", "attempts"])
+        # Few steps change at a time, and `bulk_update` of all would cost as much as the rest of a reconciliation.
+        if (progress := _progress_of(step)) != before:
+            OperationStep.objects.filter(pk=step.pk).update(**progress)
     operation.started_at = operation.started_at or inputs.now
     operation.error_code, operation.error_message = result.error_code, result.error_message
     operation.state = OperationState.RUNNING
@@ -282,6 +285,10 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
     if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
         drills.record_failure(inputs.row, result.error_message)
     return operation
+
+
+def _progress_of(step: OperationStep) -> dict[str, Any]:
+    return {name: getattr(step, name) for name in ("state", "waits_for", "started_at", "finished_at", "attempts")}
 
 
 def _takes_size_back(operation: Operation, inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
