@@ -179,7 +179,7 @@ SCENARIOS = [
     Scenario("repair drift before a change", request_change_with_drift),
     Scenario("lift a seal", request_change_after_a_failed_move),
 ]
-# These have every action between them. Crashes in the others are left to `make chaos`.
+# These have every action between them. Crashes and repeated actions in the others are left to `make chaos`.
 CRASHED_IN_CI = [
     scenario
     for scenario in SCENARIOS
@@ -324,7 +324,7 @@ def test_the_scenarios_cover_every_planner_action(make_harness: Callable[[], Har
     assert set(get_args(planner.Action)) - {Wait} <= done
 
 
-@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
+@pytest.mark.parametrize("scenario", sample(SCENARIOS, in_ci=CRASHED_IN_CI), ids=lambda scenario: scenario.name)
 def test_every_action_is_idempotent(make_harness: Callable[[], Harness], scenario: Scenario) -> None:
     expected = run_baseline(make_harness, scenario).final_state
     execute = executor.execute
@@ -368,9 +368,11 @@ ROLLED_BACK = {
     "remove a node": {"retire"},
     "drill": {"restore", "start"},
 }
+# Every action fails in CI, and so does every change that is rolled back.
+FAILED_IN_CI = [scenario for scenario in SCENARIOS if scenario in CRASHED_IN_CI or scenario.name in ROLLED_BACK]
 
 
-@pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda scenario: scenario.name)
+@pytest.mark.parametrize("scenario", sample(SCENARIOS, in_ci=FAILED_IN_CI), ids=lambda scenario: scenario.name)
 def test_a_permanent_failure_is_reported_and_then_retried_or_rolled_back(
     make_harness: Callable[[], Harness], scenario: Scenario, request: pytest.FixtureRequest
 ) -> None:

@@ -17,6 +17,7 @@ from celery import current_app
 from django.db import connection
 from django.db.models import QuerySet
 
+from engine.tests.seeds import sample
 from provisioning import services, workqueue
 from provisioning.domain.enums import OPEN_STATES, OperationState, StepKind
 from provisioning.models import Cluster, Operation, OperationStep
@@ -96,7 +97,7 @@ def processed_ids(log: Path) -> set[str]:
     return set(re.findall(r"Task \S+\[([0-9a-f-]{36})\] succeeded", log.read_text()))
 
 
-@pytest.mark.parametrize("seed", [1, 2])
+@pytest.mark.parametrize("seed", sample([1, 2], in_ci=[1]))
 @pytest.mark.faults
 def test_duplicated_reordered_and_late_messages_take_effect_once(
     committed: Person, shared: SharedRegion, worker: Callable[[], None], tmp_path: Path, seed: int
