@@ -33,7 +33,7 @@ from tenants.models import Organization
 from tenants.roles import Role
 from tenants.scoping import leave_scope
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
-from tests.factories import Person, make_credential, make_organization, make_person, sign_in_with_factor
+from tests.factories import Person, make_credential, make_organization, make_person, record_session, sign_in_with_factor
 from tests.kubernetes import Kubernetes, marked_cluster
 from tests.provisioning.sizes import add_larger_sizes
 from tools import testbench
@@ -233,6 +233,7 @@ def browser() -> Callable[[Person], WebClient]:
         session = client.session
         session[ORGANIZATION_KEY] = str(person.organization.pk)
         session.save()
+        record_session(client, person.user)
         return client
 
     return sign_in
@@ -245,6 +246,7 @@ def api() -> Callable[[Person], RestClient]:
     def sign_in(person: Person) -> RestClient:
         client = RestClient()
         client.force_login(person.user)
+        record_session(client, person.user)
         client.credentials(HTTP_X_ORGANIZATION=str(person.organization.pk))
         return client
 

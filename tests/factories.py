@@ -10,6 +10,7 @@ from uuid import uuid4
 from allauth.account.models import EmailAddress
 from allauth.mfa.models import Authenticator
 from allauth.mfa.totp.internal.auth import TOTP, generate_totp_secret
+from allauth.usersessions.models import UserSession
 from django.test import Client
 from django.utils import timezone
 
@@ -122,6 +123,11 @@ def sign_in_with_factor(client: Client, user: User) -> None:
     session = client.session
     session[ADDED_FACTOR_KEY] = app.pk
     session.save()
+
+
+def record_session(client: Client, user: User) -> None:
+    """List the client's session, as a real sign-in does. Otherwise every request that is rolled back would do so."""
+    UserSession.objects.create(user=user, session_key=client.session.session_key, ip="127.0.0.1")
 
 
 def make_closure(**overrides: Any) -> Closure:

@@ -30,5 +30,5 @@ def list_imports(source: Path) -> set[str]:
             case ast.ImportFrom(module=module, level=0):
                 names.add(module)
             case node:
-                pending += ast.iter_child_nodes(node)
+                pending += (child for child in ast.iter_child_nodes(node) if not isinstance(child, ast.expr))
     return {name.partition(".")[0] for name in names}

@@ -26,6 +26,7 @@ from tests.factories import Person, make_credential, make_invitation, unique
 from tests.provisioning.conftest import cluster_request, region
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup, make_maintenance
+from tools.scratch import free_port
 
 __all__ = ["region"]
 
@@ -67,7 +68,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     """Give an organization a cluster with its operation and backup, credentials of both kinds, and an invitation."""
     request = cluster_request(name=unique("orders"))
     operation = services.create_cluster(actor=owner.actor, request=request, archive_days=7)
-    Cluster.objects.filter(pk=operation.cluster_id).update(endpoint_grpc="localhost:26500")
+    Cluster.objects.filter(pk=operation.cluster_id).update(endpoint_grpc=f"localhost:{free_port()}")
     worker = access.create_credential(actor=owner.actor, cluster_id=operation.cluster_id, name=unique("worker"))
     rest = make_credential(owner, scopes=("clusters:read",))
     invitation, _ = make_invitation(owner.organization)

@@ -135,9 +135,10 @@ def write_routes(prefix: str) -> list[tuple[str, Route]]:
     """Return the method and route of every request that may write."""
     exempt = (*WITHOUT_EVENT, *ACCEPTING, *PAYING)
     routes = [route for route in all_routes(prefix) if route.pattern not in (*exempt, MANUAL_ROUTE)]
+    # The route that needs a finished erasure is first, because the view rests for long after an earlier erasure.
     return [
         (method, route)
-        for route in sorted(routes, key=lambda route: route.pattern)
+        for route in sorted(routes, key=lambda route: ("<str:erasure_id>" not in route.pattern, route.pattern))
         for method in route.methods
         if method != "get" and not route.pattern.startswith(THIRD_PARTY_PREFIXES)
     ]
@@ -150,8 +151,11 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
     if "/view/" in route.pattern:
         engine.serve(Cluster.objects.get(pk=cluster_id))
         engine.wait_for_view()  # an earlier route may have rebuilt it
-        repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
-        ids |= dict.fromkeys(("repair_id", "key"), str(repair.json()["id"])) | engine.add_webhook()
+        if "/repairs/<" in route.pattern:
+            repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
+            ids |= dict.fromkeys(("repair_id", "key"), str(repair.json()["id"]))
+        if "/webhooks" in route.pattern or "deliver" in route.pattern:
+            ids |= engine.add_webhook()
         engine.delete_exports()
         if "/decisions/" in route.pattern:
             ids |= dict.fromkeys(("decision_key", "key"), engine.add_decision()["decision_key"])
@@ -228,6 +232,12 @@ def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
     return {"url": engine.webhook_url, "name": "more"} if route.pattern.endswith(("webhooks", "webhooks/new")) else {}
 
 
+def refuses_post(client: WebClient, address: str) -> bool:
+    """Return whether a page is read-only for everyone, so that nothing needs to be prepared for it."""
+    with rolled_back():
+        return bool(client.post(address).status_code == 405)
+
+
 def events_except(known: set[Any]) -> list[AuditEvent]:
     """Return the events of all organizations that are not in `known`."""
     set_role("flowplane_system")
@@ -273,9 +283,9 @@ def test_console_change_records_one_event(
     ready: TenantResources, alice: Person, browser: Callable[[Person], WebClient], view_engine: ViewEngine
 ) -> None:
     client, known = browser(alice), set(AuditEvent.objects.values_list("pk", flat=True))
-    changed = 0
+    changed, visitor = 0, WebClient()
     for _, route in write_routes("/"):
-        if route.pattern.startswith("/api/"):
+        if route.pattern.startswith("/api/") or refuses_post(visitor, route.address(ready.ids_for(route.pattern))):
             continue
         with rolled_back():
             ids = prepare_cluster(ready, route, view_engine)

@@ -1,6 +1,7 @@
 """The manual's links lead somewhere, and it stays short. `make check` compares its reference with the code."""
 
 import re
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -20,13 +21,17 @@ def prose_of(page):
     return re.sub(r"```.*?```", "", page.read_text(), flags=re.DOTALL)
 
 
+@cache
+def anchors_of(page):
+    return {anchor_of(heading) for heading in re.findall(r"^#+ (.+)$", prose_of(page), re.MULTILINE)}
+
+
 def leads_somewhere(folder, target, page=None):
     path, _, anchor = target.partition("#")
     file = folder / path if path else page
     if not anchor or not file.exists():
         return file.exists()
-    headings = re.findall(r"^#+ (.+)$", prose_of(file), re.MULTILINE)
-    return anchor in {anchor_of(heading) for heading in headings}
+    return anchor in anchors_of(file)
 
 
 @pytest.mark.parametrize("name", PAGES)

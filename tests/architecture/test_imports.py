@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -13,6 +14,8 @@ ROOT = Path(__file__).resolve().parents[2]
 
 def imports_of_test_modules(source: str) -> Iterator[int]:
     """Yield the line of each statement that imports a test module or a name from one."""
+    if not re.search(r"(?<!def )\btest_", source):
+        return  # parsing is slow, and most files only define tests
     for node in ast.walk(ast.parse(source)):
         if isinstance(node, ast.Import | ast.ImportFrom):
             names = [getattr(node, "module", None) or "", *(alias.name for alias in node.names)]

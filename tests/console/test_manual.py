@@ -12,6 +12,7 @@ from console.manual.topics import TOPICS, help_url
 URL_NAMES = {pattern.name for pattern in urls.urlpatterns}
 
 
+@pytest.mark.product
 def test_every_link_and_picture_opens_without_a_session_or_a_database():
     client, bodies, pending = Client(), {}, [help_url(name) for name in URL_NAMES]
     while pending:

@@ -46,21 +46,21 @@ ORGANIZATION_PAGES = ("clusters", "backups", "operations", "members", "organizat
 
 
 @pytest.mark.parametrize("role", READERS)
-@pytest.mark.parametrize("name", ORGANIZATION_PAGES)
 def test_every_role_can_view_organization_pages(
-    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, name: str
+    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role
 ) -> None:
-    reader = alice if role is Role.OWNER else make_person(acorn, role=role)
-    assert browser(reader).get(page(name)).status_code == 200
+    session = browser(alice if role is Role.OWNER else make_person(acorn, role=role))
+    for name in ORGANIZATION_PAGES:
+        assert session.get(page(name)).status_code == 200, name
 
 
 @pytest.mark.parametrize("role", READERS)
-@pytest.mark.parametrize("name", CLUSTER_PAGES)
 def test_every_role_can_view_cluster_pages(
-    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, name: str
+    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role
 ) -> None:
-    reader = alice if role is Role.OWNER else make_person(acorn, role=role)
-    assert browser(reader).get(page(name, orders.row.pk)).status_code == 200
+    session = browser(alice if role is Role.OWNER else make_person(acorn, role=role))
+    for name in CLUSTER_PAGES:
+        assert session.get(page(name, orders.row.pk)).status_code == 200, name
 
 
 @pytest.mark.parametrize(
@@ -97,6 +97,7 @@ def test_a_viewer_sees_no_change_buttons(browser: Browser, acorn: Organization, 
         assert "Cancel operation" not in text
 
 
+@pytest.mark.product
 def test_another_organizations_objects_return_404(
     browser: Browser, alice: Person, charlie: Person, orders: ClusterDetail
 ) -> None:

@@ -6,7 +6,7 @@ from provisioning.services.operator.actions import ACTIONS, perform
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import OperatorRole
 from tests.conftest import RestClient, WebClient
-from tests.factories import make_user, sign_in_with_factor
+from tests.factories import make_user, record_session, sign_in_with_factor
 
 ALL_ROLES = ("support", "fleet", "billing")
 
@@ -16,6 +16,7 @@ def sign_in(*roles):
     client = WebClient()
     client.user = make_user(is_staff=True, operator_roles=list(roles))
     sign_in_with_factor(client, client.user)
+    record_session(client, client.user)
     return client
 
 

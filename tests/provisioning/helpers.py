@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import timedelta
+from functools import cache
 from importlib import import_module
 from typing import Any
 
@@ -117,13 +118,16 @@ CATALOGUE_MIGRATIONS = (
 )
 
 
+@cache
+def _historical_apps(migration: str) -> Any:
+    return MigrationLoader(None).project_state(("provisioning", migration)).apps
+
+
 def migrate_catalogue(*names: str) -> None:
     """Run the catalogue's data migrations again and add later releases, or run only the named ones."""
-    loader = MigrationLoader(None)
     for name in names or CATALOGUE_MIGRATIONS:
-        historical_apps = loader.project_state(("provisioning", name)).apps
         for step in import_module(f"provisioning.migrations.{name}").Migration.operations:
-            step.code(historical_apps, None)
+            step.code(_historical_apps(name), None)
     if not names:
         add_releases(RELEASES)
 

@@ -108,6 +108,7 @@ def test_a_new_row_in_the_shard_of_a_backlog_is_claimed() -> None:
 
 
 @pytest.mark.parametrize("shard", [7, 8], ids=["same shard", "other shard"])
+@pytest.mark.product
 def test_a_backlog_of_a_thousand_does_not_delay_another_organization(shard: int) -> None:
     busy, newcomer = organization_in_shard(7), organization_in_shard(shard)
     make_clusters(busy, 1000, due_seconds_ago=9)

@@ -51,6 +51,7 @@ def test_an_operator_without_a_factor_is_led_to_set_one_up(operator):
     assert lands_on(client, USERS) == USERS
 
 
+@pytest.mark.product
 def test_no_page_of_the_site_opens_without_the_factor(operator):
     client = sign_in(operator.email)
     paths = {re.sub(r"<[^>]*>", str(operator.pk), route.pattern) for route in all_routes("/operator/")}
