@@ -21,8 +21,7 @@ from console.views.common import organization_page
 from console.workflows.fingerprints import fingerprint_of
 from console.workflows.gaps import HistoryGaps
 from provisioning import selectors, workflows
-from provisioning.domain.releases import Feature, supports
-from provisioning.policy import release_refusal
+from provisioning.domain.releases import Feature, is_at_least, supports
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.calls import Restarting, ViewTokens
 from provisioning.workflows.contract import ROUTES
@@ -105,7 +104,7 @@ class ViewPage:
             "cluster_id": self.cluster.row.pk,
             "has_limits": supports(self.cluster.situation.release, Feature.LIMITS),
             "links_decisions": Permission.VARIABLES_READ in self.actor.permissions
-            and release_refusal(self.cluster.situation.release, ROUTES["get_decision_result"].since, "") is None,
+            and is_at_least(self.cluster.situation.release, ROUTES["get_decision_result"].since),
             "has_erasures": supports(self.cluster.situation.release, Feature.ERASURES),
             "freshness": self.freshness,
             "gaps": HistoryGaps(self.freshness),

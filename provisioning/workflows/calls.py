@@ -26,7 +26,7 @@ from provisioning.workflows.contract import ViewRoute
 from provisioning.workflows.task_people import identify
 from tenants import tokens
 from tenants.actor import Actor
-from tenants.roles import Permission
+from tenants.roles import VIEW_SCOPES
 
 # A new token's statement also keeps the transaction from being idle for too long.
 _REUSE_SECONDS = 10
@@ -131,8 +131,10 @@ def send(
     if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
         return answer
     if response.status == HTTPStatus.FORBIDDEN:
-        # The callers have checked the route's own scopes. These depend on the content.
-        actor.require(Permission.WORKFLOWS_WRITE if route.id == "get_resource" else Permission.VARIABLES_READ)
+        # The callers have checked the route's own scopes. The view names a further one that the content needs.
+        for scope in VIEW_SCOPES:
+            if scope in str(response.content):
+                actor.require(scope)
     failure = _error_of(response, is_change=is_change)
     restart = _explain_restart(cluster, f"the view's endpoint responded with {response.status}")
     is_down = isinstance(failure, ViewUnreachable) and response.status != HTTPStatus.UNAUTHORIZED
