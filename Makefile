@@ -187,9 +187,11 @@ chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point,
 chaos-kills: setup-development
 	$(PYTEST) -n 2 --dist worksteal --every-kill --timeout 1800 tests/provisioning/test_kills.py $(ARGS)
 
-chaos-cases: setup-development
-	$(PYTEST) -m chaos tests/config/test_installation.py tests/provisioning/test_poison.py \
-		tests/provisioning/test_protocol_model.py $(ARGS)
+# Every test with the marker that no other target runs.
+chaos-cases: setup-faults setup-servers setup-browser
+	$(PYTEST) -n 2 -m "chaos and not kubernetes" \
+		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves releases samples) \
+		$(patsubst %,--ignore tests/provisioning/%.py,test_kills waves/test_crashes backends/test_local_replicated_engines) $(ARGS)
 
 chaos-nodes: setup-development
 	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/test_local_replicated_engines.py \

@@ -61,19 +61,23 @@ def plan_parts(suites: Sequence[Suite]) -> list[Part]:
 
 def run_parts(parts: Sequence[Part]) -> list[int]:
     """Run all parts at once, show their progress, and return their exit statuses."""
-    children, started = [], time.monotonic()
+    children, started, is_cut_short = [], time.monotonic(), True
     try:
         children += map(_start, parts)
         for child in children:
             while not _has_exited(child):
                 progress = ", ".join(f"{part.name} {_read_progress(part)}" for part in parts)
                 print(f"{time.monotonic() - started:5.0f} s  {progress}", flush=True)
+        is_cut_short = False
     finally:
         with ignore_interrupts():
             for child in children:
                 if child.poll() is None:
                     os.killpg(child.pid, signal.SIGINT)
             statuses = [child.wait() for child in children]
+            if is_cut_short:
+                for part in parts[: len(children)]:
+                    print(*_read_failures(part), sep="", end="", flush=True)
     return statuses
 
 
@@ -98,3 +102,8 @@ def _read_progress(part: Part) -> str:
     marks = "".join(re.findall(r"^([.FE]+)(?: +\[ *\d+%\])?$", part.log.read_text(errors="replace"), re.MULTILINE))
     failed = len(marks) - marks.count(".")
     return f"{marks.count('.')} passed" + (f" and {failed} FAILED" if failed else "")
+
+
+def _read_failures(part: Part) -> list[str]:
+    """An interrupted run has no summary, and CI keeps no logs."""
+    return re.findall(r"^(?:FAILED|ERROR) \S+\.py.*\n", part.log.read_text(errors="replace"), re.MULTILINE)

@@ -41,6 +41,22 @@ def test_the_summary_of_a_real_run(tmp_path, monkeypatch, source, counted, named
     assert named in "\n".join(describe_results(results))
 
 
+def test_an_interrupted_run_names_what_has_failed(tmp_path, monkeypatch, capsys):
+    def interrupt(child):
+        child.wait()
+        raise KeyboardInterrupt
+
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+    monkeypatch.setattr("tests.runner.parts._has_exited", interrupt)
+    (tmp_path / "test_it.py").write_text("def test_a(): assert 0\ndef test_b(): raise KeyboardInterrupt")
+
+    with pytest.raises(KeyboardInterrupt):
+        run_parts([Part("sample", [QUICK], PYTEST, tmp_path, tmp_path)])
+
+    assert capsys.readouterr().out.startswith("FAILED test_it.py::test_a")
+
+
 def test_the_summary_says_by_how_much_a_budget_is_missed():
     assert "4.0 minutes, within" in describe_time(240, 5)
     assert "1.5 OVER" in describe_time(390, 5)
