@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import pytest
 from allauth.usersessions.models import UserSession
 from django.db import connection
 from django.test.utils import CaptureQueriesContext
@@ -34,12 +35,13 @@ def test_a_page_resolves_its_actor_once_and_records_the_session_with_one_stateme
     assert UserSession.objects.values_list("ip", "user_agent").get() == ("192.0.2.7", "Other")
 
 
-def test_another_cluster_adds_no_statement_to_the_list(browser, alice, orders) -> None:
+@pytest.mark.parametrize("name", ["clusters", "organization_close"])
+def test_another_cluster_adds_no_statement(browser, alice, orders, name) -> None:
     session = browser(alice)
-    text_of(session, page("clusters"))
-    before = statements_of(session, page("clusters"))
+    text_of(session, page(name))
+    before = statements_of(session, page(name))
     services.create_cluster(actor=alice.actor, request=ClusterRequest("payments", "dev", REGION, "small", "stable"))
-    assert len(statements_of(session, page("clusters"))) == len(before)
+    assert len(statements_of(session, page(name))) == len(before)
 
 
 def test_the_pages_that_read_most_stay_within_the_limit(browser, alice, orders) -> None:

@@ -35,7 +35,7 @@ def get_subject(actor: Actor, kind: SubjectKind) -> Organization | User:
 @transaction.atomic
 def close(*, actor: Actor, kind: SubjectKind, typed_name: str = "", is_dry_run: bool = False) -> list[str]:
     """Open the undo window, and return what follows from it. A dry run needs no name, and changes nothing."""
-    run = ActionRun(_authorize(actor, kind), "", is_dry_run)
+    run = ActionRun(_authorize(actor, kind), "", is_dry_run, previews_clusters=False)
     subject = _lock(actor, kind)
     if not is_dry_run and typed_name.strip() != subject.name:
         raise InvalidRequest(f"This does not match. Type “{subject.name}” to close the {kind}.", field="typed_name")

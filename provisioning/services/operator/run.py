@@ -45,6 +45,8 @@ class ActionRun:
     actor: Actor
     reason: str
     is_dry_run: bool
+    # A cluster's preview takes dozens of statements, which a caller that shows only the notes can spare.
+    previews_clusters: bool = True
     effects: list[ClusterEffect] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
 
@@ -54,6 +56,8 @@ class ActionRun:
         """Call or preview a service that changes a cluster."""
         arguments |= {"actor": self.actor, "cluster_id": row.pk}
         if self.is_dry_run:
+            if not self.previews_clusters:
+                return
             found = preview(service, **arguments)
             effect = ClusterEffect(row, preview=replace(found, how_to_undo=how_to_undo or found.how_to_undo))
         else:
