@@ -21,7 +21,9 @@ def test_a_stream_whose_jobs_time_out_gets_only_trials_until_it_completes_one(tm
         assert {next(stream).processInstanceKey for _ in instances} == instances
 
         trial = next(stream)
-        assert len(node.waiting_instances()) >= 15
+        # Each partition has locked its jobs at another moment, so the trial may come before the other's are free.
+        freed = set()
+        node.wait_until(lambda: freed.update(node.waiting_instances()) or len(freed) >= 15)
 
         # Trials alone would take minutes for these.
         node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=trial.key))
