@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import gc
 import sys
 import time
 from contextlib import suppress
@@ -65,6 +66,8 @@ def _find_reason(error: Exception) -> Reason:
 
 def main() -> None:
     """Do one transfer."""
+    # Otherwise the exit searches all imported modules for garbage, several times.
+    gc.freeze()
     transfer = msgspec.json.decode(sys.stdin.buffer.read(), type=Transfer)
     try:
         _run(transfer)

@@ -5,7 +5,6 @@ A hanging store therefore blocks no client, and the node never loads the S3 libr
 
 from __future__ import annotations
 
-import asyncio
 import os
 import subprocess
 import sys
@@ -64,6 +63,8 @@ class Transfer(msgspec.Struct, frozen=True):
         Raises:
             TransferFailed: the transfer did not complete.
         """
+        import asyncio  # noqa: PLC0415 - the subprocess loads this module too
+
         with self._start() as process:
             assert process.stdin is not None
             assert process.stdout is not None
