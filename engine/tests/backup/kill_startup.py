@@ -1,4 +1,4 @@
-"""Kills a start at each of its changes to the folder, and starts again: `kill_startup.py RELEASE FOLDER OPTIONS...`.
+"""Kills a start at every Nth change to the folder, and starts again: `kill_startup.py RELEASE FOLDER N OPTIONS...`.
 
 Each time on a copy of the folder. It prints a line for each: how many instances the current data and each previous
 version have then.
@@ -40,7 +40,7 @@ def start(path, fatal_change):
 
     def run():
         sys.addaudithook(audit)
-        open_data(DataFolder(path), read_settings(["--data", str(path), *sys.argv[3:]]))
+        open_data(DataFolder(path), read_settings(["--data", str(path), *sys.argv[4:]]))
 
     process = get_context("fork").Process(target=run)
     process.start()
@@ -59,7 +59,8 @@ async def count_instances(path):
     return sum(replay.engine.state.started_by_hour.values())
 
 
-for change in count(1):
+stride = int(sys.argv[3])
+for change in count(stride, stride):
     copy = Path(shutil.copytree(sys.argv[2], f"{sys.argv[2]}-{change}"))
     first = start(copy, change)
     assert first in {0, -signal.SIGKILL}

@@ -4,6 +4,7 @@ import json
 import os
 import shutil
 import socket
+import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
@@ -12,7 +13,7 @@ import psutil
 import pytest
 from flowplane_engine.node.settings import read_settings
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.backup.store import SECRET_KEY, back_up, finish, progress, restart
+from tests.backup.store import SECRET_KEY, back_up, finish, progress, restart, with_limit
 from tests.cluster.client import Client
 from tests.dmn.build import DISCOUNT
 from tests.formats.recorded import DECIDING, decide
@@ -26,12 +27,13 @@ pytestmark = pytest.mark.faults
 def test_a_backup_under_load_has_all_that_was_acknowledged_before_it_and_no_gap(node, prefix, tmp_path):
     created = [node.create() for _ in range(20)]
     with ThreadPoolExecutor(1) as pool:
-        # Whether a record falls between the snapshot and the backup's end is up to the machine.
+        # The load grows until a record falls between the snapshot and the backup's end.
         for number in range(1, 20):
             before = len(created)
             outcome = pool.submit(back_up, node, number)
             while not outcome.done():
                 created.append(node.create())
+                time.sleep(0.02 / number**2)
             assert outcome.result() == "done"
             manifest = prefix.manifest(number)
             if manifest["position"] > manifest["snapshot_position"]:
@@ -45,11 +47,13 @@ def test_a_backup_under_load_has_all_that_was_acknowledged_before_it_and_no_gap(
         assert not copy.status()["keeps_previous"]
 
 
-def test_multipart_and_empty_backups_are_restored(prefix, tmp_path):
+def test_multipart_and_empty_backups_are_restored_and_never_overwritten(prefix, tmp_path):
     with NodeProcess(tmp_path / "data", *prefix.options) as node:
         assert back_up(node, 1) == "done"
         restart(node, *prefix.restoring(1))
         node.deploy()
+        before = prefix.manifest(1)
+        assert (back_up(node, 1), prefix.manifest(1)) == ("number_taken", before)
         texts = [os.urandom(1_000_000).hex() for _ in range(4)]
         for text in texts:
             node.create({"text": text})
@@ -60,7 +64,13 @@ def test_multipart_and_empty_backups_are_restored(prefix, tmp_path):
         assert [json.loads(job.variables)["text"] for job in node.take_jobs()] == texts
 
 
-def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_deleted(node, prefix, store):
+def read_usage(node):
+    """Return the timeline, its started instances, and how many of them it has inherited."""
+    usage = json.loads(node.request("/usage")[1])
+    return usage["epoch"], node.instances_started(), sum(count for _, count in usage["instances_inherited"])
+
+
+def test_a_restore_runs_once_and_can_be_rolled_back_with_its_usage_until_the_old_data_is_deleted(node, prefix, store):
     early = node.create()
     back_up(node)
     assert prefix.fetch(node, 1) == "done"
@@ -68,15 +78,22 @@ def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_d
 
     with store.frozen():
         restart(node, *prefix.restoring(1))
-        restored = node.create()
+        restored = {node.create(), node.create()}
         node.kill()
         node.start()
-        assert node.waiting_instances() == {early, restored}
+        assert (node.waiting_instances(), read_usage(node)) == ({early, *restored}, (1, 3, 1))
 
         restart(node, "--data-epoch", "0")
-        assert node.waiting_instances() == {early, late}
+        assert (node.waiting_instances(), read_usage(node)) == ({early, late}, (0, 2, 0))
 
         restart(node, *prefix.restoring(1))
+    assert read_usage(node) == (1, 3, 1)
+
+    # As an earlier release leaves it after a restore of its own.
+    (node.folder / "inherited_usage.json").write_text('{"epoch": 7, "counts": []}')
+    restart(node, *prefix.restoring(1))
+    assert json.loads(node.request("/usage")[1])["instances_inherited"] is None
+
     assert node.status()["keeps_previous"]
     assert node.request("/previous/delete", "POST")[0] == 200
     assert not node.status()["keeps_previous"]
@@ -86,82 +103,43 @@ def test_a_restore_runs_once_and_can_be_rolled_back_until_the_previous_data_is_d
     assert node.fail_to_start()[0] == 12
 
 
-def test_a_restore_leaves_the_outside_events_as_they_are(node, prefix):
-    back_up(node)
-    assert prefix.fetch(node, 1) == "done"
-    restart(node, "--view", "yes")
-    with ViewClient(node.port) as client:
+def test_a_restore_leaves_the_outside_events_as_they_are(prefix, tmp_path):
+    # A node counts every event as new if its view does not answer in time.
+    patient = with_limit("app.event_intake", "_FIRST_COUNT_SECONDS", 200)
+    with NodeProcess(tmp_path / "data", *prefix.options, program=patient) as node, ViewClient(node.port) as client:
+        node.deploy()
+        back_up(node)
+        assert prefix.fetch(node, 1) == "done"
+        restart(node, "--view", "yes")
         client.ask("overview")
         assert send(client, event(1)) == (1, 0)
+
         restart(node, *prefix.restoring(1), "--view", "yes")
-        # Until the view has started, a node counts every event as new.
-        client.ask("overview")
+
+        assert [it["id"] for it in client.ask("events")["items"]] == ["1"]
         assert send(client, event(1)) == (0, 1)
 
 
-def test_usage_names_its_timeline_and_what_that_has_inherited(node, prefix):
-    def read_usage():
-        usage = json.loads(node.request("/usage")[1])
-        return usage["epoch"], node.instances_started(), sum(count for _, count in usage["instances_inherited"])
+def test_restores_keep_instances_on_disk_and_the_format_of_decisions_and_reuse_no_key(prefix, tmp_path):
+    with NodeProcess(tmp_path / "data", *prefix.options, program=PAGING_ALL) as node:
+        node.deploy()
+        node.deploy(DISCOUNT, DECIDING)
+        backed_up, job_keys = {node.create() for _ in range(5)}, []
+        back_up(node)
+        for timeline in (1, 2):
+            later = node.create()
+            job_keys += [job.key for job in node.take_jobs() if job.processInstanceKey == later]
 
-    node.create()
-    back_up(node)
-    node.create()
+            restart(node, *prefix.restoring(1, timeline))
 
-    restart(node, *prefix.restoring(1))
-    node.create()
-    node.create()
-    node.kill()
-    node.start()
-    assert read_usage() == (1, 3, 1)
+            assert b"flowplane_engine_paged_items 5.0" in node.request("/metrics")[1]
+            assert node.waiting_instances() == backed_up
 
-    restart(node, "--data-epoch", "0")
-    assert read_usage() == (0, 2, 0)
-    restart(node, *prefix.restoring(1))
-    assert read_usage() == (1, 3, 1)
-
-    # As an earlier release leaves it after a restore of its own.
-    (node.folder / "inherited_usage.json").write_text('{"epoch": 7, "counts": []}')
-    restart(node, *prefix.restoring(1))
-    assert json.loads(node.request("/usage")[1])["instances_inherited"] is None
-
-
-def test_restored_decisions_keep_their_data_format(node, prefix):
-    node.deploy(DISCOUNT, DECIDING)
-    back_up(node)
-
-    restart(node, *prefix.restoring(1))
-
-    assert (decide(Client({0: node}), 100), node.status()["format"]) == (10, 3)
-
-
-def test_instances_on_disk_are_backed_up_and_restored(node, prefix):
-    node.stop()
-    node.start(*PAGING_ALL)
-    keys = {node.create() for _ in range(5)}
-    back_up(node)
-    node.create()
-    node.stop()
-
-    node.options = prefix.restoring(1)
-    node.start(*PAGING_ALL)
-
-    assert b"flowplane_engine_paged_items 5.0" in node.request("/metrics")[1]
-    assert node.waiting_instances() == keys
-
-
-def test_keys_issued_after_the_backup_are_not_reused(node, prefix):
-    back_up(node)
-    keys = []
-    for timeline in (1, 2):
-        node.create()
-        keys += [job.key for job in node.take_jobs()]
-        restart(node, *prefix.restoring(1, timeline))
-
-    assert node.create() > keys[1] > keys[0]
-    with pytest.raises(grpc.RpcError) as refusal:
-        node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=keys[0]))
-    assert refusal.value.code() == grpc.StatusCode.NOT_FOUND
+        assert node.create() > job_keys[1] > job_keys[0]
+        with pytest.raises(grpc.RpcError) as refusal:
+            node.gateway.CompleteJob(pb.CompleteJobRequest(jobKey=job_keys[0]))
+        assert refusal.value.code() == grpc.StatusCode.NOT_FOUND
+        assert (decide(Client({0: node}), 100), node.status()["format"]) == (10, 3)
 
 
 def test_a_restore_replaces_damaged_data_and_keeps_its_files(node, prefix):
@@ -180,21 +158,17 @@ def test_a_restore_replaces_damaged_data_and_keeps_its_files(node, prefix):
     assert (node.folder / "previous" / "1" / "format").read_bytes() == b"damaged"
 
 
-def test_a_damaged_origin_does_not_repeat_a_restore(node, prefix):
-    back_up(node)
-    restart(node, *prefix.restoring(1))
-    node.stop()
-    (node.folder / "origin.json").write_bytes(b"damaged")
-
-    assert node.fail_to_start()[0] == 6
-
-
-def test_require_data_does_not_restore_an_old_backup_onto_a_lost_volume(node, prefix):
+def test_a_restore_is_not_repeated_for_a_damaged_origin_or_with_require_data_for_a_lost_volume(node, prefix):
     back_up(node)
     restart(node, *prefix.restoring(1), "--require-data", "yes")
     node.stop()
-    shutil.rmtree(node.folder)
 
+    (node.folder / "origin.json").write_bytes(b"damaged")
+    node.options = prefix.restoring(1)
+    assert node.fail_to_start()[0] == 6
+
+    shutil.rmtree(node.folder)
+    node.options += "--require-data", "yes"
     for _ in range(2):
         status, line = node.fail_to_start()
         assert (status, "is empty" in line) == (6, True)
@@ -264,30 +238,20 @@ def wait_for_transfer(node):
     return found[0]
 
 
-def test_a_complete_backup_is_never_overwritten(node, prefix):
-    back_up(node)
-    before = prefix.manifest(1)
-    node.create()
-
-    assert back_up(node) == "number_taken"
-    assert prefix.manifest(1) == before
-
-
-def test_missing_unreachable_and_refusing_stores_have_distinct_reasons(node, prefix, monkeypatch):
-    restart(node)
-    assert back_up(node) == "no_store"
-    with socket.socket() as closed:
+def test_missing_unreachable_and_refusing_stores_have_distinct_reasons(prefix, tmp_path, monkeypatch):
+    with NodeProcess(tmp_path / "data") as node, socket.socket() as closed:
+        assert back_up(node) == "no_store"
         closed.bind(("127.0.0.1", 0))
         restart(node, *prefix.options, "--backup-endpoint", f"http://127.0.0.1:{closed.getsockname()[1]}")
         assert back_up(node) == "store_unreachable"
-    monkeypatch.setenv("FLOWPLANE_ENGINE_BACKUP_SECRET_KEY", "another-secret")
-    restart(node, *prefix.options)
-    assert back_up(node) == "store_refused"
+        monkeypatch.setenv("FLOWPLANE_ENGINE_BACKUP_SECRET_KEY", "another-secret")
+        restart(node, *prefix.options)
+        assert back_up(node) == "store_refused"
 
-    node.stop()
-    node.options = prefix.restoring(1)
-    assert node.fail_to_start()[0] == 10
-    assert "another-secret" not in node.errors
+        node.stop()
+        node.options = prefix.restoring(1)
+        assert node.fail_to_start()[0] == 10
+        assert "another-secret" not in node.errors
 
 
 def test_a_wrong_request_names_its_parameter(node):

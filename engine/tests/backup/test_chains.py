@@ -19,7 +19,7 @@ def restored_instances(prefix, number, folder):
         return copy.waiting_instances()
 
 
-def test_a_further_backup_uploads_only_what_is_new_even_after_a_restart(node, prefix, tmp_path):
+def test_a_backup_after_a_restart_uploads_only_what_is_new_and_must_agree_with_its_segments(node, prefix, tmp_path):
     first = node.create({"text": os.urandom(500_000).hex()})
     assert back_up(node, 1) == "done"
     second = node.create()
@@ -32,6 +32,13 @@ def test_a_further_backup_uploads_only_what_is_new_even_after_a_restart(node, pr
     for number in (1, 2):
         prefix.delete(f"1/{number}/manifest.json")
     assert restored_instances(prefix, 3, tmp_path) == {first, second}
+
+    node.stop()
+    node.options, manifest = prefix.restoring(3), prefix.manifest(3)
+    for change in (-1, 1):
+        prefix.write_manifest(3, manifest | {"position": manifest["position"] + change})
+        status, line = node.fail_to_start()
+        assert (status, "it is damaged" in line) == (11, True)
 
 
 def test_a_backup_does_not_build_on_a_damaged_or_missing_segment(node, prefix, tmp_path):
@@ -50,27 +57,21 @@ def test_a_backup_does_not_build_on_a_damaged_or_missing_segment(node, prefix, t
     assert restored_instances(prefix, 4, tmp_path) == created
 
 
-def test_a_manifest_that_disagrees_with_its_segments_is_not_restored(node, prefix):
+def test_a_truncated_log_and_other_records_at_the_same_positions_each_begin_a_new_chain(node, prefix, tmp_path):
     back_up(node, 1)
-    node.create()
-    back_up(node, 2)
-    manifest = prefix.manifest(2)
-    node.stop()
+    created = set()
+    for _ in range(3):
+        created.add(node.create())
+        node.request("/snapshot", "POST")
 
-    for change in (-1, 1):
-        prefix.write_manifest(2, manifest | {"position": manifest["position"] + change})
-        node.options = prefix.restoring(2)
-        status, line = node.fail_to_start()
-        assert (status, "it is damaged" in line) == (11, True)
+    assert back_up(node, 2) == "done"
 
+    assert chain_of(prefix, 2) != chain_of(prefix, 1)
+    assert restored_instances(prefix, 2, tmp_path) == created
 
-def test_other_records_at_the_same_positions_begin_a_new_chain(node, prefix, tmp_path):
-    back_up(node, 1)
-    node.create()
-    node.create()
-    back_up(node, 2)
     restart(node, *prefix.restoring(1))
-    created = {node.create() for _ in range(3)}
+    created = {node.create() for _ in range(4)}
+    assert None not in prefix.manifest(2)["archive"]["checksums"]
 
     assert back_up(node, 3) == "done"
 
@@ -96,16 +97,3 @@ def test_two_nodes_that_continue_one_chain_do_not_damage_each_others_backups(nod
     for number, name in ((2, "node"), (3, "twin")):
         with NodeProcess(tmp_path / f"copy-{number}", *prefix.restoring(number)) as copy:
             assert [name in job.variables for job in copy.take_jobs()] == [True]
-
-
-def test_a_backup_is_whole_although_the_log_was_truncated_since_the_last_one(node, prefix, tmp_path):
-    back_up(node, 1)
-    created = set()
-    for _ in range(3):
-        created.add(node.create())
-        node.request("/snapshot", "POST")
-
-    assert back_up(node, 2) == "done"
-
-    assert chain_of(prefix, 2) != chain_of(prefix, 1)
-    assert restored_instances(prefix, 2, tmp_path) == created

@@ -14,6 +14,7 @@ from tests.node.process import NodeProcess
 pytestmark = pytest.mark.faults
 
 
+@pytest.mark.chaos
 @pytest.mark.timeout(900)
 def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single_node(tmp_path, prefix):
     with Cluster(tmp_path, *prefix.options) as cluster:
@@ -30,11 +31,6 @@ def test_a_cluster_is_backed_up_under_load_and_restored_in_place_and_on_a_single
 
         with NodeProcess(tmp_path / "single", "--partitions", "3", *prefix.restoring(1)) as single:
             assert single.instances_started() == cluster.count_instances()
-        with NodeProcess(tmp_path / "other") as other:
-            other.stop()
-            other.options = prefix.restoring(1)
-            status, line = other.fail_to_start()
-            assert (status, "another number of partitions" in line) == (11, True)
 
         # A node that is added later needs no backup.
         prefix.delete("1/1/manifest.json")
@@ -62,6 +58,11 @@ def test_a_backup_never_has_a_clients_later_command_without_its_earlier_ones(tmp
         with NodeProcess(tmp_path / f"copy-{backup}", "--partitions", "3", *prefix.restoring(backup)) as copy:
             restored = {json.loads(job.variables)["number"] for job in copy.take_jobs()}
         assert restored == set(range(len(restored))) != set()
+    with NodeProcess(tmp_path / "other") as other:
+        other.stop()
+        other.options = prefix.restoring(1)
+        status, line = other.fail_to_start()
+        assert (status, "another number of partitions" in line) == (11, True)
 
 
 @pytest.mark.timeout(900)
@@ -70,7 +71,7 @@ def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_pa
         cluster.deploy()
         cluster.wait_until(prefix.points)
         created = [cluster.create() for _ in range(6)]
-        archiving = cluster.leaders()[1]
+        archiving = cluster.wait_until_healthy()[1]
         cluster.kill_machine(archiving)
         killed_ms = note_time().timestamp() * 1000
         created += [cluster.create() for _ in range(6)]
@@ -90,8 +91,13 @@ def test_a_cluster_goes_back_to_any_time_although_its_archiving_node_died(tmp_pa
         cluster.options = prefix.restoring_time(after_kill)
         cluster.start(0, 1, 2)
         # A call that was repeated because of the kill may have started a further instance.
-        waiting = cluster.nodes[0].waiting_instances()
+        waiting = cluster.wait_for_jobs("pay", created).keys() | {it.processInstanceKey for it in cluster.poll("pay")}
         assert (waiting >= set(created), waiting & set(later)) == (True, set())
+
+        # A node that is added later needs no backup.
+        for segment in prefix.segments():
+            prefix.delete(segment)
+        cluster.start(3)
 
 
 @pytest.mark.chaos

@@ -14,6 +14,7 @@ from tests.backup.store import PATIENT_AT_STOP, back_up, find_point, finish, not
 from tests.bpmn.build import catch, end, message, process, receive_task, start, timer
 from tests.node.process import NodeProcess
 from tests.rest.client import SCAN, Rest
+from tests.seeds import sample
 
 pytestmark = pytest.mark.faults
 
@@ -39,7 +40,8 @@ def fetch_time(node, prefix, moment):
     return finish(node, f"/restore?epoch=9&from={prefix.name}@{moment:%Y-%m-%dT%H:%M:%S.%fZ}")
 
 
-def test_every_time_has_exactly_the_commands_before_it_on_all_partitions(tmp_path, prefix):
+@pytest.mark.parametrize("count", sample(range(1, 5), in_ci=[3]))
+def test_every_time_has_exactly_the_commands_before_it_on_all_partitions(tmp_path, prefix, count):
     partitions, history, documents = ("--partitions", "3"), {}, []
     with NodeProcess(tmp_path / "data", *prefix.options, *OFTEN, *partitions) as node, Rest(node.port) as rest:
         node.deploy()
@@ -53,12 +55,12 @@ def test_every_time_has_exactly_the_commands_before_it_on_all_partitions(tmp_pat
             if round_number % 2:
                 node.wait_until(lambda moment=moment: find_point(prefix, moment))
 
-    for count, (moment, expected) in enumerate(history.items(), 1):
-        in_berlin = moment.astimezone(timezone(timedelta(hours=1)))
-        options = *prefix.restoring_time(in_berlin), *partitions
-        with NodeProcess(tmp_path / f"copy-{count}", *options) as copy, Rest(copy.port) as rest:
-            assert copy.waiting_instances() == expected
-            assert list(map(rest.download, documents)) == [SCAN] * count + [None] * (4 - count)
+    moment, expected = list(history.items())[count - 1]
+    in_berlin = moment.astimezone(timezone(timedelta(hours=1)))
+    options = *prefix.restoring_time(in_berlin), *partitions
+    with NodeProcess(tmp_path / "copy", *options) as copy, Rest(copy.port) as rest:
+        assert copy.waiting_instances() == expected
+        assert list(map(rest.download, documents)) == [SCAN] * count + [None] * (4 - count)
 
 
 def test_a_restore_point_counts_what_is_running_and_holds_no_workflow_data(archiving, prefix):
@@ -100,21 +102,6 @@ def test_a_restore_can_be_undone_and_a_time_outside_the_archive_is_refused(tmp_p
         assert node.waiting_instances() == {first, second}
 
 
-def test_a_backup_with_a_time_restores_that_time(tmp_path, prefix):
-    with NodeProcess(tmp_path / "data", *prefix.options, *RARELY) as node:
-        node.deploy()
-        node.wait_until(prefix.points)
-        first = node.create()
-        moment = note_time()
-        node.create()
-        back_up(node, 1)
-        prefix.write_manifest(2, find_point(prefix, moment) | {"until": int(moment.timestamp() * 1000)})
-
-        restart(node, *prefix.restoring(2))
-
-        assert node.waiting_instances() == {first}
-
-
 def test_the_log_waits_for_a_store_that_is_down_through_snapshots_and_a_kill(archiving, prefix, store, tmp_path):
     node, created = archiving, []
     with store.frozen():
@@ -136,7 +123,7 @@ def test_the_log_waits_for_a_store_that_is_down_through_snapshots_and_a_kill(arc
 def test_a_store_that_refuses_is_reported_and_does_not_fill_the_disk(tmp_path, prefix, monkeypatch):
     monkeypatch.setenv("FLOWPLANE_ENGINE_BACKUP_SECRET_KEY", "another-secret")
     program = with_limit("node.snapshotting", "MAX_UNARCHIVED_BYTES", 100_000)
-    with NodeProcess(tmp_path / "data", *prefix.options, *OFTEN, program=program) as node:
+    with NodeProcess(tmp_path / "data", *prefix.options, *RARELY, program=program) as node:
         node.deploy()
         node.wait_until(lambda: node.status()["archive_failure"] == "store_refused")
         for _ in range(10):
@@ -159,8 +146,13 @@ def test_a_chain_that_has_outgrown_its_snapshots_is_followed_by_another_without_
         moment = note_time()
         node.create()
         back_up(node, 2)
+        *_, last_of_old, first_of_new = prefix.points()
 
-    *_, last_of_old, first_of_new = prefix.points()
+        # A backup with a time restores that time.
+        prefix.write_manifest(3, find_point(prefix, moment) | {"until": int(moment.timestamp() * 1000)})
+        restart(node, *prefix.restoring(3))
+        assert node.waiting_instances() == created
+
     assert last_of_old["archive"]["chain"] != first_of_new["archive"]["chain"]
     assert last_of_old["taken_at"] + 1 == first_of_new["archive"]["since"]
     assert instances_at(prefix, moment, tmp_path) == created

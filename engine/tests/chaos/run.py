@@ -111,13 +111,14 @@ def main():
     parser.add_argument("faults", nargs="*", help='these come first; "all" means each kind once')
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--kills", type=int, default=0)
+    parser.add_argument("--pause", type=float, default=0.1, help="the seconds between each client's calls")
     parser.add_argument("--pods", type=json.loads, help="a cluster on the testbed: the arguments of `Pods`, as JSON")
     parser.add_argument("--view", action="store_true", help="also check events, settings, deliveries and a restore")
     arguments = parser.parse_args()
     folder, violations = arguments.folder, []
     check = check_engine_and_view if arguments.view else check_engine
     with Pods(folder, **arguments.pods) if arguments.pods else Machines(folder, checks_view=arguments.view) as cluster:
-        workload = Workload(cluster, arguments.seed)
+        workload = Workload(cluster, arguments.seed, arguments.pause)
         try:
             violations.extend(check(cluster, workload, arguments, random.Random(arguments.seed)))
         finally:

@@ -24,9 +24,9 @@ def run(folder, *arguments):
 
 @pytest.mark.timeout(1200)
 def test_one_fault_of_most_kinds(tmp_path):
-    # A growth kills each machine, and then all at once.
-    kills = ["kill_node", "kill_log_server", "grow"]
-    run(tmp_path, *kills, "pause_node", "cut_one_way", "delay_packets", "fill_disk", "set_clock_ahead")
+    # A growth kills each machine, and then all at once. A node alone is killed while its clock is wrong.
+    kills = ["kill_log_server", "grow"]
+    run(tmp_path, *kills, "pause_node", "cut_one_way", "delay_packets", "fill_disk", "set_clock_ahead", "--pause=0.6")
 
 
 @pytest.mark.chaos

@@ -34,7 +34,6 @@ ORDER = process(
 _PADDING = "x" * 4000
 _DAY_MS = 24 * 3_600_000
 _CALL_SECONDS = 6
-_PAUSE_SECONDS = 0.1
 _OUTCOMES = {
     grpc.StatusCode.RESOURCE_EXHAUSTED: Outcome.REFUSED,
     grpc.StatusCode.NOT_FOUND: Outcome.DONE_BEFORE,
@@ -47,9 +46,10 @@ _OUTCOMES = {
 class Workload:
     """Any other status than those above ends the run."""
 
-    def __init__(self, cluster, seed):
+    def __init__(self, cluster, seed, pause_seconds):
         self.history = History()
         self._cluster = cluster
+        self._pause_seconds = pause_seconds
         self._random = random.Random(seed)
         # These outlast the nodes, as a client's channels do.
         self._channels = [node.connect() for node in cluster.nodes.values()]
@@ -73,7 +73,7 @@ class Workload:
             while not is_over.wait(pause):
                 work()
 
-        clients = [(work, _PAUSE_SECONDS) for work in (self._start, self._pay, self._pay, self._note)] * 2
+        clients = [(work, self._pause_seconds) for work in (self._start, self._pay, self._pay, self._note)] * 2
         clients += more_clients
         with ThreadPoolExecutor(len(clients)) as pool:
             self._clients = [pool.submit(repeat, *client) for client in clients]

@@ -29,6 +29,7 @@ class Load:
         self._clients = []
         # Callers slow down for the workers, or a busy machine would take minutes to finish the orders.
         self._room = threading.Semaphore(10)
+        self._is_awaited = threading.Event()
         cluster.deploy(ORDER)
 
     @contextmanager
@@ -51,7 +52,9 @@ class Load:
     def advance(self, orders=6):
         """Wait until this many more orders are paid. A client that has failed ends the test."""
         enough = len(self.completions) + orders
+        self._is_awaited.set()
         self._cluster.wait_until(lambda: len(self.completions) >= enough or any(it.done() for it in self._clients))
+        self._is_awaited.clear()
         for client in self._clients:
             if client.done():
                 client.result()
@@ -67,9 +70,11 @@ class Load:
         key = self._cluster.create(make_variables)
         self.created[orders[-1]] = key
         time.sleep(self._pause)
+        # While a test waits for a node, orders take CPU time from that node.
+        self._is_awaited.wait(5 * self._pause)
 
     def _pay(self):
-        for job in self._cluster.poll("pay", limit=2, wait_ms=200, timeout_ms=3000):
+        for job in self._cluster.poll("pay", limit=2, wait_ms=500, timeout_ms=3000):
             order = json.loads(job.variables)["order"]
             self._cluster.publish("confirmed", order, {"confirmed": order}, message_id=order)
             self.completions[job.processInstanceKey] += self._cluster.complete(job)

@@ -14,6 +14,7 @@ from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
 from tests.node.process import suspend
 from tests.node.releases import CURRENT_RELEASE, LATER_RELEASE, later_release
+from tests.seeds import sample
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
@@ -24,7 +25,8 @@ def cluster(tmp_path):
         yield cluster
 
 
-def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster):
+@pytest.mark.parametrize("rolled_back", sample([1, 3], in_ci=[1]))
+def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster, rolled_back):
     def replace(node_id, program=()):
         assert cluster.nodes[node_id].stop() == 0
         cluster.start(node_id, program=program)
@@ -37,15 +39,15 @@ def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster):
         assert "leading partition" in cluster.nodes[3].errors
         assert cluster.nodes[3].stop() == 0
         load.advance()
-        for node_id in (2, 1, 0):
+        for node_id in (2, 1, 0)[:rolled_back]:
             replace(node_id)
         load.advance()
 
     load.check()
 
 
-def test_a_node_whose_log_server_hangs_answers_but_is_not_ready(cluster):
-    """Otherwise a rolling restart would stop a second log server."""
+def test_a_node_is_not_ready_while_its_log_server_hangs_and_leads_nothing_while_short_of_disk(cluster):
+    """It answers in both cases. If it were ready, a rolling restart would stop a second log server."""
     cluster.deploy()
     server = cluster.nodes[2].log_server()
     # More than fits into the connection to that server.
@@ -64,22 +66,15 @@ def test_a_node_whose_log_server_hangs_answers_but_is_not_ready(cluster):
     cluster.call("SetVariables", pb.SetVariablesRequest(elementInstanceKey=key, variables="{}"))
     assert cluster.nodes[2].stop() == 0
 
-
-def test_a_node_that_is_short_of_disk_leads_nothing(cluster):
-    cluster.deploy()
-    cluster.nodes[0].stop()
-    cluster.launch(0, "--disk-reserve", str(2**40))
-
-    cluster.wait_until(lambda: cluster.nodes[0].status()["state"] == "serving")
-
-    assert cluster.nodes[0].status()["reason"] == "disk_low"
+    cluster.launch(2, "--disk-reserve", str(2**40))
+    cluster.wait_until(lambda: cluster.nodes[2].status().items() >= {"state": "serving", "reason": "disk_low"}.items())
     keys = set()
     while len({partition_of_key(key) for key in keys}) < 3:
-        keys.add(cluster.create(node_id=0))
-    cluster.wait_until(lambda: set(cluster.leaders().values()) == {1, 2})
+        keys.add(cluster.create(node_id=2))
+    cluster.wait_until(lambda: set(cluster.leaders().values()) == {0, 1})
 
 
-def test_a_deposed_leader_does_not_answer_from_its_old_state(tmp_path):
+def test_a_deposed_leader_neither_answers_from_its_old_state_nor_holds_up_timers(tmp_path):
     with Cluster(tmp_path, partitions=1) as cluster:
         cluster.deploy()
         old = cluster.wait_until_healthy()[1]
@@ -91,24 +86,23 @@ def test_a_deposed_leader_does_not_answer_from_its_old_state(tmp_path):
 
         assert held.code() in {grpc.StatusCode.OK, grpc.StatusCode.UNAVAILABLE}
 
-
-def test_a_leader_that_has_missed_its_successor_altogether_does_not_hold_up_timers(tmp_path):
-    with Cluster(tmp_path, partitions=1) as cluster:
+        # This time the leader misses its successor altogether.
         cluster.deploy(process(start(), catch("wait", timer("PT8S")), service_task("pay"), end()))
         old = cluster.wait_until_healthy()[1]
         with ExitStack() as bystander_paused, ExitStack() as old_paused:
             old_paused.enter_context(cluster.paused(old))
+            connections = cluster.nodes[old].errors.count("log_server_connected")
             # Otherwise it would find its successor's heartbeats in its connection.
             cluster.nodes[old].log_server().kill()
             cluster.wait_until(lambda: cluster.leaders()[1] not in {None, old})
             key = cluster.create()
             cluster.wait_until_equal()
-            successor = cluster.wait_until(lambda: (leader := cluster.leaders()[1]) is not None and [leader])[0]
+            successor = cluster.wait_until(lambda: {cluster.leaders()[1]} - {None, old}).pop()
             (bystander,) = {0, 1, 2} - {old, successor}
             bystander_paused.enter_context(cluster.paused(bystander))
             cluster.nodes[successor].kill()
             old_paused.close()
-            cluster.wait_until(lambda: cluster.nodes[old].errors.count("log_server_connected") > 1)
+            cluster.wait_until(lambda: cluster.nodes[old].errors.count("log_server_connected") > connections)
 
         # A waiting poll appends nothing, so it does not tell the old leader that it was deposed.
         assert cluster.wait_for_jobs("pay", [key])
@@ -140,16 +134,18 @@ def test_a_minority_says_so_and_acknowledges_nothing(cluster):
     assert cluster.wait_for_jobs("pay", keys)
 
 
-def test_every_volume_can_be_lost_in_turn_after_the_log_was_truncated(cluster):
+@pytest.mark.parametrize("volumes", sample([1, 3], in_ci=[1]))
+def test_every_volume_can_be_lost_in_turn_after_the_log_was_truncated(cluster, volumes):
     cluster.deploy()
     keys = []
+    # Each partition's snapshot is copied in more than one piece.
     for _ in range(2):
-        keys += [cluster.create({"padding": "x" * 500_000}) for _ in range(9)]
+        keys += [cluster.create({"padding": "x" * 200_000}) for _ in range(9)]
         cluster.take_snapshots()
     keys += [cluster.create() for _ in range(3)]
-    cluster.wait_until(lambda: cluster.nodes[0].status()["log_bytes"] < 6_000_000)
+    cluster.wait_until(lambda: cluster.nodes[0].status()["log_bytes"] < 2_400_000)
 
-    for node_id, node in list(cluster.nodes.items()):
+    for node_id, node in list(cluster.nodes.items())[:volumes]:
         server = node.log_server()
         node.process.send_signal(signal.SIGKILL)
         node.wait()

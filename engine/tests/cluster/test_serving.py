@@ -54,6 +54,10 @@ def create_everywhere(cluster, name):
     return keys
 
 
+def test_a_new_cluster_has_the_oldest_format_that_it_can(cluster):
+    assert {node.status()["format"] for node in cluster.nodes.values()} == {2}
+
+
 def test_every_node_passes_on_a_deployments_warnings(cluster):
     file = process(start(), service_task("tell", "io.camunda:slack:1"), process_id="warned")
     for node_id in range(3):

@@ -64,14 +64,6 @@ def test_a_single_node_of_format_1_opens_and_stays_in_that_format(tmp_path):
         assert (node.folder / "format").read_text() == "1\n"
 
 
-@pytest.mark.product
-def test_a_cluster_of_format_2_opens(tmp_path):
-    unpack(2, tmp_path)
-
-    with Cluster(tmp_path) as cluster:
-        assert_orders_finish(cluster)
-
-
 def test_a_single_node_of_format_3_opens(tmp_path):
     unpack(3, tmp_path)
 
@@ -103,8 +95,11 @@ def test_a_single_node_of_format_5_opens(tmp_path):
 
 
 @pytest.mark.product
-def test_the_first_decision_raises_the_format_on_every_node(tmp_path):
+def test_a_cluster_of_format_2_opens_and_its_first_decision_raises_the_format_on_every_node(tmp_path):
+    unpack(2, tmp_path)
+
     with Cluster(tmp_path) as cluster:
+        assert_orders_finish(cluster)
         assert {node.status()["format"] for node in cluster.nodes.values()} == {2}
 
         cluster.deploy(DISCOUNT, DECIDING)
