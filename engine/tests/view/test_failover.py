@@ -11,6 +11,7 @@ from tests.node.process import ONE_TASK
 from tests.rest.client import SCAN
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
+from tests.view.manual_work import assert_task_is_kept, hand_over_task
 from tests.view.receiver import Receiver
 from tests.view.settings import (
     OPTIONS,
@@ -88,6 +89,7 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     unsent = finish_order(client)
     send(client, event("new"))
     documents.append(client.upload(SCAN))
+    handed_over = hand_over_task(client)
     past, files = read_past(client), read_files(cluster.nodes[first])
     waiting = change(client, "POST", "repairs", action={"type": "cancel"}, instances=[*range(2**52, 2**52 + 5000)])[
         "id"
@@ -104,6 +106,7 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
 
     assert read_past(client) == past
     assert read_files(cluster.nodes[wait_for_views(cluster)]) == files
+    assert_task_is_kept(client, *handed_over)
     wait_until(lambda: client.ask(f"repairs/{repair}")["state"] == "done")
     assert client.ask(f"instances/{key}")["state"] == "canceled"
     assert client.get(f"batch-operations/{waiting}")["state"] == "SUSPENDED"
@@ -125,6 +128,9 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     assert read_past(client) == past
     assert list(map(client.download, documents)) == [SCAN, SCAN]
     assert not client.ask(f"instances/{old}")["is_partial"]
+    assert_task_is_kept(client, *handed_over)
+    change(client, "POST", f"tasks/{handed_over[1]}/completion")
+    assert client.ask(f"instances/{handed_over[0]}")["state"] == "completed"
 
     (standby,) = (cluster.nodes[it] for it in cluster.running.keys() - {wait_for_views(cluster)})
     copies = standby.errors.count("view_copied")
