@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import gc
+
 from django.apps import AppConfig
 from django.conf import settings
 from django.db.models.signals import post_migrate, pre_migrate
@@ -17,6 +19,9 @@ class ConfigurationConfig(AppConfig):
 
     def ready(self) -> None:
         """Check the settings, have `migrate` check the server, and begin to send traces."""
+        # What is loaded by now lives as long as the process, so no collection needs to scan it.
+        gc.freeze()
+        gc.set_threshold(10_000)
         pre_migrate.connect(postgres_version.refuse_old_server)
         post_migrate.connect(postgres_version.add_missing_constraints)
         startup.check_engine_image()
