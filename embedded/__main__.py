@@ -46,12 +46,14 @@ def _dispatch(options: argparse.Namespace) -> int:
     if options.action == "run" and not options.start_servers:
         return _run(options.role, options.command)
     # Every product process starts through `run`, which should not pay for these imports.
-    from embedded import backups, demo, machine  # noqa: PLC0415
+    from embedded import backups, machine  # noqa: PLC0415
 
     home, ports = locate(), chosen_ports()
     if options.action == "run":
         return machine.run_with_servers(home, ports, options.role, strip_separator(options.command))
     if options.action == "demo":
+        from embedded import demo  # noqa: PLC0415 - only it needs the HTTP client and the terminal
+
         return demo.run(home, ports, once=options.once)
     if options.action == "backup":
         print(backups.back_up(home, ports, options.to))

@@ -16,7 +16,7 @@ from embedded.home import prepare, require_marker
 from embedded.machine import database_up, prepare_machine, wait_for_web
 from embedded.processes import run
 from embedded.setup import CHECKOUT
-from embedded.supervision import PRODUCT
+from embedded.supervision import PRODUCT, SKIP_CHECKS
 from provisioning.backends.local.layout import create_region
 from provisioning.domain.catalogue import DEFAULT_REGION
 
@@ -42,7 +42,7 @@ def back_up(home: Home, ports: ServerPorts, to: Path) -> str:
     recipient = keyring.ensure_backup_identity(home)
     arguments = ["--to", str(to.absolute()), "--recipient", recipient]
     with database_up(machine):
-        output = machine.manage("owner", "installation_backup", *arguments, purpose="The backup")
+        output = machine.manage("owner", "installation_backup", *arguments, SKIP_CHECKS, purpose="The backup")
     warning = f"Only the key {key} opens it, and `{hints.PURGE}` deletes that key."
     return f"{output.strip()}\n{warning}{advice}"
 
@@ -65,7 +65,7 @@ def restore(home: Home, ports: ServerPorts, source: Path, identity: Path | None)
     machine = prepare_machine(home, ports)
     with database_up(machine) as supervisor, _product_stopped(machine, supervisor):
         database.provide_roles(home, machine.binaries)
-        output = machine.manage("owner", "installation_restore", *arguments, purpose="The restore")
+        output = machine.manage("owner", "installation_restore", *arguments, SKIP_CHECKS, purpose="The restore")
     if is_fresh:
         # `bootstrap` creates a region's folder only together with its row, and the row came from the backup.
         create_region(home.region / DEFAULT_REGION.slug)

@@ -30,7 +30,6 @@ from embedded.setup import CHECKOUT
 from embedded.supervision import (
     DATA_SERVERS,
     PRODUCT,
-    SKIP_CHECKS,
     Supervisor,
     programs,
     require_free_ports,
@@ -51,6 +50,12 @@ DEMO_STOP_SECONDS = 150.0
 _DELETING = " deleting"
 # How Django prints an error that a command reports on purpose.
 _COMMAND_ERROR = re.compile(r"^CommandError: (.+)", re.MULTILINE | re.DOTALL)
+# One process for both commands: Django's start takes longer than their usual work.
+_SET_UP = """
+from django.core.management import call_command
+call_command("migrate", interactive=False, verbosity=0)
+call_command("bootstrap")
+"""
 
 
 @dataclass(frozen=True)
@@ -126,13 +131,9 @@ def running(
             start_data_servers(machine, supervisor, programs(machine.home, machine.binaries, machine.ports))
         with announce("Migrate the database"):
             database.provide_roles(machine.home, machine.binaries)
-            machine.manage("owner", "migrate", "--no-input", "--verbosity", "0", SKIP_CHECKS)
-            # These two need the tables but not the catalogue, so they can start while `bootstrap` runs.
-            supervisor.spawn(("web", "worker"))
-            machine.manage("system", "bootstrap", SKIP_CHECKS)
+            machine.manage("owner", "shell", "--no-imports", "--command", _SET_UP, purpose="Migrating the database")
         with announce("Start web, worker, clock and watch"):
-            supervisor.spawn(("clock", "watch"))
-            supervisor.wait_until_running(PRODUCT)
+            supervisor.start(PRODUCT)
             wait_for_web(machine.ports)
         yield supervisor
     finally:
