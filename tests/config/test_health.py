@@ -19,6 +19,7 @@ from pytest_django.fixtures import Settings
 
 from config.monitoring import health
 from config.recovery import backup, restore
+from config.web.observability import REQUEST_SECONDS
 from provisioning import services, workqueue
 from provisioning.backends.base import FoundCluster
 from provisioning.domain.enums import ConditionStatus, ConditionType
@@ -47,6 +48,12 @@ def nothing_due() -> None:
     """Ensure that no existing row is due."""
     Cluster.objects.update(due_at=None)
     OutgoingMail.objects.update(due_at=None)
+
+
+@pytest.fixture(autouse=True)
+def no_earlier_requests() -> None:
+    """Forget the thousands of series that other files leave in this process. Each scrape would print them."""
+    REQUEST_SECONDS.clear()
 
 
 def test_healthz_does_not_use_the_database(client: WebClient) -> None:
@@ -130,6 +137,7 @@ def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
     conditions = [{"type": ConditionType.AVAILABLE.value, "status": ConditionStatus.TRUE.value}]
     Cluster.objects.filter(pk=cluster.pk).update(conditions=conditions, due_at=Now() - timedelta(seconds=30))
     keep_survey()
+    client.get("/api/v1/clusters")
     with CaptureQueriesContext(connection) as queries:
         response = client.get("/metrics")
     text = response.content.decode()
@@ -145,8 +153,13 @@ def test_metrics_count_rows(client: WebClient, cluster: Cluster) -> None:
 
 def sample(client: WebClient, name: str) -> float | None:
     """Return a metric's value, or None if it has no sample."""
-    lines = client.get("/metrics").content.decode().splitlines()
-    return next((float(line.rpartition(" ")[2]) for line in lines if line.startswith(f"{name} ")), None)
+    return samples(client, name)[0]
+
+
+def samples(client: WebClient, *names: str) -> tuple[float | None, ...]:
+    """Return several values from one scrape."""
+    values = dict(line.rsplit(" ", 1) for line in client.get("/metrics").content.decode().splitlines())
+    return tuple(float(values[name]) if name in values else None for name in names)
 
 
 def test_backup_metrics_contain_no_ids(client: WebClient, cluster: Cluster) -> None:
@@ -179,7 +192,7 @@ def test_recent_backup_of_one_cluster_does_not_hide_overdue_clusters(
     busy = cluster
     daily = services.create_cluster(actor=alice.actor, request=cluster_request(name="daily")).cluster
     hourly = services.create_cluster(actor=charlie.actor, request=cluster_request(name="hourly")).cluster
-    assert (sample(client, OVERDUE), sample(client, WORST)) == (0, 0)
+    assert samples(client, OVERDUE, WORST) == (0, 0)
     set_schedule(busy, every_hours=1, created_hours_ago=100)
     set_schedule(daily, every_hours=24, created_hours_ago=100)
     set_schedule(hourly, every_hours=1, created_hours_ago=100)
@@ -188,12 +201,10 @@ def test_recent_backup_of_one_cluster_does_not_hide_overdue_clusters(
     make_backup(hourly, finished_at=Now() - timedelta(hours=3))
     make_backup(hourly, state="failed", finished_at=Now() - timedelta(minutes=5))
     make_backup(hourly, state="removing", finished_at=Now() - timedelta(minutes=5))
-    assert sample(client, OVERDUE) == 1
-    assert sample(client, WORST) == pytest.approx(3 * 3600, abs=60)
+    assert samples(client, OVERDUE, WORST) == (1, pytest.approx(3 * 3600, abs=60))
 
     Backup.objects.filter(cluster=daily).update(finished_at=Now() - timedelta(hours=49))
-    assert sample(client, OVERDUE) == 2
-    assert sample(client, WORST) == pytest.approx(49 * 3600, abs=60)
+    assert samples(client, OVERDUE, WORST) == (2, pytest.approx(49 * 3600, abs=60))
 
 
 @pytest.mark.parametrize(
@@ -211,8 +222,7 @@ def test_cluster_without_backups_counts_from_its_creation(
     client: WebClient, cluster: Cluster, fields: dict[str, Any], count: int
 ) -> None:
     set_schedule(cluster, **fields)
-    assert sample(client, OVERDUE) == count
-    assert sample(client, WORST) == pytest.approx(count * 100 * 3600, abs=60)
+    assert samples(client, OVERDUE, WORST) == (count, pytest.approx(count * 100 * 3600, abs=60))
 
 
 def test_metrics_report_the_age_of_the_installation_backup(client: WebClient) -> None:
@@ -235,12 +245,12 @@ def test_metrics_report_what_waits_for_an_operator(client: WebClient, cluster: C
         "flowplane_leftovers_waiting",
         "flowplane_clusters_missing",
     )
-    before = [sample(client, name) for name in names]
+    before = samples(client, *names)
     stale_database.mark_stale()
     orphans.record_found(cluster.region, [FoundCluster(uuid4())])
     Cluster.objects.filter(pk=cluster.pk).update(was_healthy=True, created_at=Now() - timedelta(days=1))
     orphans.record_missing(cluster.region, [])
-    after = [sample(client, name) for name in names]
+    after = samples(client, *names)
     assert [then is not None and now is not None and now > then for then, now in zip(before, after, strict=True)] == [
         True, True, True, True,
     ]  # fmt: skip
