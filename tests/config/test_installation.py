@@ -21,6 +21,7 @@ import pytest
 from cryptography.fernet import Fernet
 from psycopg import sql
 from pyrage import x25519
+from pytest_django.plugin import DjangoDbBlocker
 
 from config import archive
 from config.recovery.database_server import PROCESSES
@@ -28,6 +29,7 @@ from embedded import certificates, keyring
 from embedded.setup import CHECKOUT
 from embedded.supervision import SKIP_CHECKS
 from engine.tests.seeds import sample
+from tests.config.in_process import run_command
 from tests.config.postgres import provide_newer_programs
 from tests.e2e.canaries import encodings_of
 from tools.bench.seed_installation import fill
@@ -71,8 +73,8 @@ class Installation:
         }
 
     def start(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> subprocess.Popen[str]:
-        """Start a management command. tests/embedded/test_backups.py runs backup and restore with Django's checks."""
-        flags = [SKIP_CHECKS] if arguments[0] in ("installation_backup", "installation_restore", "migrate") else []
+        """Start a management command. tests/command/test_wheel.py runs a backup with Django's checks."""
+        flags = [] if arguments[0] == "shell" else [SKIP_CHECKS]
         return subprocess.Popen(
             [sys.executable, "manage.py", *map(str, arguments), *flags],
             cwd=CHECKOUT,
@@ -83,7 +85,11 @@ class Installation:
         )
 
     def run(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> CommandResult:
-        """Run a management command to completion."""
+        """Run a management command in this process."""
+        return CommandResult(*run_command(list(map(str, arguments)), self.environment(role, **overrides)))
+
+    def run_process(self, *arguments: str | Path, role: str = "owner", **overrides: str) -> CommandResult:
+        """Run a management command to completion, in a process of its own."""
         with self.start(*arguments, role=role, **overrides) as process:
             output = process.communicate()[0]
         assert "Traceback" not in output, output
@@ -177,7 +183,7 @@ class Installation:
 
 
 @pytest.fixture(scope="module")
-def installation() -> Iterator[Installation]:
+def installation(django_db_blocker: DjangoDbBlocker) -> Iterator[Installation]:
     """Yield the installation that this module's tests share. Each test must leave it unchanged."""
     bench = Testbench()
     try:
@@ -185,7 +191,8 @@ def installation() -> Iterator[Installation]:
         installation = Installation(bench)
         with installation.connect("flowplane_owner") as connection:
             fill(connection, CLUSTERS)
-        yield installation
+        with django_db_blocker.unblock():
+            yield installation
     finally:
         bench.stop()
 
@@ -209,7 +216,7 @@ def unchanged_database(installation: Installation) -> Iterator[dict[str, tuple[i
 def reset_database(installation: Installation, saved: Path) -> Iterator[None]:
     """Reset the database from a copy after the test, and drop all other databases."""
     with installation.connect(database="postgres") as connection:
-        connection.execute("CREATE DATABASE kept TEMPLATE flowplane OWNER flowplane_owner")
+        connection.execute("CREATE DATABASE kept TEMPLATE flowplane OWNER flowplane_owner STRATEGY FILE_COPY")
     acl = installation.query("SELECT datacl FROM pg_database WHERE datname = 'flowplane'")
     yield
     installation.drop("flowplane")
@@ -369,8 +376,9 @@ def test_no_secret_is_on_a_command_line_and_only_the_password_in_an_environment(
     environment = installation.environment()
     master = f"{Path(environment['FLOWPLANE_MASTER_KEYS_FILE']).read_text()},{key}"
     path = installation.new_path()
+    arguments = ("installation_backup", "--to", path, "--recipient", installation.recipient, SKIP_CHECKS)
     with subprocess.Popen(
-        [sys.executable, "manage.py", "installation_backup", "--to", path, "--recipient", installation.recipient],
+        [sys.executable, "manage.py", *arguments],
         cwd=CHECKOUT,
         env={
             **{name: text for name, text in environment.items() if name != "FLOWPLANE_MASTER_KEYS_FILE"},
@@ -443,7 +451,7 @@ def test_missing_ca_key_is_reported(installation: Installation) -> None:
 
 def test_full_disk_is_reported_and_leaves_no_file(installation: Installation) -> None:
     path = installation.new_path()
-    arguments = (sys.executable, "manage.py", "installation_backup", "--to", str(path))
+    arguments = (sys.executable, "manage.py", "installation_backup", "--to", str(path), SKIP_CHECKS)
     result = subprocess.run(
         ["sh", "-c", 'ulimit -f 200; exec "$@"', "sh", *arguments, "--recipient", installation.recipient],
         cwd=CHECKOUT,
@@ -475,7 +483,7 @@ def test_restore_recovers_rows_schema_and_grants_and_marks_them_stale(
         connection.execute("GRANT DELETE ON tenants_auditevent TO flowplane_app")
     damaged = installation.checksums()
 
-    result = installation.run(*installation.restore_arguments(saved))
+    result = installation.run_process(*installation.restore_arguments(saved))
     assert result.status == 0, result.output
     assert "nothing is deleted in any region" in result.output
     assert "“Installations” at /operator/" in result.output
@@ -536,10 +544,10 @@ def test_the_product_and_tenant_isolation_work_on_a_restored_database(
         "from django.contrib.auth.models import Group;"
         "tokens._private_key(SigningKey.objects.get().kid); Group.objects.create(name='next'); print('opened')"
     )
-    result = installation.run("shell", "--no-imports", "--command", script, role="owner")
+    result = installation.run_process("shell", "--no-imports", "--command", script, role="owner")
     assert "opened" in result.output
     assert installation.run("migrate", "--check").status == 0
-    assert installation.run("bootstrap", role="system").status == 0
+    assert installation.run_process("bootstrap", role="system").status == 0
 
 
 @pytest.mark.parametrize("name", ["fresh", "absent"])
@@ -560,7 +568,7 @@ def test_a_database_without_data_is_replaced_and_not_kept(
 
 def test_an_older_schema_is_migrated_forward(installation: Installation, reset_database: None) -> None:
     with installation.connect(database="postgres") as connection:
-        connection.execute("CREATE DATABASE older TEMPLATE flowplane OWNER flowplane_owner")
+        connection.execute("CREATE DATABASE older TEMPLATE flowplane OWNER flowplane_owner STRATEGY FILE_COPY")
     url = f"postgresql://flowplane_owner@/older?host={installation.bench.home.postgres}"
     assert installation.run("migrate", "mfa", "0001", DATABASE_URL=url).status == 0
     path = installation.back_up(DATABASE_URL=url)
@@ -719,6 +727,7 @@ def test_failed_ca_write_is_reported_and_a_second_restore_fixes_it(
     restored = "SELECT count(*) FROM tenants_auditevent WHERE action = 'installation.restored'"
     assert installation.query(restored) == [(1,)]
     (tmp_path / "absent").mkdir()
+    time.sleep(1)  # a replaced database is named after the second of its restore
     result = installation.run(*installation.restore_arguments(saved), **files)
     assert result.status == 0, result.output
     assert sorted(path.name for path in (tmp_path / "absent").iterdir()) == ["ca.key", "ca.pem"]
@@ -825,7 +834,7 @@ with database_server() as server, server.new_database():
         cursor.execute("CREATE TABLE numbers AS SELECT generate_series(1, 300000) AS n")
     autovacuum = "SELECT 1 FROM pg_stat_activity WHERE datname = %s AND usename IS NULL"
     while not server.connection.execute(autovacuum, [server.new_name]).fetchone():
-        time.sleep(0.02)
+        time.sleep(0.1)
 print("gone")
 """
 
@@ -866,19 +875,13 @@ def test_new_database_is_dropped_after_an_interrupt_breaks_the_connection(
 
 
 def test_error_in_after_restore_aborts_the_restore(
-    installation: Installation, saved: Path, unchanged_database: Any
+    installation: Installation, saved: Path, unchanged_database: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    script = (
-        "import django; django.setup()\n"
-        "from pathlib import Path\n"
-        "from config.recovery import restore\n"
-        "from config.archive import InstallationBackupError\n"
-        "def reject(connection, manifest): raise InstallationBackupError('Rejected.')\n"
-        "restore.after_restore = reject\n"
-        f"restore.restore(Path({str(saved)!r}), Path({str(installation.identity)!r}))\n"
-    )
-    result = installation.run_script(script)
-    assert "config.archive.layout.InstallationBackupError: Rejected." in result.stderr
+    def reject(*_: object) -> None:
+        raise archive.InstallationBackupError("Rejected.")
+
+    monkeypatch.setattr("config.recovery.restore.after_restore", reject)
+    assert installation.run(*installation.restore_arguments(saved)) == CommandResult(1, "CommandError: Rejected.\n")
 
 
 # --- Killed commands ---
@@ -975,6 +978,7 @@ def test_a_killed_restore_leaves_the_old_database_or_the_new_one(
     assert installation.run("migrate", "--check").status == 0
 
     # A database left by the killed restore does not block the next one.
+    time.sleep(1 if is_new else 0)  # a replaced database is named after the second of its restore
     result = installation.run(*installation.restore_arguments(saved))
     assert result.status == 0, result.output
     assert "flowplane_restoring" not in installation.databases()
