@@ -10,6 +10,7 @@ import socket
 import subprocess
 import sys
 import time
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 from uuid import uuid4
@@ -40,8 +41,9 @@ class Laptop:
     folder: Path
     variables: dict[str, str] = field(default_factory=dict)
 
-    def command(self, *arguments: str) -> subprocess.Popen[str]:
-        return subprocess.Popen(
+    @contextmanager
+    def command(self, *arguments: str) -> Iterator[subprocess.Popen[str]]:
+        with subprocess.Popen(
             [sys.executable, "-m", "embedded", *arguments],
             cwd=CHECKOUT,
             env={**base_environment(), **self.variables},
@@ -49,7 +51,11 @@ class Laptop:
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
             text=True,
-        )
+        ) as process:
+            try:
+                yield process
+            finally:
+                process.terminate()  # a failed test would otherwise wait for a serving demo
 
     def finish(self, *arguments: str) -> tuple[int, str]:
         with self.command(*arguments) as running:
@@ -83,12 +89,6 @@ def laptop(folder: Path) -> Iterator[Laptop]:
     assert laptop.remaining_processes() == []
 
 
-@pytest.fixture
-def migrated(laptop: Laptop) -> None:
-    """Save the time of the migrations. The demo finds a database without its login, as after a restore."""
-    copy_migrated_database(locate(laptop.variables))
-
-
 def enter_operator_site(laptop: Laptop, output: str) -> None:
     """Do what the demo has printed."""
     command = re.search(r".* operator create .*", output)[0].split()
@@ -114,7 +114,7 @@ def test_demo_runs_from_sign_up_to_fulfilled_orders(laptop: Laptop) -> None:
     assert laptop.remaining_processes() == []
 
 
-@pytest.mark.product
+@pytest.mark.chaos
 def test_demo_migrates_a_new_database_and_a_second_run_reuses_the_engine(laptop: Laptop) -> None:
     before = modes_of_parents(laptop.folder / "home")
 
@@ -138,24 +138,65 @@ def test_demo_migrates_a_new_database_and_a_second_run_reuses_the_engine(laptop:
     assert not (laptop.folder / "home").exists()
 
 
-@pytest.mark.product
-@pytest.mark.usefixtures("migrated")
-def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Laptop) -> None:
+def read_login(laptop: Laptop) -> dict[str, str]:
+    return json.loads((laptop.folder / "home/secrets/demo.json").read_text())
+
+
+def interrupt_the_first_demo(laptop: Laptop) -> None:
+    with laptop.command("demo", "--once") as demo:
+        read_until(demo, "Create an organization")
+        time.sleep(0.3)  # while the engine is being created
+        demo.send_signal(signal.SIGTERM)
+        demo.communicate()
+    assert demo.returncode == 130
+    assert laptop.remaining_processes() == []
+
+
+def refuse_a_second_demo_and_kill_the_first(laptop: Laptop) -> None:
     with laptop.command("demo") as demo:
-        enter_operator_site(laptop, read_until(demo, "Serving until"))
-        login = json.loads((laptop.folder / "home/secrets/demo.json").read_text())
+        journey = read_until(demo, "Serving until")
+        status, output = laptop.finish("demo", "--once")
+        supervisors = [process for process in processes() if "supervisord" in str(process.command)]
+        own_supervisors = [process for process in supervisors if str(laptop.folder) in str(process.command)]
+        for pid in (demo.pid, *(process.pid for process in own_supervisors)):
+            os.kill(pid, signal.SIGKILL)
+        demo.communicate()
+    assert "Sign up" not in journey
+    assert status == 1
+    assert output.startswith("Another `make demo` is using")
+    assert laptop.remaining_processes() != []
+    status, output = laptop.finish("down")
+    assert status == 0, output
+    assert laptop.remaining_processes() == []
+    assert (laptop.folder / "home").exists()
+
+
+def suspend_the_cluster_and_stop(laptop: Laptop) -> None:
+    login = read_login(laptop)
+    with laptop.command("demo") as demo:
+        journey = read_until(demo, "Serving until")
+        enter_operator_site(laptop, journey)
         visitor = UserClient(f"http://localhost:{laptop.variables['FLOWPLANE_WEB_PORT']}")
         visitor.submit("/accounts/login/", login=login["email"], password=login["password"])
         visitor.request("PATCH", f"/clusters/{login['cluster_id']}", {"name": "mine"})
         suspended = visitor.request("POST", f"/clusters/{login['cluster_id']}/suspend")
-        demo.terminate()
+        status, output = laptop.finish("down")
         demo.communicate()
+    assert "Wait for the engine to restart" in journey
+    assert "Sign up" not in journey
     assert suspended.status_code == 202
+    assert status == 0, output
+    assert f"Stopped all processes of {laptop.folder / 'home'}. Its state is kept." in output
+    assert demo.returncode == 0
+    assert laptop.remaining_processes() == []
+
+
+def resume_beside_a_former_engine(laptop: Laptop) -> None:
     folder = next(laptop.folder.glob("home/*/local/engines")) / str(uuid4())
     folder.mkdir()
     (folder / "card.json").write_text('{"release": "8.5.8"}')
 
-    cluster_folder = folder.with_name(login["cluster_id"])
+    cluster_folder = folder.with_name(read_login(laptop)["cluster_id"])
     with (
         subprocess.Popen(["cat"], cwd=folder, stdin=subprocess.PIPE) as former,
         subprocess.Popen(
@@ -172,45 +213,21 @@ def test_demo_resumes_its_cluster_and_leaves_a_former_engine_running(laptop: Lap
 
 
 @pytest.mark.product
-@pytest.mark.usefixtures("migrated")
-def test_interrupted_demo_leaves_no_process_and_the_next_one_resumes(laptop: Laptop) -> None:
-    with laptop.command("demo", "--once") as demo:
-        read_until(demo, "Create an organization")
-        time.sleep(0.3)  # while the engine is being created
-        demo.send_signal(signal.SIGTERM)
-        demo.communicate()
-    assert demo.returncode == 130
-    assert laptop.remaining_processes() == []
+def test_each_demo_resumes_after_an_interrupt_a_kill_or_a_stop(laptop: Laptop) -> None:
+    """A start is expensive, so each demo shows both how it resumes and one way to end."""
+    before = modes_of_parents(laptop.folder / "home")
+    copy_migrated_database(locate(laptop.variables))
+    interrupt_the_first_demo(laptop)
+    refuse_a_second_demo_and_kill_the_first(laptop)
+    login = read_login(laptop)
+    suspend_the_cluster_and_stop(laptop)
+    resume_beside_a_former_engine(laptop)
+    assert read_login(laptop) == login
+    assert modes_of_parents(laptop.folder / "home") == before
 
-    with laptop.command("demo") as demo:
-        journey = read_until(demo, "Serving until")
-        status, output = laptop.finish("down")
-        demo.communicate()
-    assert "Sign up" not in journey
+    status, output = laptop.finish("down", "--purge")
     assert status == 0, output
-    assert f"Stopped all processes of {laptop.folder / 'home'}. Its state is kept." in output
-    assert demo.returncode == 0
-    assert laptop.remaining_processes() == []
-
-
-@pytest.mark.product
-@pytest.mark.usefixtures("migrated")
-def test_a_second_demo_is_refused_and_a_killed_one_is_taken_down(laptop: Laptop) -> None:
-    with laptop.command("demo") as demo:
-        read_until(demo, "Start web, worker, clock and watch")
-        status, output = laptop.finish("demo", "--once")
-        assert status == 1
-        assert output.startswith("Another `make demo` is using")
-        supervisors = [process for process in processes() if "supervisord" in str(process.command)]
-        own_supervisors = [process for process in supervisors if str(laptop.folder) in str(process.command)]
-        for pid in (demo.pid, *(process.pid for process in own_supervisors)):
-            os.kill(pid, signal.SIGKILL)
-        demo.communicate()
-    assert laptop.remaining_processes() != []
-    status, output = laptop.finish("down")
-    assert status == 0, output
-    assert laptop.remaining_processes() == []
-    assert (laptop.folder / "home").exists()
+    assert not (laptop.folder / "home").exists()
 
 
 @pytest.mark.product
