@@ -99,11 +99,12 @@ def installation(folder: Path, wheel: Path) -> Installation:
     venv = folder / "my programs" / "venv"
     venv.parent.mkdir(mode=0o700)
     python = venv / "bin" / "python"
-    run([sys.executable, "-m", "venv", venv], purpose="Creating the environment")
+    run([sys.executable, "-m", "venv", "--without-pip", venv], purpose="Creating the environment")
     # The lock is quicker than resolving, and repeatable. pip then checks that it satisfies the wheel's dependencies.
     locked = ["--no-deps", "--require-hashes", "--requirement", CHECKOUT / "requirements" / "embedded.txt"]
     run([sys.executable, "-m", "uv", "pip", "install", "--python", python, *locked], purpose="Installing the lock")
-    run([python, "-m", "pip", "install", "--no-index", wheel], purpose="Installing the wheel", cwd=folder)
+    pip = [sys.executable, "-m", "pip", "--python", python]
+    run([*pip, "install", "--no-index", "--no-compile", wheel], purpose="Installing the wheel", cwd=folder)
     working_directory = folder / "another project"
     working_directory.mkdir()
     for name in (*PACKAGES, "manage", "yaml"):
@@ -158,6 +159,7 @@ def test_wheel_has_only_the_front_end_files_that_pages_use_and_their_licences(wh
     }
 
 
+@pytest.mark.chaos
 def test_a_git_url_gives_the_same_wheel(wheel: Path, tmp_path: Path) -> None:
     repository = tmp_path / "repository"
     for name in source_files():
@@ -188,6 +190,7 @@ def test_exported_units_start_this_installation(installation: Installation) -> N
 
 
 def test_demo_fulfils_orders_and_names_no_make_target(demo_output: str, installation: Installation) -> None:
+    assert "Sign up" in demo_output
     assert "orders fulfilled" in demo_output
     marker = Path(installation.variables["FLOWPLANE_HOME"], ".flowplane-home")
     assert "`flowplane demo stop --purge`" in marker.read_text()

@@ -17,9 +17,10 @@ from config.archive import parse_public_keys, write
 from embedded import keyring
 from embedded.environment import base_environment, chosen_settings
 from embedded.home import Home, locate, prepare
-from embedded.machine import lock_home, prepare_machine, running, take_down
+from embedded.machine import database_up, lock_home, prepare_machine, running, take_down
 from embedded.setup import CHECKOUT
 from embedded.supervision import PRODUCT
+from engine.tests.seeds import sample
 from tests.config.archives import exhaust, make_manifest
 from tools.scratch import free_ports
 from tools.testbench import copy_migrated_database
@@ -99,8 +100,10 @@ def engine(home: Home) -> Iterator[subprocess.Popen[bytes]]:
         process.kill()
 
 
+# tests/released also starts the product on a state directory that a restore has created.
+@pytest.mark.parametrize("starts_product", sample([False, True], in_ci=[False]))
 def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_directory(
-    laptop: Laptop, folder: Path
+    laptop: Laptop, folder: Path, starts_product: bool
 ) -> None:
     archive, identity = folder / "one.age", folder / "identity"
     copy_migrated_database(laptop.home)
@@ -163,7 +166,7 @@ def test_backup_and_restore_when_running_when_stopped_and_into_a_new_state_direc
     # The data behind the old store key was lost with the state directory.
     assert keyring.secret_file(laptop.home, "backup_s3_secret_key").read_text() != store_key
     assert laptop.home.certificate.read_text() == authority
-    with laptop.running_demo():  # the store, web, clock and watch start on it
+    with laptop.running_demo() if starts_product else database_up(prepare_machine(laptop.home, laptop.ports)):
         assert laptop.organizations() == ["Kept"]
 
 
