@@ -213,6 +213,7 @@ def resume_beside_a_former_engine(laptop: Laptop) -> None:
 
 
 @pytest.mark.product
+@pytest.mark.timeout(1800)
 def test_each_demo_resumes_after_an_interrupt_a_kill_or_a_stop(laptop: Laptop) -> None:
     """A start is expensive, so each demo shows both how it resumes and one way to end."""
     before = modes_of_parents(laptop.folder / "home")
