@@ -99,12 +99,15 @@ def installation(folder: Path, wheel: Path) -> Installation:
     venv = folder / "my programs" / "venv"
     venv.parent.mkdir(mode=0o700)
     python = venv / "bin" / "python"
-    run([sys.executable, "-m", "venv", "--without-pip", venv], purpose="Creating the environment")
+    run([sys.executable, "-m", "venv", venv], purpose="Creating the environment")
     # The lock is quicker than resolving, and repeatable. pip then checks that it satisfies the wheel's dependencies.
     locked = ["--no-deps", "--require-hashes", "--requirement", CHECKOUT / "requirements" / "embedded.txt"]
     run([sys.executable, "-m", "uv", "pip", "install", "--python", python, *locked], purpose="Installing the lock")
-    pip = [sys.executable, "-m", "pip", "--python", python]
-    run([*pip, "install", "--no-index", "--no-compile", wheel], purpose="Installing the wheel", cwd=folder)
+    run(
+        [python, "-m", "pip", "install", "--no-index", "--no-compile", wheel],
+        purpose="Installing the wheel",
+        cwd=folder,
+    )
     working_directory = folder / "another project"
     working_directory.mkdir()
     for name in (*PACKAGES, "manage", "yaml"):
