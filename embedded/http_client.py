@@ -109,7 +109,9 @@ def is_served(address: str, ca_file: Path) -> bool:
         return False
 
 
-def wait_for(probe: Callable[[], _Result | None], *, seconds: float, what: str) -> _Result:
+def wait_for(
+    probe: Callable[[], _Result | None], *, seconds: float, what: str, min_pause: float = MIN_PAUSE_SECONDS
+) -> _Result:
     """Call `probe` until it returns a value other than None, and return that value.
 
     Raises:
@@ -119,13 +121,13 @@ def wait_for(probe: Callable[[], _Result | None], *, seconds: float, what: str) 
     while (result := probe()) is None:
         if time.monotonic() - started > seconds:
             raise SetupError(f"{what} did not arrive within {seconds:.0f} s.")
-        pause(started)
+        pause(started, min_pause)
     return result
 
 
-def pause(waiting_since: float) -> None:
+def pause(waiting_since: float, min_seconds: float = MIN_PAUSE_SECONDS) -> None:
     """Sleep for a tenth of the time waited so far, so short waits end promptly and long ones poll rarely."""
-    time.sleep(min(max((time.monotonic() - waiting_since) / 10, MIN_PAUSE_SECONDS), MAX_PAUSE_SECONDS))
+    time.sleep(max(min((time.monotonic() - waiting_since) / 10, MAX_PAUSE_SECONDS), min_seconds))
 
 
 def _require(response: requests.Response, is_ok: bool) -> None:

@@ -16,6 +16,14 @@ FIRST = (
     "tests/provisioning/test_kills.py",
     "tests/provisioning/backends/test_contract.py",
     "tests/released/",
+    # These start their own stacks. Later, the worker's shared stack would idle beside them.
+    "tests/e2e/test_moves.py",
+    "tests/e2e/test_stale_database.py",
+    "tests/e2e/test_database_clock.py",
+    # A worker stops its shared stack when it leaves the package, so the package must stay together.
+    "tests/e2e/test_console_pages.py",
+    "tests/e2e/test_no_workflow_state.py",
+    "tests/e2e/test_view_journey.py",
     "tests/e2e/",
     "tests/embedded/test_backups.py",
     "tests/architecture/",

@@ -22,6 +22,8 @@ from tests.e2e.stack import Stack
 
 # A location's name and its bytes.
 Chunk = tuple[str, bytes]
+# Most canaries begin alike, so one pass over a large file rules them all out.
+BEGINNING_BYTES = 5
 
 
 def encodings_of(text: str) -> set[bytes]:
@@ -38,12 +40,16 @@ def encodings_of(text: str) -> set[bytes]:
 def find_canaries(canaries: Mapping[str, str], chunks: Iterator[Chunk]) -> list[str]:
     """Return a description of each canary found, with its location."""
     encodings = {name: encodings_of(text) for name, text in canaries.items()}
-    return [
-        f"the {name} in {location}"
-        for location, content in chunks
-        for name, variants in encodings.items()
-        if any(variant in content for variant in variants)
-    ]
+    beginnings = {variant[:BEGINNING_BYTES] for variants in encodings.values() for variant in variants}
+    found = []
+    for location, content in chunks:
+        present = tuple(beginning for beginning in beginnings if beginning in content)
+        found += [
+            f"the {name} in {location}"
+            for name, variants in encodings.items()
+            if present and any(variant.startswith(present) and variant in content for variant in variants)
+        ]
+    return found
 
 
 def postgres_dump(stack: Stack) -> Iterator[Chunk]:

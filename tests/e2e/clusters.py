@@ -16,7 +16,7 @@ from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.record import find_running
 from provisioning.services import store_cleanup
-from tests.e2e.stack import TIMEOUT_SECONDS
+from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.tokens import EngineClient
 
@@ -119,7 +119,7 @@ def await_cleanup(stack, is_done):
             return None
 
     run_periodic_tasks(stack)
-    wait_for(probe, seconds=120, what="The cleanup of the store")
+    wait_for(probe, seconds=120, what="The cleanup of the store", min_pause=POLL_SECONDS)
 
 
 @contextmanager

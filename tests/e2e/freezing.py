@@ -92,5 +92,5 @@ def poll_until(check: Callable[[], Found | None]) -> Found:
     deadline = time.monotonic() + 60
     while (result := check()) is None:
         assert time.monotonic() < deadline, "timed out"
-        time.sleep(SLOW_SECONDS / 50)
+        time.sleep(SLOW_SECONDS / 10)
     return result

@@ -21,6 +21,16 @@ _RUN_AXE = """async () => {
   const { violations } = await axe.run({ runOnly: tags, resultTypes: ["violations"], preload: false });
   return violations.flatMap((rule) => rule.nodes.map((node) => `${rule.id} at ${node.target}`));
 }"""
+# A refresh would replace what axe is measuring. Only frequent polls are dropped, whose next turn comes soon.
+_HOLD_POLLS = """() => {
+  const isFrequent = (it) => /every ([1-9]|10)s/.test(it.getAttribute("hx-trigger"));
+  const pollers = [...document.querySelectorAll("[hx-trigger]")].filter(isFrequent);
+  const drop = (event) => pollers.includes(event.target) && !event.detail.triggeringEvent && event.preventDefault();
+  document.addEventListener("htmx:confirm", drop);
+  window.releasePolls = () => document.removeEventListener("htmx:confirm", drop);
+}"""
+# A form's frame has no origin.
+_ALLOW_FRAMES = "axe.configure({ allowedOrigins: ['<unsafe_all_origins>'] })"
 _ID = re.compile(r"(?<=/invitations/).+|(?<=/manual/).+|(?<=/confirm-email/).+|[0-9a-f-]{36}|(?<=/)\d+(?=/|$)")
 
 
@@ -43,17 +53,18 @@ class PageChecker:
         page.wait_for_load_state()
         kind = kind_of(page.url)
         self.checked.add(kind)
-        # The content security policy would refuse a script element.
+        page.evaluate(_HOLD_POLLS)
         for frame in page.frames:
-            frame.evaluate(AXE.read_text())
-            # A form's frame has no origin.
-            frame.evaluate("axe.configure({ allowedOrigins: ['<unsafe_all_origins>'] })")
+            if frame.evaluate("!window.axe"):
+                # The content security policy would refuse a script element.
+                frame.evaluate(f"{AXE.read_text()};\n{_ALLOW_FRAMES}")
         for size, scheme in ((WIDE_SCREEN, None), (PHONE, "dark"), (DESKTOP, "light")):
             found = ["it scrolls sideways"] if self.user.overflow(size) > 0 else []
             if scheme:
                 page.emulate_media(color_scheme=scheme)
                 found += page.evaluate(_RUN_AXE)
             self.findings += [f"{kind} at {size[0]} px: {finding}" for finding in found]
+        page.evaluate("releasePolls()")
 
     def crawl(self, *paths: str, follows: Callable[[str], bool] = lambda _link: True) -> None:
         """Follow the links from these pages, and check one page of each kind that has not been checked yet."""

@@ -96,12 +96,13 @@ def add_security_key(ada, checker):
 
 
 def check_former_engine_pages(ada, checker, stack, cluster_id):
-    for is_running, button in ((True, "stop-former"), (True, "new-engine"), (False, "delete-former")):
+    for is_running, buttons in ((True, ("stop-former", "new-engine")), (False, ("delete-former",))):
         with on_former_engine(stack, cluster_id, is_running):
             ada.open(f"/clusters/{cluster_id}")
             checker.check()
-            ada.page.locator(f"a#act-{button}").click()
-            checker.check()
+            for path in [ada.page.locator(f"a#act-{button}:visible").get_attribute("href") for button in buttons]:
+                ada.open(path)
+                checker.check()
 
 
 @contextmanager

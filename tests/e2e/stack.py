@@ -10,7 +10,7 @@ import subprocess
 import sys
 import time
 from base64 import b32decode
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -35,6 +35,8 @@ from tools.testbench import copy_migrated_database
 
 # Generous even on a busy machine.
 TIMEOUT_SECONDS = 300.0
+# For waits of seconds, in which each request takes CPU time from the work that it waits for.
+POLL_SECONDS = 0.75
 
 
 class Customer(UserClient):
@@ -47,10 +49,10 @@ class Customer(UserClient):
         assert self.submit("/accounts/reauthenticate/", password=self.password)
         path = "/accounts/2fa/totp/activate/"
 
-        def activate() -> bool:  # a code may expire on its way
+        def activate() -> bool | None:  # a code may expire on its way
             (secret,) = set(re.findall(r'value="([A-Z2-7]{32})"', self.page(path)))
             code = TOTP(b32decode(secret), 6, SHA1(), 30).generate(time.time()).decode()
-            return "Incorrect code" not in self.press(path, code=code)
+            return "Incorrect code" not in self.press(path, code=code) or None
 
         wait_for(activate, seconds=60, what="The authenticator app's activation")
 
@@ -101,6 +103,10 @@ class Customer(UserClient):
         response: dict[str, Any] = self.api("POST", "/clusters", body)
         return response
 
+    def delete_cluster(self, cluster_id: str) -> None:
+        """Purge a cluster, which would otherwise run for as long as the shared stack."""
+        self.wait_for_operation(self.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
+
     def wait_for_phase(self, cluster_id: str, phase: str, *, seconds: float = TIMEOUT_SECONDS) -> dict[str, Any]:
         """Wait for a cluster's phase and return the cluster."""
 
@@ -108,7 +114,7 @@ class Customer(UserClient):
             cluster: dict[str, Any] = self.api("GET", f"/clusters/{cluster_id}")
             return cluster if cluster["phase"] == phase else None
 
-        return wait_for(check, seconds=seconds, what=f"The phase {phase}")
+        return wait_for(check, seconds=seconds, what=f"The phase {phase}", min_pause=POLL_SECONDS)
 
     def wait_for_operation(self, operation: Mapping[str, Any], *, seconds: float = TIMEOUT_SECONDS) -> dict[str, Any]:
         """Wait for an operation to finish and return it."""
@@ -119,7 +125,7 @@ class Customer(UserClient):
             return latest if latest["state"] not in ("pending", "running") else None
 
         try:
-            return wait_for(check, seconds=seconds, what="The operation's end")
+            return wait_for(check, seconds=seconds, what="The operation's end", min_pause=POLL_SECONDS)
         except SetupError as error:
             raise SetupError(f"{error} It waits for: {latest['waits_for']} {latest['error'] or ''}") from error
 
@@ -152,6 +158,12 @@ class Stack:
         assert user.submit(link)
         assert user.submit("/accounts/login/", login=email, password=password)
         user.api("POST", "/organizations", {"name": f"Org {uuid4().hex[:6]}"})
+        return user
+
+    def customer_with(self, cookies: Iterable[Mapping[str, Any]]) -> Customer:
+        """Return the user who is signed in to the browser that has these cookies."""
+        user = Customer(self.public_url)
+        user._session.cookies.update({cookie["name"]: cookie["value"] for cookie in cookies})
         return user
 
     def operator(self) -> Customer:
@@ -216,9 +228,10 @@ class Stack:
         for entry in Path("/proc").glob("[0-9]*"):
             with contextlib.suppress(OSError):
                 cmdline = (entry / "cmdline").read_bytes()
-                is_engine = b"flowplane_engine" in cmdline and b"flowplane_engine.view" not in cmdline
+                if b"flowplane_engine" not in cmdline or b"flowplane_engine.view" in cmdline:
+                    continue
                 folder = str((entry / "cwd").readlink())
-                if is_engine and folder.startswith(str(self.home.region)) and cluster_id in folder:
+                if folder.startswith(str(self.home.region)) and cluster_id in folder:
                     pids.append(int(entry.name))
         return pids
 

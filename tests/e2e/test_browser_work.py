@@ -31,11 +31,13 @@ def ada(stack):
 
 
 @pytest.fixture(scope="module")
-def cluster_id(ada):
+def cluster_id(stack, ada):
     ada.preview_cluster("shop")
     cluster_id = ada.create_cluster()
     ada.wait_for_phase("healthy")
-    return cluster_id
+    yield cluster_id
+    ada.page.goto("about:blank")
+    stack.customer_with(ada.page.context.cookies()).delete_cluster(cluster_id)
 
 
 @pytest.fixture

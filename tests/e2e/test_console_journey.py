@@ -29,6 +29,7 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         ada.confirm()
         checker.check()
         ada.create_organization("Harbour Coffee")
+        owner = stack.customer_with(context.cookies())
         checker.check()
         ada.preview_cluster("orders")
         checker.check()
@@ -62,6 +63,7 @@ def test_from_sign_up_to_the_environment_file(stack: Stack) -> None:
         ada.page.evaluate("document.body.style.color = 'gray'")
         checker.check()
         assert any("color-contrast" in finding for finding in checker.findings), "axe must be able to find a fault"
+    owner.delete_cluster(cluster_id)
 
 
 def assert_first_load_is_light(newcomer: BrowserUser) -> None:

@@ -18,7 +18,7 @@ from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from provisioning.reconciler.periodic import MAX_NOTIFICATIONS
 from tests.e2e.freezing import worker_frozen_mid_reconcile
-from tests.e2e.stack import Customer, Stack
+from tests.e2e.stack import POLL_SECONDS, Customer, Stack
 
 pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -214,7 +214,9 @@ def test_workers_without_a_connection_lose_no_change_and_neither_crash_nor_spin(
             outage = "database unavailable"
             wait_for(lambda: logs.lines("watch", outage) or None, seconds=60, what="The watch's log line")
             wait_for(lambda: logs.lines("worker", outage) or None, seconds=60, what="The worker's log line")
-            wait_for(lambda: is_lease_expired(stack, new), seconds=60, what="The end of the lease")
+            wait_for(
+                lambda: is_lease_expired(stack, new), seconds=60, what="The end of the lease", min_pause=POLL_SECONDS
+            )
 
             # Expect one line per outage, message and periodic task. The clock process ticks once a second, and all less
             # frequent tasks together log less than one line a second.
@@ -264,7 +266,7 @@ def test_killing_the_database_loses_no_accepted_change(
             return response.json() if response.ok and response.json()["state"] == "succeeded" else None
         return None
 
-    wait_for(succeeded, seconds=240, what="The resumption's end")
+    wait_for(succeeded, seconds=240, what="The resumption's end", min_pause=POLL_SECONDS)
     customer.wait_for_phase(cluster["id"], "healthy")
 
 

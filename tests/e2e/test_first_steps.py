@@ -26,6 +26,7 @@ def test_from_sign_up_to_the_first_connection_and_a_colleague(stack, tmp_path) -
         ada.read_mail()
         ada.confirm()
         ada.create_organization("Harbour Coffee")
+        owner = stack.customer_with(context.cookies())
         ada.preview_cluster("tills")
         cluster_id = ada.submit_cluster()
         expect(page.locator("#first-connection")).to_contain_text("No connection yet")
@@ -53,6 +54,7 @@ def test_from_sign_up_to_the_first_connection_and_a_colleague(stack, tmp_path) -
         expect(page.locator(f"#cluster-{cluster_id}")).to_be_visible()
         assert ada.errors == []
         assert checker.findings == []
+    owner.delete_cluster(cluster_id)
 
 
 def assert_each_tab_shows_its_sample(page) -> None:

@@ -19,7 +19,7 @@ import pytest
 from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from tests.e2e.engine import is_accepted, is_refused, wait_until_accepted
-from tests.e2e.stack import Customer, Stack, is_alive, restarted_manually
+from tests.e2e.stack import Customer, Stack, is_alive
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
@@ -135,23 +135,6 @@ def test_engines_outlive_the_control_plane_and_are_not_restarted(
     customer.wait_for_phase(cluster["id"], "healthy")
     time.sleep(2)
     assert stack.engines(cluster["id"]) == [engine]
-
-
-def test_an_engine_restarted_while_flowplane_is_down_accepts_existing_tokens(
-    stack: Stack, customer: Customer, cluster: dict[str, Any], variables: dict[str, str]
-) -> None:
-    (engine,) = stack.engines(cluster["id"])
-    token = stack.access_token(variables)
-    with stack.without("web", "worker", "clock", "watch", "redis", "postgres"):
-        with restarted_manually(stack, engine) as manual_pid:
-            wait_until_accepted(variables, token)
-            assert is_refused(variables, token[:-4] + "AAAA")
-            assert stack.engines(cluster["id"]) == [manual_pid]
-        assert stack.engines(cluster["id"]) == []
-
-    assert len(stack.wait_for_engine(cluster["id"])) == 1
-    customer.wait_for_phase(cluster["id"], "healthy")
-    wait_until_accepted(variables, token)
 
 
 def test_all_processes_listen_only_on_loopback(stack: Stack, customer: Customer, cluster: dict[str, Any]) -> None:

@@ -17,7 +17,7 @@ from embedded.http_client import wait_for
 from embedded.machine import lock_home, running
 from embedded.setup import CHECKOUT
 from provisioning.backends.local.layout import RegionFolder
-from tests.e2e.stack import Customer, Stack, temporary_machine
+from tests.e2e.stack import POLL_SECONDS, Customer, Stack, temporary_machine
 from tests.e2e.traffic import Traffic
 
 pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -97,7 +97,9 @@ def test_a_stale_database_stops_no_engine_and_reports_the_differences(stack: Sta
     ):
         wait_for(lambda: are_recorded(stack, variables.values()), seconds=120, what="The region record's update")
         output = command(stack, "restore", "--from", backup_file)
-        entry = wait_for(lambda: find_orphan(customer, newer["id"]), seconds=150, what="The orphan entry")
+        entry = wait_for(
+            lambda: find_orphan(customer, newer["id"]), seconds=150, what="The orphan entry", min_pause=POLL_SECONDS
+        )
     assert "nothing is deleted in any region" in output
     assert unchanged_traffic.counts.failed == newer_traffic.counts.failed == []
     assert {cluster_id: stack.engines(cluster_id) for cluster_id in engines} == engines

@@ -8,6 +8,7 @@ import time
 import pytest
 
 from embedded.supervision import DATA_SERVERS, PRODUCT
+from tests.e2e.engine import is_refused, wait_until_accepted
 from tests.e2e.stack import Stack, restarted_manually
 from tests.e2e.traffic import Traffic
 
@@ -30,10 +31,15 @@ def test_no_call_fails_while_the_control_plane_is_down(stack: Stack, request: py
             manual_pid = outage.enter_context(restarted_manually(stack, engine))
             time.sleep(max(0.0, seconds - (time.monotonic() - stopped_at)))
             assert stack.engines(cluster_id) == [manual_pid]
+        wait_until_accepted(variables, token)
+        assert is_refused(variables, token[:-4] + "AAAA")
+        outage.close()
+        assert stack.engines(cluster_id) == []
     counts = traffic.counts
     print(f"{counts.calls} calls in {seconds} s, {counts.retries} retries, worst {counts.worst_seconds:.1f} s")
     assert counts.failed == []
     assert counts.calls > seconds / 5
-    stack.wait_for_engine(cluster_id)
+    assert len(stack.wait_for_engine(cluster_id)) == 1
     customer.wait_for_phase(cluster_id, "healthy")
+    wait_until_accepted(variables, token)
     customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))

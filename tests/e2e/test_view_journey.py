@@ -21,7 +21,7 @@ REFRESH = """(id) => {
 PLACES = "[...document.querySelectorAll('.band, #live-history')].map((part) => part.getBoundingClientRect().toJSON())"
 
 
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1500)
 def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
     with browser() as context:
         ada = BrowserUser(context.pages[0], stack.public_url)
@@ -30,6 +30,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         ada.read_mail()
         ada.confirm()
         ada.create_organization("Harbour Coffee")
+        owner = stack.customer_with(context.cookies())
         ada.preview_cluster("orders")
         cluster_id = ada.create_cluster()
         cluster = f"/clusters/{cluster_id}"
@@ -59,6 +60,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         ada.open(f"{cluster}/view/instances/1")
         checker.check()
         assert checker.findings == []
+    owner.delete_cluster(cluster_id)
 
 
 def assert_finder_opens_instance(ada, checker, key):

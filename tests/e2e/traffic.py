@@ -16,7 +16,7 @@ from examples.order_fulfilment.retries import RETRYABLE_CODES, delays
 from tests.e2e.engine import PROCESS, PROCESS_ID, retry_rpc
 
 CALL_SECONDS = 5.0
-PAUSE_SECONDS = 0.05
+PAUSE_SECONDS = 0.25
 
 
 @dataclass

@@ -14,7 +14,7 @@ from embedded.keyring import secret_file
 from embedded.machine import Machine, running
 from embedded.supervision import Supervisor
 from provisioning.backends.engine.store import BackupStore, StoreClient
-from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
+from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS, Stack, temporary_machine
 from tools.scratch import reserve_ports
 
 SECOND_BUCKET = "second-backups"
@@ -49,7 +49,12 @@ class TwoRegions(Stack):
 
     def declare_lost(self, slug: str) -> None:
         """Declare a region lost as soon as Flowplane has noticed its silence."""
-        wait_for(lambda: self.operate(f"regions/{slug}")["unreachable_since"], seconds=TIMEOUT_SECONDS, what="Silence")
+        wait_for(
+            lambda: self.operate(f"regions/{slug}")["unreachable_since"],
+            seconds=TIMEOUT_SECONDS,
+            what="Silence",
+            min_pause=POLL_SECONDS,
+        )
         self.operate(f"regions/{slug}/declare-lost", reason="A drill.")
 
 

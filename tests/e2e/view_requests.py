@@ -13,6 +13,7 @@ from tests.e2e import monitor_requests
 from tests.e2e.connector_call import call_with_secret
 from tests.e2e.model_requests import deploy_and_delete
 from tests.e2e.run_requests import run_by_hand
+from tests.e2e.stack import POLL_SECONDS
 from tools.scratch import free_port
 
 # Pages of the console, relative to /clusters/{id}/view/. They can use the same names as the questions.
@@ -223,14 +224,19 @@ class ViewRequests:
         self._request_erasure(409, "erasures", {"instances": [self.instance_key]})
         report = self._request_erasure(202, "erasures", {"business_key": f"{text}-erased"}).json()
         self.expect(200, "GET", f"erasures/{report['id']}")
-        assert wait_for(lambda: self._submit_erasure(f"{text}-erased"), seconds=60, what="The console's erasure")
+        assert wait_for(
+            lambda: self._submit_erasure(f"{text}-erased"),
+            seconds=60,
+            what="The console's erasure",
+            min_pause=POLL_SECONDS,
+        )
         self.expect(404, "DELETE", "erasures/{request_text}")
 
         def are_clean():
             reports = self._customer.request("GET", self._address("erasures")).json().get("items", ())
             return {it["state"] for it in reports} == {"clean"} or None
 
-        wait_for(are_clean, seconds=240, what="The end of the erasures")
+        wait_for(are_clean, seconds=240, what="The end of the erasures", min_pause=POLL_SECONDS)
 
     def _request_erasure(self, status, path, body):
         """A view that lags refuses to erase, so repeat the request."""
@@ -239,7 +245,7 @@ class ViewRequests:
             response = self._customer.request("POST", self._address(path), body)
             return None if response.status_code == 503 else response
 
-        response = wait_for(send, seconds=60, what="A current view")
+        response = wait_for(send, seconds=60, what="A current view", min_pause=POLL_SECONDS)
         assert response.status_code == status, (path, response.text)
         return response
 

@@ -176,7 +176,7 @@ class BrowserUser:
             is_reading = self.page.get_by_text("Still reading").count()
             return True if self.page.locator(".activity.held").count() and not is_reading else None
 
-        wait_for(check, seconds=120, what="A stuck case")
+        wait_for(check, seconds=120, what="A stuck case", min_pause=2)
 
     def overflow(self, size: tuple[int, int]) -> int:
         """Resize the viewport and return the page's horizontal overflow in pixels."""
