@@ -65,7 +65,7 @@ def test_the_shell_file_needs_no_file_of_the_installation(stack, customer, varia
     assert "Leader, Healthy" in run_script(script + '"$ZBCTL" status', tmp_path, ZBCTL=zbctl)
 
 
-@pytest.mark.parametrize("file_format", ["shell", "dotenv"])
+@pytest.mark.parametrize("file_format", ["shell", pytest.param("dotenv", marks=pytest.mark.chaos)])
 def test_the_python_sdk_runs_a_process_over_rest_with_only_the_env_file(customer, variables, tmp_path, file_format):
     path = f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}"
     # Without an address, the SDK would call hosts of its own choice.

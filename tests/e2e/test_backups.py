@@ -10,6 +10,7 @@ import pytest
 from embedded.http_client import wait_for
 from embedded.processes import processes_inside
 from tests.e2e.clusters import LATER_RELEASES, await_cleanup, mark_time, run_periodic_tasks, running_cluster, steps_of
+from tests.e2e.stack import POLL_SECONDS
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -37,7 +38,7 @@ def read_history(cluster):
         answer = cluster.customer.request("GET", f"{cluster.path}/view/instances").json()
         return answer if answer.get("view", {}).get("state") == "current" and len(answer["items"]) >= 2 else None
 
-    answer = wait_for(ask, seconds=120, what="The history")
+    answer = wait_for(ask, seconds=120, what="The history", min_pause=POLL_SECONDS)
     assert "gaps" not in answer["view"]
     return {it["key"]: it["started_at"] for it in answer["items"] if not it["is_partial"]}
 
@@ -47,7 +48,9 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
         def ask():
             return customer.request("GET", f"{of.path}/view/webhooks").json().get("items")
 
-        return [(it["id"], it["is_paused"]) for it in wait_for(ask, seconds=120, what="The view")]
+        return [
+            (it["id"], it["is_paused"]) for it in wait_for(ask, seconds=120, what="The view", min_pause=POLL_SECONDS)
+        ]
 
     assert list_webhooks(cluster) == []
     assert len(history := read_history(cluster)) == 2
@@ -65,7 +68,12 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
     tested = customer.api("GET", f"/backups/{backup}")
     assert tested["verified_at"] is not None
     assert min(tested["recovery_seconds"], tested["loss_seconds"]) > 0
-    wait_for(lambda: None if stack.engines(drill["cluster_id"]) else True, seconds=120, what="The copy's deletion")
+    wait_for(
+        lambda: None if stack.engines(drill["cluster_id"]) else True,
+        seconds=120,
+        what="The copy's deletion",
+        min_pause=POLL_SECONDS,
+    )
 
     preview = cluster.request("restore-backup?dry_run=true", backup=backup)
     assert steps_of(cluster.change("restore-backup", backup=backup)) == steps_of(preview)
@@ -81,7 +89,7 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
 def test_a_point_in_time_can_be_copied_and_restored_and_the_restore_undone(stack, customer, cluster):
     too_early = mark_time()
     cluster.set_archive(7)
-    wait_for(lambda: cluster.archive()["earliest"], seconds=60, what="The first restore point")
+    wait_for(lambda: cluster.archive()["earliest"], seconds=60, what="The first restore point", min_pause=POLL_SECONDS)
     cluster.client.create(3)
     with_three = mark_time()
     assert cluster.client.complete_waiting() == {1, 2, 3}
@@ -117,13 +125,17 @@ def test_a_point_in_time_can_be_copied_and_restored_and_the_restore_undone(stack
 
 def test_an_idle_cluster_is_restorable_until_now_unless_its_archive_lags(stack, customer, cluster):
     cluster.set_archive(7)
-    wait_for(lambda: cluster.archive()["unchanged_since"], seconds=120, what="A current archive")
+    wait_for(
+        lambda: cluster.archive()["unchanged_since"], seconds=120, what="A current archive", min_pause=POLL_SECONDS
+    )
     idle = mark_time()
     assert "No changes since" in customer.page(f"/clusters/{cluster.id}/point-in-time")
     cluster.change("restore-to-time", as_of=idle)
     assert cluster.client.list_waiting() == {1, 2}
 
-    wait_for(lambda: cluster.archive()["unchanged_since"], seconds=120, what="A current archive")
+    wait_for(
+        lambda: cluster.archive()["unchanged_since"], seconds=120, what="A current archive", min_pause=POLL_SECONDS
+    )
     cluster.client.create(3)
     response = customer.request("GET", f"{cluster.path}/archive?as_of={mark_time()}")
     # The engine archives at each full minute, which may just have passed.
@@ -132,6 +144,7 @@ def test_an_idle_cluster_is_restorable_until_now_unless_its_archive_lags(stack, 
     assert cluster.client.list_waiting() == {1, 2, 3}
 
 
+@pytest.mark.chaos
 def test_a_second_backup_adds_only_the_log_and_outlives_the_first(stack, customer, cluster):
     # After a backup without the history, the next one would begin a new chain.
     read_history(cluster)
@@ -233,6 +246,7 @@ def test_a_schedule_takes_backups_and_the_store_keeps_only_the_newest(stack, cus
     assert [backup["reason"] for backup in cluster.backups() if backup["state"] == "completed"] == ["scheduled"]
 
 
+@pytest.mark.chaos
 def test_lost_data_is_reported_and_only_replaced_by_a_backup(customer, cluster):
     backup = cluster.back_up()
     cluster.data.rename(cluster.data.with_name("lost"))

@@ -7,7 +7,7 @@ import pytest
 
 from embedded.processes import run
 
-pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.chaos, pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 def test_a_lost_engine_log_is_reported_and_salvaged(stack):

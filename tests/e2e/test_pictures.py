@@ -4,7 +4,7 @@ import pytest
 
 from tools.screenshots.tour import IMAGES_DIR, take_screenshots
 
-pytestmark = [pytest.mark.browser, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.chaos, pytest.mark.browser, pytest.mark.timeout(900)]
 
 
 def test_the_walk_makes_every_picture_of_the_docs(stack, tmp_path):

@@ -159,6 +159,7 @@ def test_it_grows_and_shrinks_without_restarting_a_node(cluster, engine, ledger)
     assert [node.node_id for node in cluster.folder.nodes()] == [0, 1, 2]
 
 
+@pytest.mark.chaos
 def test_a_resize_of_memory_replaces_one_node_at_a_time(cluster, engine, ledger):
     with ledger.under_load(engine):
         operation = roll(cluster, "resize", **with_size("resilient-768"))

@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.clusters import running_cluster
 
-pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.chaos, pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
 
 UNFIT_SIZES = """
 from billing.models import Plan
