@@ -6,6 +6,7 @@ import argparse
 import os
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -19,7 +20,7 @@ from tools.testbed import build, control, definitions, images, node, plane, prod
 from tools.testbed.bed import Bed, build_command, build_environment
 from tools.testbed.build import Programs
 from tools.testbed.plane import Plane
-from tools.testbed.steps import step
+from tools.testbed.steps import FRUGAL_GO, step
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -55,6 +56,7 @@ def _parser() -> argparse.ArgumentParser:
     up.add_argument(
         "--audited", metavar="GROUP", default="", help="log every request of this user group (first start only)"
     )
+    up.add_argument("--frugal", action="store_true", help="save CPU time in a small cluster, as `around` does")
     up.set_defaults(action=_up)
     down = actions.add_parser("down", help="stop everything and delete all state")
     down.add_argument("--name", help="delete only this control plane")
@@ -109,15 +111,21 @@ def _up(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
             bed.create()
         return _rerun_inside(bed, cli_args)
     programs = build.provide(locate().cache)
-    with file_lock(bed.home):
+    if options.frugal:
+        os.environ.update(FRUGAL_GO)
+    with file_lock(bed.home), ThreadPoolExecutor(1) as pool:
         chosen = plane.provide(bed.planes, programs, options.name, options.domain)
         if "node" in TIERS[options.tier] and chosen.slot != 0:
             raise SetupError("Only the first control plane can have the real node. Use simulated nodes for the others.")
+        runtime = None
+        if "node" in TIERS[options.tier]:
+            runtime = pool.submit(node.start_runtime, chosen, images.provide(locate().cache, programs))
         control.start(chosen, audited=options.audited)
         if "simulated" in TIERS[options.tier]:
             simulated.start(chosen, options.nodes)
-        if "node" in TIERS[options.tier]:
-            node.start(bed, chosen, images.provide(locate().cache, programs))
+        if runtime is not None:
+            runtime.result()
+            node.start(bed, chosen)
     print(f"kubeconfig: {chosen.kubeconfig}")
     return 0
 
@@ -172,7 +180,7 @@ def _around(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     try:
         # Use subprocesses, because a process that has entered the testbed cannot destroy it.
         product_step = [[*home, "product"]] if options.product else []
-        for arguments in ([*home, "up", options.tier], *product_step, [*home, "run", *options.command]):
+        for arguments in ([*home, "up", "--frugal", options.tier], *product_step, [*home, "run", *options.command]):
             with subprocess.Popen(build_command(arguments)) as child, forward_interrupts(child):
                 status = child.wait()
             if status != 0:

@@ -26,6 +26,8 @@ RATE_LIMITS = {"kube_api_qps": "300", "kube_api_burst": "600"}
 ETCD_QUOTA_BYTES = str(8 * 2**30)
 # Same as kubeadm. Without it, the API server sends no bookmarks for kinds that do not change.
 WATCH_PROGRESS_INTERVAL = "5s"
+# Folders need no attaching, and Services are routed by their EndpointSlices. The first wakes ten times a second.
+UNUSED_CONTROLLERS = ("persistentvolume-attach-detach", "endpoints")
 
 
 def start(plane: Plane, *, audited: str = "") -> None:
@@ -62,6 +64,7 @@ def _start_etcd(plane: Plane) -> None:
             data_dir=str(plane.folder / "etcd"),
             quota_backend_bytes=ETCD_QUOTA_BYTES,
             watch_progress_notify_interval=WATCH_PROGRESS_INTERVAL,
+            backend_batch_interval="1s",
             log_level="warn",
             listen_client_urls=clients,
             advertise_client_urls=clients,
@@ -128,6 +131,7 @@ def _start_controllers(plane: Plane) -> None:
         "kube-controller-manager",
         *_common_flags(plane, "kube-controller-manager", port=3),
         *format_flags(
+            controllers=("*", *(f"-{name}-controller" for name in UNUSED_CONTROLLERS)),
             use_service_account_credentials="true",
             service_account_private_key_file=key("service-accounts.key"),
             root_ca_file=key("ca.crt"),

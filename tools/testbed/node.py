@@ -61,12 +61,16 @@ disabled_plugins = {unused}
 """
 
 
-def start(bed: Bed, plane: Plane, archives: Sequence[Path]) -> None:
-    """Start the node and wait until pods run, DNS resolves and the edge is ready. Takes about 15 s."""
+def start_runtime(plane: Plane, archives: Sequence[Path]) -> None:
+    """Start containerd and import the images. Needs no control plane."""
     with step("containerd is ready"):
         _start_containerd(plane)
     with step("images imported"):
         import_images(plane, archives)
+
+
+def start(bed: Bed, plane: Plane) -> None:
+    """Start the node on its running containerd, and wait until pods run, DNS resolves and the edge is ready."""
     with step("node ready"):
         _start_kubelet(bed, plane)
         _start_kube_proxy(plane)
@@ -177,6 +181,7 @@ def _start_kubelet(bed: Bed, plane: Plane) -> None:
             node_ip=NODE_ADDRESS,
             root_dir=str(folder),
             cert_dir=str(folder / "pki"),
+            housekeeping_interval="60s",  # nothing reads the containers' statistics
             v="2",
         ),
     )

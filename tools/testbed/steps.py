@@ -1,4 +1,4 @@
-"""Progress output and polling."""
+"""Progress output, polling, and settings that save CPU time."""
 
 from __future__ import annotations
 
@@ -13,6 +13,9 @@ from embedded.errors import SetupError
 
 # Most polls start kubectl, which takes CPU time from the component that is starting.
 POLL_SECONDS = 0.4
+# Tests give Go programs small heaps and little parallel work, so Go's defaults waste CPU time on garbage collection
+# and on waking threads. A benchmark with thousands of namespaces needs the defaults.
+FRUGAL_GO = {"GOGC": "300", "GOMAXPROCS": "1"}
 
 
 @contextlib.contextmanager

@@ -23,7 +23,6 @@ data:
   Corefile: |
     cluster.local:53 in-addr.arpa:53 ip6.arpa:53 {
         errors
-        health
         ready
         cache 2
         kubernetes cluster.local in-addr.arpa ip6.arpa {
@@ -80,8 +79,7 @@ spec:
           ports:
             - {containerPort: 53, name: dns, protocol: UDP}
             - {containerPort: 53, name: dns-tcp, protocol: TCP}
-          readinessProbe: {httpGet: {path: /ready, port: 8181}, periodSeconds: 1}
-          livenessProbe: {httpGet: {path: /health, port: 8080}, initialDelaySeconds: 30}
+          startupProbe: {httpGet: {path: /ready, port: 8181}, periodSeconds: 1, failureThreshold: 300}
           securityContext: {readOnlyRootFilesystem: true, runAsUser: 0}
           volumeMounts:
             - {name: programs, mountPath: /programs, readOnly: true}

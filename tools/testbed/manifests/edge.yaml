@@ -67,7 +67,7 @@ spec:
           imagePullPolicy: Never
           args: [-W, -db, -f, /etc/edge/haproxy.cfg]
           ports: [{name: tls, containerPort: 8443}, {name: health, containerPort: 8404}]
-          readinessProbe: {httpGet: {path: /, port: health}, periodSeconds: 1}
+          startupProbe: {httpGet: {path: /, port: health}, periodSeconds: 1, failureThreshold: 300}
           resources: {requests: {cpu: 20m, memory: 32Mi}, limits: {memory: 128Mi}}
           securityContext:
             allowPrivilegeEscalation: false
