@@ -12,22 +12,22 @@ import subprocess
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 import pytest
 
+from tests.kubernetes_api import ApiClient
+from tests.kubernetes_api import KubectlError as KubectlError
 from tests.polling import back_off
+from tools.testbed.steps import FRUGAL_GO
 
 VARIABLE = "TESTBED_KUBECONFIG"
 MARKER = ("-n", "kube-system", "get", "configmap", "flowplane-testbed", "-o", "json")
 # Longer than any `--timeout` passed to kubectl.
 KUBECTL_SECONDS = 600
 ADVICE = "run `make test-kubernetes`, or name a cluster in FLOWPLANE_TEST_KUBECONFIG"
-
-
-class KubectlError(Exception):
-    """kubectl failed. The message is its stderr."""
 
 
 @dataclass(frozen=True)
@@ -37,6 +37,10 @@ class Kubernetes:
     kubeconfig: Path
     domain: str = ""
 
+    @cached_property
+    def api(self) -> ApiClient:
+        return ApiClient(self.kubeconfig)
+
     def kubectl(self, *arguments: str, objects: str = "") -> str:
         """Run kubectl, with these objects (YAML) as its input, and return its output.
 
@@ -44,8 +48,9 @@ class Kubernetes:
             KubectlError: kubectl failed.
         """
         argv = ["kubectl", "--kubeconfig", str(self.kubeconfig), *arguments]
+        env = os.environ | FRUGAL_GO
         result = subprocess.run(
-            argv, input=objects, capture_output=True, text=True, check=False, timeout=KUBECTL_SECONDS
+            argv, env=env, input=objects, capture_output=True, text=True, check=False, timeout=KUBECTL_SECONDS
         )
         if result.returncode != 0:
             raise KubectlError(result.stderr)
@@ -56,8 +61,8 @@ class Kubernetes:
         self.kubectl("apply", "-f", "-", objects=objects)
 
     def get(self, *arguments: str) -> Any:
-        """Return the parsed output of `kubectl get`."""
-        return json.loads(self.kubectl("get", *arguments, "-o", "json"))
+        """Return the objects that `kubectl get` would print."""
+        return self.api.get(arguments)
 
     def succeeds(self, *arguments: str) -> bool:
         """Return whether kubectl succeeds."""
@@ -83,17 +88,17 @@ class Namespace:
         return self.cluster.kubectl("-n", self.name, *arguments, objects=objects)
 
     def get(self, *arguments: str) -> Any:
-        """Return the parsed output of `kubectl get`."""
+        """Return the objects that `kubectl get` would print."""
         return self.cluster.get("-n", self.name, *arguments)
 
     def edit(self, name: str, change: Callable[[Any], object]) -> None:
         """Change an object like `kubectl edit`, retrying on a write conflict."""
+        path = f"{self.cluster.api.path_of(self.name, name)}?fieldManager=kubectl-edit&fieldValidation=Strict"
         while True:
             resource = self.get(name)
             change(resource)
-            resource["metadata"].pop("managedFields", None)
             try:
-                self.kubectl("replace", "-f", "-", objects=json.dumps(resource))
+                self.cluster.api.request("PUT", path, resource)
             except KubectlError as error:
                 if "the object has been modified" not in str(error):
                     raise

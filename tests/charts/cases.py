@@ -10,6 +10,7 @@ import shutil
 import subprocess
 import sys
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from functools import cache
 from pathlib import Path
 from typing import Any
 from uuid import UUID
@@ -20,6 +21,7 @@ from provisioning.backends.kubernetes.charts import Charts, RenderInput
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.domain.catalogue import CHANNELS, SIZES, SizeEntry
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
+from tools.testbed.steps import FRUGAL_GO
 
 CHART = Path(__file__).parents[2] / "charts" / "engine-cluster"
 GOLDEN = Path(__file__).with_name("golden")
@@ -132,11 +134,9 @@ ALL: dict[str, Values] = {"minimal": MINIMAL, "managed": MANAGED} | VARIANTS
 def run_helm(helm: str, *arguments: str, values: Values | None = None) -> subprocess.CompletedProcess[str]:
     """Run Helm with values on its standard input."""
     flags = ("--values", "-") if values is not None else ()
-    # Less frequent garbage collection saves a third of the time.
-    env = os.environ | {"GOGC": "400"}
     return subprocess.run(
         [helm, *arguments, *flags],
-        env=env,
+        env=os.environ | FRUGAL_GO,
         input=json.dumps(values),
         capture_output=True,
         text=True,
@@ -152,6 +152,12 @@ def render(
     result = run_helm(helm, "template", release, str(chart), "--namespace", namespace, values=values)
     assert result.returncode == 0, result.stderr
     return [obj for obj in yaml.load_all(result.stdout, Loader=yaml.CSafeLoader) if obj]
+
+
+@cache
+def render_case(helm: str, name: str) -> list[Object]:
+    """Return the objects of a case in `ALL`. Tests share them, and must not change them."""
+    return render(helm, ALL[name])
 
 
 def find_ignored_values(helm: str, chart: Path, values: Values) -> list[str]:
@@ -202,14 +208,15 @@ def assert_matches_golden(texts: Iterable[tuple[Path, str]], writer: str) -> Non
 
 def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
     """Yield the path and expected content of each golden file."""
-    yield GOLDEN / "managed.yaml", to_text(render(helm, MANAGED))
-    plain = render(helm, MINIMAL)
-    for name, values in VARIANTS.items():
-        yield GOLDEN / f"{name}.diff", to_diff(plain, render(helm, values))
+    yield GOLDEN / "managed.yaml", to_text(render_case(helm, "managed"))
+    plain = render_case(helm, "minimal")
+    for name in VARIANTS:
+        yield GOLDEN / f"{name}.diff", to_diff(plain, render_case(helm, name))
     first, *others = SIZES
+    smallest = render_size(helm, first)
     for entry in others:
-        yield GOLDEN_SIZES / f"{entry.slug}.diff", to_diff(render_size(helm, first), render_size(helm, entry))
-    yield GOLDEN_SIZES / f"{first.slug}.yaml", to_text(render_size(helm, first))
+        yield GOLDEN_SIZES / f"{entry.slug}.diff", to_diff(smallest, render_size(helm, entry))
+    yield GOLDEN_SIZES / f"{first.slug}.yaml", to_text(smallest)
 
 
 def to_text(objects: list[Object]) -> str:

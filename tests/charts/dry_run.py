@@ -2,11 +2,9 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
+from dataclasses import replace
 from typing import Any
-
-import yaml
 
 from provisioning.backends.kubernetes.drift import diff_object, key_of
 from provisioning.backends.kubernetes.kinds import POLICY_KINDS
@@ -26,12 +24,17 @@ def differences(applied: Any, stored: Any, path: str = "") -> Iterator[str]:
         yield f"{path}: {applied!r} is stored as {stored!r}"
 
 
+def _apply_dry(cluster: Kubernetes, obj: Object, manager: str) -> Object:
+    metadata = obj["metadata"]
+    resource = replace(cluster.api.find_resource(obj["kind"]), api_version=obj["apiVersion"])
+    path = f"{resource.path(metadata.get('namespace', 'default'))}/{metadata['name']}"
+    query = f"dryRun=All&force=true&fieldManager={manager}"
+    return cluster.api.request("PATCH", f"{path}?{query}", obj, Content_Type="application/apply-patch+yaml")
+
+
 def assert_stored_unchanged(cluster: Kubernetes, objects: list[Object], manager: str) -> None:
     """Assert that a server-side dry run preserves every field and adds nothing to policy objects."""
-    options = ("--server-side", f"--field-manager={manager}", "--dry-run=server", "--force-conflicts", "-o", "json")
-    # The server refuses unknown fields by itself. kubectl would parse the OpenAPI documents first, which is slow.
-    output = cluster.kubectl("apply", "--validate=false", *options, "-f", "-", objects=yaml.safe_dump_all(objects))
-    stored = {(obj["kind"], obj["metadata"]["name"]): obj for obj in json.loads(output)["items"]}
+    stored = {key_of(obj): _apply_dry(cluster, obj, manager) for obj in objects}
     changes = {
         f"{applied['kind']}/{applied['metadata']['name']}": list(
             differences(applied, stored[applied["kind"], applied["metadata"]["name"]])

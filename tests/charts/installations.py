@@ -92,11 +92,11 @@ def prepare_installation(kubernetes: Kubernetes, helm: str, issuer: Issuer) -> I
         "networkPolicy": {"clientsFrom": EDGE},
     }
     objects = render(helm, values | {"namespace": {"create": True}}, namespace=namespace.name)
-    kubernetes.apply(json.dumps(get_object(objects, "Namespace", namespace.name)))
+    kubernetes.api.request("POST", "/api/v1/namespaces", get_object(objects, "Namespace", namespace.name))
     try:
         yield Installation(helm, namespace, values, issuer)
     finally:
-        kubernetes.kubectl("delete", "namespace", namespace.name, "--wait=false")
+        kubernetes.api.request("DELETE", f"/api/v1/namespaces/{namespace.name}")
 
 
 def fulfil_orders(variables: Mapping[str, str], ledger: Path) -> None:

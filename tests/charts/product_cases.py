@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
+from functools import cache
 from pathlib import Path
 from typing import Any
 
@@ -119,14 +120,21 @@ def render(helm: str, values: Values) -> list[Object]:
     return cases.render(helm, values, chart=CHART, release=RELEASE, namespace=NAMESPACE)
 
 
+@cache
+def render_case(helm: str, name: str) -> list[Object]:
+    """Return the objects of a case in `ALL`. Tests share them, and must not change them."""
+    return render(helm, ALL[name])
+
+
 def golden_texts(helm: str) -> Iterator[tuple[Path, str]]:
     """Yield the path and expected content of each golden file."""
-    objects = render(helm, EXTERNAL)
+    objects = render_case(helm, "external")
     permissions = [obj for obj in objects if obj["kind"] in PERMISSION_KINDS]
     yield GOLDEN / "rights.yaml", to_text(permissions)
     yield GOLDEN / "external.yaml", to_text([obj for obj in objects if obj not in permissions])
-    for name, (baseline, values) in VARIANTS.items():
-        yield GOLDEN / f"{name}.diff", to_diff(render(helm, baseline), render(helm, values))
+    for name, (baseline, _) in VARIANTS.items():
+        before = objects if baseline is EXTERNAL else render(helm, baseline)
+        yield GOLDEN / f"{name}.diff", to_diff(before, render_case(helm, name))
 
 
 if __name__ == "__main__":

@@ -31,6 +31,7 @@ from tests.charts.cases import (
     merged,
     minimal,
     render,
+    render_case,
     run_helm,
 )
 from tests.charts.engine_objects import amount, container_of, pod_of, variables
@@ -44,7 +45,7 @@ HARMLESS_VOLUMES = {"configMap", "secret"}
 @pytest.fixture(scope="module")
 def rendered(helm: str) -> dict[str, list[Object]]:
     """The objects of all cases, rendered once."""
-    return {name: render(helm, values) for name, values in ALL.items()}
+    return {name: render_case(helm, name) for name in ALL}
 
 
 @pytest.fixture(params=ALL)

@@ -99,7 +99,12 @@ def listening_on_node(installation: Installation, name: str, address: str, *port
     container = CONTAINER | {
         "command": ["bash", "-ec", f"ip address replace {address}/32 dev lo; {listeners}wait"],
         "securityContext": {"capabilities": {"add": ["NET_ADMIN"]}},
-        "readinessProbe": {"exec": {"command": ["bash", "-c", f"ip address show dev lo | grep {address}"]}},
+        "startupProbe": {
+            "exec": {"command": ["bash", "-c", f"ip address show dev lo | grep {address}"]},
+            "periodSeconds": 1,
+            "timeoutSeconds": 30,
+            "failureThreshold": 240,
+        },
         "lifecycle": {"preStop": {"exec": {"command": ["ip", "address", "del", f"{address}/32", "dev", "lo"]}}},
     }
     default.kubectl("apply", "-f", "-", objects=pod(name, container, hostNetwork=True, nodeName=node))
@@ -336,9 +341,11 @@ def test_quota_rejects_resources_beyond_the_size(tenant: Installation) -> None:
         namespace.kubectl("create", "service", "nodeport", "open", "--tcp=9600", "--dry-run=server")
 
 
-def dry_run_create(namespace: Namespace, objects: str) -> None:
-    """Create the objects in a server-side dry run. Raise if the API server rejects them."""
-    namespace.kubectl("create", "--dry-run=server", "-f", "-", objects=objects)
+def dry_run_create(namespace: Namespace, manifest: str) -> None:
+    """Create a pod or claim in a server-side dry run. Raise if the API server rejects it."""
+    obj = json.loads(manifest)
+    path = f"/api/v1/namespaces/{namespace.name}/{obj['kind'].lower()}s?dryRun=All&fieldValidation=Strict"
+    namespace.cluster.api.request("POST", path, obj)
 
 
 def quota_used(namespace: Namespace, resource: str) -> str:

@@ -97,6 +97,7 @@ def test_an_engine_is_upgraded_restored_and_rolled_back(installation: Installati
     assert_waiting(installation, {1, 2})
 
 
+@pytest.mark.chaos
 def test_missing_backup_fails_startup_with_a_reason(installation: Installation, store: Values) -> None:
     def exit_code() -> int | None:
         return installation.container_status().get("lastState", {}).get("terminated", {}).get("exitCode")

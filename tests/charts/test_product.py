@@ -23,6 +23,7 @@ from tests.charts.product_cases import (
     external,
     golden_texts,
     render,
+    render_case,
 )
 from tests.charts.product_objects import (
     READ_BY_WATCH,
@@ -58,7 +59,7 @@ HARMLESS_VOLUMES = {"configMap", "emptyDir", "projected", "secret"}
 @pytest.fixture(scope="module")
 def rendered(helm: str) -> dict[str, list[Object]]:
     """The objects of all cases, rendered once."""
-    return {name: render(helm, values) for name, values in ALL.items()}
+    return {name: render_case(helm, name) for name in ALL}
 
 
 @pytest.fixture(params=ALL)

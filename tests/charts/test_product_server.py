@@ -7,12 +7,11 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
 import pytest
-import yaml
 
 from tests.charts import cases
 from tests.charts.cases import Object, run_helm
 from tests.charts.dry_run import assert_stored_unchanged
-from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, RELEASE, render
+from tests.charts.product_cases import ALL, CHART, EXTERNAL, NAMESPACE, RELEASE, render_case
 from tests.charts.product_objects import READ_BY_WATCH, USED_PERMISSIONS
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 
@@ -40,6 +39,7 @@ KINDS = (
     ("rbac.authorization.k8s.io", "clusterroles"),
 )
 VERBS = ("get", "list", "watch", "create", "patch", "update", "delete", "deletecollection", "escalate", "bind")
+REVIEWS = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 POLICY_MESSAGE = "namespaces of engine clusters only"
 SERVER_SIDE = ("--server-side", "--validate=false", "--field-manager=flowplane", "--force-conflicts", "-f", "-")
 
@@ -51,21 +51,25 @@ class Account:
     cluster: Kubernetes
     name: str
 
+    @property
+    def user(self) -> str:
+        return f"system:serviceaccount:{NAMESPACE}:{self.name}"
+
     def kubectl(self, *arguments: str, objects: str = "") -> str:
-        impersonation = f"--as=system:serviceaccount:{NAMESPACE}:{self.name}"
-        return self.cluster.kubectl(impersonation, *arguments, objects=objects)
+        return self.cluster.kubectl(f"--as={self.user}", *arguments, objects=objects)
 
     def apply(self, namespace: str, *objects: Object) -> str:
         """Apply the objects server-side, as Flowplane does."""
-        return self.kubectl("apply", "-n", namespace, *SERVER_SIDE, objects=yaml.safe_dump_all(objects))
+        return self.kubectl("apply", "-n", namespace, *SERVER_SIDE, objects="".join(map(json.dumps, objects)))
 
     def allowed(self, kinds: Iterable[tuple[str, str]], verbs: Iterable[str]) -> dict[tuple[str, str], bool]:
         """Return whether RBAC allows each (resource, verb). The admission policy is not consulted."""
-        checks = [(group, resource, verb) for group, resource in kinds for verb in verbs]
-        reviews = yaml.safe_dump_all(map(_build_access_review, checks))
-        flags = ("--validate=false", "-o", r"jsonpath={.status.allowed}{'\n'}")
-        results = self.kubectl("create", *flags, "-f", "-", objects=reviews).split()
-        return {(resource, verb): result == "true" for (_, resource, verb), result in zip(checks, results, strict=True)}
+
+        def is_allowed(*check: str) -> bool:
+            review = self.cluster.api.request("POST", REVIEWS, _build_access_review(*check), Impersonate_User=self.user)
+            return review["status"]["allowed"]
+
+        return {(resource, verb): is_allowed(group, resource, verb) for group, resource in kinds for verb in verbs}
 
     def refusal(self, *arguments: str, objects: str = "") -> str:
         """Run a kubectl command that must fail, and return its error."""
@@ -74,8 +78,7 @@ class Account:
         return str(caught.value)
 
 
-def _build_access_review(check: tuple[str, str, str]) -> Object:
-    group, resource, verb = check
+def _build_access_review(group: str, resource: str, verb: str) -> Object:
     kind, _, part = resource.partition("/")
     attributes = {"group": group, "resource": kind, "subresource": part, "verb": verb, "namespace": "default"}
     return {
@@ -113,7 +116,9 @@ def installed(kubernetes: Kubernetes, helm: str) -> Iterator[Kubernetes]:
     assert eventually(
         lambda: (
             POLICY_MESSAGE
-            in output_or_error(worker, "create", "--dry-run=server", "-n", "default", "-f", "-", objects=probe)
+            in output_or_error(
+                worker, "create", "--validate=false", "--dry-run=server", "-n", "default", "-f", "-", objects=probe
+            )
         )
     )
     yield kubernetes
@@ -138,13 +143,13 @@ def worker(installed: Kubernetes) -> Account:
 def engine(worker: Account) -> Account:
     """The worker account, after it has created an engine namespace."""
     manifest = json.dumps(namespace_named(ENGINE, **MANAGED_LABELS, **RESTRICTED))
-    worker.kubectl("create", "-f", "-", objects=manifest)
+    worker.kubectl("create", "--validate=false", "-f", "-", objects=manifest)
     return worker
 
 
 @pytest.mark.parametrize("name", ALL)
 def test_server_stores_objects_unchanged(installed: Kubernetes, helm: str, name: str) -> None:
-    assert_stored_unchanged(installed, render(helm, ALL[name]), "helm")
+    assert_stored_unchanged(installed, render_case(helm, name), "helm")
 
 
 def test_admission_policy_passes_type_checking(installed: Kubernetes) -> None:
@@ -182,34 +187,39 @@ def test_other_accounts_have_no_permissions(installed: Kubernetes, name: str) ->
 
 
 def test_an_engine_is_applied_changed_and_removed(engine: Account, helm: str) -> None:
-    objects = [obj for obj in cases.render(helm, cases.MANAGED) if obj["kind"] != "Namespace"]
+    objects = [obj for obj in cases.render_case(helm, "managed") if obj["kind"] != "Namespace"]
     for _ in range(2):
         engine.apply(ENGINE, *objects)
     engine.kubectl("patch", "statefulset", "engine", "-n", ENGINE, "--type=merge", "-p", '{"spec":{"replicas":0}}')
     raised = '{"metadata":{"annotations":{"flowplane.dev/epoch":"7"}}}'
     engine.kubectl("patch", "namespace", ENGINE, "--type=merge", "-p", raised)
-    for kind in ("pods", "persistentvolumeclaims", "jobs", "events", "secrets"):
-        engine.kubectl("get", kind, "-n", ENGINE)
-        engine.kubectl("get", kind, "-A")
+    for scope in (f"--namespace={ENGINE}", "-A"):
+        engine.kubectl("get", "pods,persistentvolumeclaims,jobs,events,secrets", scope)
     engine.kubectl("delete", "service", "gateway", "-n", ENGINE)
 
 
 def test_system_namespace_accepts_only_config_maps(worker: Account) -> None:
-    worker.kubectl("create", "-f", "-", objects=json.dumps(namespace_named(SYSTEM_NAMESPACE, app="region-state")))
+    worker.kubectl(
+        "create",
+        "--validate=false",
+        "-f",
+        "-",
+        objects=json.dumps(namespace_named(SYSTEM_NAMESPACE, app="region-state")),
+    )
     worker.apply(SYSTEM_NAMESPACE, config_map("register"))
     worker.apply(SYSTEM_NAMESPACE, config_map("register", "2"))
     worker.kubectl("delete", "configmap", "register", "-n", SYSTEM_NAMESPACE)
     worker.apply(SYSTEM_NAMESPACE, config_map("fences"))
     secret = json.dumps({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "taken"}})
     assert "ConfigMaps to flowplane-system" in worker.refusal(
-        "create", "-n", SYSTEM_NAMESPACE, "-f", "-", objects=secret
+        "create", "--validate=false", "-n", SYSTEM_NAMESPACE, "-f", "-", objects=secret
     )
 
 
 @pytest.mark.parametrize("target", ["default", "kube-system", FOREIGN_NAMESPACE, NAMESPACE])
 def test_writes_to_other_namespaces_are_denied(worker: Account, target: str) -> None:
     new = json.dumps(config_map("ours"))
-    assert POLICY_MESSAGE in worker.refusal("create", "-n", target, "-f", "-", objects=new)
+    assert POLICY_MESSAGE in worker.refusal("create", "--validate=false", "-n", target, "-f", "-", objects=new)
     assert POLICY_MESSAGE in worker.refusal("delete", "configmap", "kube-root-ca.crt", "-n", target, "--wait=false")
     assert POLICY_MESSAGE in worker.refusal(
         "patch", "configmap", "kube-root-ca.crt", "-n", target, "--type=merge", "-p", '{"data":{"a":"b"}}'
@@ -218,7 +228,7 @@ def test_writes_to_other_namespaces_are_denied(worker: Account, target: str) -> 
 
 def test_unmanaged_namespaces_cannot_be_changed(worker: Account, installed: Kubernetes) -> None:
     unprefixed = json.dumps(namespace_named("mine", **MANAGED_LABELS, **RESTRICTED))
-    assert POLICY_MESSAGE in worker.refusal("create", "-f", "-", objects=unprefixed)
+    assert POLICY_MESSAGE in worker.refusal("create", "--validate=false", "-f", "-", objects=unprefixed)
     assert POLICY_MESSAGE in worker.refusal("delete", "namespace", FOREIGN_NAMESPACE, "--wait=false")
     foreign = "fp-unmanaged"
     installed.apply(json.dumps(namespace_named(foreign, **RESTRICTED)))
@@ -227,7 +237,7 @@ def test_unmanaged_namespaces_cannot_be_changed(worker: Account, installed: Kube
         claim = json.dumps({"metadata": {"labels": MANAGED_LABELS}})
         assert "managed by flowplane" in worker.refusal("patch", "namespace", foreign, "--type=merge", "-p", claim)
     finally:
-        remove(installed, foreign)
+        installed.kubectl("delete", "namespace", foreign, "--wait=false")
 
 
 def test_an_engines_namespace_stays_restricted(engine: Account) -> None:
@@ -235,7 +245,7 @@ def test_an_engines_namespace_stays_restricted(engine: Account) -> None:
         change = f'{{"metadata":{{"labels":{{"pod-security.kubernetes.io/enforce":{level}}}}}}}'
         assert "restricted" in engine.refusal("patch", "namespace", ENGINE, "--type=merge", "-p", change)
     unrestricted = json.dumps(namespace_named("fp-open", **MANAGED_LABELS))
-    assert "restricted" in engine.refusal("create", "-f", "-", objects=unrestricted)
+    assert "restricted" in engine.refusal("create", "--validate=false", "-f", "-", objects=unrestricted)
 
 
 def test_uninstall_keeps_engines_and_region_state(installed: Kubernetes, engine: Account, helm: str) -> None:

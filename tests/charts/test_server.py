@@ -10,7 +10,7 @@ import yaml
 
 from embedded.home import locate
 from tests.charts import product_cases
-from tests.charts.cases import ALL, NAMESPACE, render
+from tests.charts.cases import ALL, NAMESPACE, render, render_case
 from tests.charts.customized import PRODUCT
 from tests.charts.dry_run import assert_stored_unchanged
 from tests.kubernetes import KubectlError, Kubernetes, eventually
@@ -32,13 +32,13 @@ def definitions(kubernetes: Kubernetes) -> Iterator[None]:
     for file in sorted(provide(locate().cache).iterdir()):
         name = yaml.load(file.read_text(), Loader=yaml.CSafeLoader)["metadata"]["name"]
         if not kubernetes.succeeds("get", "customresourcedefinition", name):
-            kubernetes.kubectl("create", "-f", str(file))
+            kubernetes.kubectl("create", "--validate=false", "-f", str(file))
             installed.append(name)
         # The API server takes a moment to serve a new kind.
         assert eventually(lambda name=name: kubernetes.succeeds("get", name, "-A"))  # type: ignore[misc]
     yield
-    for name in installed:
-        kubernetes.kubectl("delete", "customresourcedefinition", name)
+    if installed:
+        kubernetes.kubectl("delete", "customresourcedefinition", *installed)
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +55,7 @@ def namespace(kubernetes: Kubernetes) -> Iterator[str]:
 @pytest.mark.usefixtures("definitions", "namespace")
 @pytest.mark.parametrize("name", ALL)
 def test_server_stores_objects_unchanged(kubernetes: Kubernetes, helm: str, name: str) -> None:
-    assert_stored_unchanged(kubernetes, render(helm, ALL[name]), "flowplane")
+    assert_stored_unchanged(kubernetes, render_case(helm, name), "flowplane")
 
 
 @pytest.mark.usefixtures("definitions", "namespace")

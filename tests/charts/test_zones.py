@@ -107,7 +107,7 @@ def pool(kubernetes: Kubernetes, helm: str) -> Iterator[Pool]:
         yield created
 
 
-@pytest.mark.parametrize("size", ["resilient", "resilient-plus"])
+@pytest.mark.parametrize("size", [pytest.param("resilient", marks=pytest.mark.chaos), "resilient-plus"])
 def test_log_servers_land_in_three_zones(pool: Pool, size: str) -> None:
     with pool.install(size, {}) as cluster:
         assert pool.find_log_zones(cluster) == ["a", "b", "c"]

@@ -77,6 +77,7 @@ def test_pods_have_no_route_to_the_outside(site: Namespace) -> None:
         assert "Network is unreachable" in route_to(address, *from_pod).stderr, address
 
 
+@pytest.mark.chaos
 def test_a_volume_is_kept_when_its_pod_is_replaced(site: Namespace) -> None:
     before = site.get("pod/web-0")["metadata"]["uid"]
     site.kubectl("delete", "pod", "web-0", "--wait=true")
@@ -95,6 +96,7 @@ def test_limit_range_sets_the_default_limit(site: Namespace) -> None:
     assert site.get("pod/client")["spec"]["containers"][0]["resources"]["limits"]["memory"] == "64Mi"
 
 
+@pytest.mark.chaos
 def test_quota_rejects_excess_pods(site: Namespace) -> None:
     site.kubectl("scale", "statefulset/web", "--replicas=6")
     try:
@@ -112,6 +114,7 @@ def used_pods(site: Namespace) -> str:
     return str(site.get("resourcequota/quota")["status"]["used"]["pods"])
 
 
+@pytest.mark.chaos
 def test_ingress_policy_allows_only_listed_peers(site: Namespace) -> None:
     reach = (*FETCH, "http://web-1.web:8080/")
     site.kubectl("apply", "-f", "-", objects=objects.ONLY_KNOWN_CLIENTS)
@@ -125,6 +128,7 @@ def test_ingress_policy_allows_only_listed_peers(site: Namespace) -> None:
     assert eventually(lambda: site.can("client", *reach))
 
 
+@pytest.mark.chaos
 def test_egress_policy_allows_only_listed_destinations(site: Namespace) -> None:
     reach = (*FETCH, "http://web-1.web:8080/")
     site.kubectl("apply", "-f", "-", objects=objects.ONLY_DNS_EGRESS)
@@ -136,6 +140,7 @@ def test_egress_policy_allows_only_listed_destinations(site: Namespace) -> None:
     assert eventually(lambda: site.can("client", *reach))
 
 
+@pytest.mark.chaos
 def test_pods_isolated_in_both_directions_can_reply(site: Namespace) -> None:
     site.kubectl("apply", "-f", "-", objects=objects.ISOLATED)
     try:

@@ -41,7 +41,7 @@ def pod(kubernetes: Kubernetes) -> Iterator[Namespace]:
     namespace.kubectl("apply", "-f", "-", objects=objects.SIMULATED.replace("PLACE", NAME))
     namespace.kubectl("wait", "--for=condition=Ready", "pod/simulated", "--timeout=240s")
     yield namespace
-    kubernetes.kubectl("delete", "namespace", NAME, "--wait=true", "--timeout=240s")
+    kubernetes.kubectl("delete", "namespace", NAME, "--wait=false")
 
 
 def test_simulated_pod_reports_a_healthy_engine(pod: Namespace) -> None:

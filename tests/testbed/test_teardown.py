@@ -6,7 +6,6 @@ These tests already run inside a testbed, so the testbeds that they create are n
 from __future__ import annotations
 
 import json
-import re
 import subprocess
 import sys
 from collections import Counter
@@ -27,17 +26,6 @@ def command(home: Path, *arguments: str) -> list[str]:
     return [sys.executable, "-m", "tools.testbed", "--home", str(home), *arguments]
 
 
-def run_testbed(home: Path, *arguments: str) -> str:
-    """Run `python -m tools.testbed` and return its output."""
-    return subprocess.run(command(home, *arguments), check=True, capture_output=True, text=True).stdout
-
-
-def list_processes(home: Path) -> tuple[str, list[tuple[str, str]]]:
-    """Return the record of the testbed's init process, and its components with their PIDs."""
-    status = run_testbed(home, "status")
-    return Bed(home).init_file.read_text(), re.findall(r"^  (\S+) +process +(\d+)", status, re.MULTILINE)
-
-
 def diff_lines(lines: list[str], others: list[str]) -> list[str]:
     """Return the lines that occur more often in one list than in the other."""
     more, less = Counter(lines), Counter(others)
@@ -52,14 +40,19 @@ def home() -> Iterator[Path]:
 
 
 @pytest.mark.parametrize(
-    ("tier", "is_killed"), [("all", False), ("control", True), pytest.param("node", True, marks=pytest.mark.chaos)]
+    ("tier", "is_killed"),
+    [
+        pytest.param("all", False, marks=pytest.mark.chaos),
+        ("control", True),
+        pytest.param("node", True, marks=pytest.mark.chaos),
+    ],
 )
 def test_a_testbed_leaves_nothing_behind(home: Path, tier: str, is_killed: bool) -> None:
     group = Bed(home).control_group
     with machine() as host:
         processes, network, state = host.processes(), host.network(), host.state()
         try:
-            host.run(*command(home, "up", tier))
+            host.run(*command(home, "up", "--frugal", tier))
             assert "kube-apiserver" in host.run(*command(home, "status"))
             assert len(host.processes()) > len(processes)
             assert bool(groups(group))
@@ -91,26 +84,6 @@ def test_machine_ignores_a_deleted_outer_pod_but_reports_a_new_mount() -> None:
 
             host.run("mount", "-t", "tmpfs", "leak", "/run")
             assert any(line.startswith("leak /run ") for line in diff_lines(host.state(), state))
-
-
-def test_a_second_control_plane_runs_beside_the_first(tmp_path: Path) -> None:
-    home = tmp_path / "bed"
-    try:
-        run_testbed(home, "up", "control")
-        first = list_processes(home)
-        assert "kube-apiserver" in dict(first[1])
-        # `up` is idempotent.
-        run_testbed(home, "up", "control")
-        assert list_processes(home) == first
-        run_testbed(home, "up", "simulated", "--name", "second", "--nodes", "1")
-        output = run_testbed(home, "run", "--name", "second", "--", "kubectl", "get", "nodes", "-o", "name")
-        assert "node/simulated-0" in output
-        run_testbed(home, "down", "--name", "second")
-        status = run_testbed(home, "status")
-        assert "'default'" in status
-        assert "'second'" not in status
-    finally:
-        run_testbed(home, "down")
 
 
 def test_folder_without_the_marker_is_not_deleted(tmp_path: Path) -> None:

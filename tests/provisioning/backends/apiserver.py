@@ -70,6 +70,8 @@ class ScriptedServer(ThreadingHTTPServer):
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    # Otherwise each body waits 40 ms for the client to acknowledge the headers.
+    disable_nagle_algorithm = True
     server: ScriptedServer
 
     def _respond(self) -> None:

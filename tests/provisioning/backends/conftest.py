@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shutil
 import signal
 import socket
@@ -11,10 +12,12 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from copy import deepcopy
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime, timedelta
 from itertools import count
 from pathlib import Path
+from unittest.mock import patch
 from uuid import uuid4
 
 import pytest
@@ -25,6 +28,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from cryptography.x509.oid import NameOID
 
 from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.kubernetes.charts import Charts
 from provisioning.backends.local import LocalBackend, LocalSettings, create_region
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
 from provisioning.backends.local.process import ProcessId
@@ -32,7 +36,9 @@ from provisioning.backends.local.record import EngineRecord
 from provisioning.backends.local.stop_all import stop_all
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 from tests.engine_releases import CURRENT_RELEASE
+from tests.kubernetes import Kubernetes
 from tools.scratch import free_port, reserve_ports, temporary_folder
+from tools.testbed.steps import FRUGAL_GO
 
 SMALL = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=640, heap_mib=160, disk_mib=256)
 THREE_NODES = DesiredSize(nodes=3, partitions=3, replication_factor=3, memory_mib=640, heap_mib=160, disk_mib=256)
@@ -111,6 +117,21 @@ def make_authority(folder: Path) -> None:
     (folder / "ca.pem").write_bytes(certificate.public_bytes(Encoding.PEM))
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     (folder / "ca.key").write_bytes(pem)
+
+
+@pytest.fixture(scope="session")
+def kubernetes(kubernetes: Kubernetes) -> Iterator[Kubernetes]:
+    """The test cluster. Its backends share Helm's output: tests create hundreds, and each has an empty cache."""
+    run_helm, outputs = Charts._run_helm, {}
+
+    def run_once(charts: Charts, values: str):
+        key = (charts._settings.helm, charts._chart_digest, repr(charts._settings.values), values)
+        if key not in outputs:
+            outputs[key] = run_helm(charts, values)
+        return deepcopy(outputs[key])
+
+    with patch.object(Charts, "_run_helm", run_once), patch.dict(os.environ, FRUGAL_GO):
+        yield kubernetes
 
 
 @pytest.fixture(scope="session")

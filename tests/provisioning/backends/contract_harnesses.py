@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import threading
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
@@ -92,6 +94,26 @@ def client(harness: Harness, desired: DesiredCluster) -> Iterator[EngineClient]:
     with EngineClient(endpoint.grpc, harness.settings.ca_cert, harness.issuer.token(desired.audience)) as engine:
         engine.await_ready()
         yield engine
+
+
+def back_up_under_load(harness: Harness, desired: DesiredCluster) -> BackupRef:
+    """Take a backup while instances 3, 4, 5 and so on are created."""
+    finished = threading.Event()
+    with client(harness, desired) as engine, ThreadPoolExecutor(1) as pool:
+
+        def create() -> None:
+            for number in range(3, 500):
+                engine.create(number)
+                # Ever slower, because each instance costs four more calls afterwards.
+                if finished.wait(0.003 * number):
+                    return
+
+        load = pool.submit(create)
+        try:
+            return back_up(harness, desired, 1)
+        finally:
+            finished.set()
+            load.result()
 
 
 def find_nodes(desired: DesiredCluster) -> list[psutil.Process]:

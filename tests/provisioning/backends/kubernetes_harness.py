@@ -6,6 +6,7 @@ import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field, replace
+from functools import cache
 from itertools import count
 from pathlib import Path
 from uuid import uuid4
@@ -135,14 +136,19 @@ def with_nodes(desired: DesiredCluster, nodes: int) -> DesiredCluster:
 
 def limited_account(cluster: Kubernetes, folder: Path) -> Path:
     """Write a kubeconfig for an account with only the documented permissions."""
-    cluster.apply(RBAC_FILE.read_text())
-    cluster.apply(ACCOUNT)
-    token = cluster.kubectl("-n", "kube-system", "create", "token", "flowplane-region", "--duration=24h").strip()
+    token = _create_account(cluster, cluster.get("namespace/kube-system")["metadata"]["uid"])
     content = yaml.safe_load(cluster.kubeconfig.read_text())
     content["users"] = [{"name": user["name"], "user": {"token": token}} for user in content["users"]]
     path = folder / "limited.yaml"
     path.write_text(yaml.safe_dump(content))
     return path
+
+
+@cache
+def _create_account(cluster: Kubernetes, _uid: str) -> str:
+    """Return the account's token. The UID tells apart control planes that had the same kubeconfig's path."""
+    cluster.apply(f"{RBAC_FILE.read_text()}\n---{ACCOUNT}")
+    return cluster.kubectl("-n", "kube-system", "create", "token", "flowplane-region", "--duration=24h").strip()
 
 
 def make_settings(cluster: Kubernetes, folder: Path) -> KubernetesSettings:

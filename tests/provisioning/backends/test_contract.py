@@ -7,9 +7,7 @@ import shutil
 import signal
 import subprocess
 import sys
-import threading
 from collections.abc import Callable, Iterator
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from datetime import UTC, datetime
 
@@ -33,6 +31,7 @@ from tests.provisioning.backends.contract_harnesses import (
     Harness,
     LocalEngineHarness,
     back_up,
+    back_up_under_load,
     client,
     find_nodes,
     install_releases,
@@ -44,6 +43,11 @@ from tests.provisioning.backends.kubernetes_harness import NEXT, KubernetesHarne
 from tests.provisioning.backends.tokens import make_key
 
 pytestmark = [pytest.mark.engine, pytest.mark.timeout(600)]
+
+# For rules of the engine and of code that both backends share. Other tests restore, damage and upgrade pods.
+ONLY_LOCAL_IN_CI = pytest.mark.parametrize(
+    "harness", ["local", pytest.param("kubernetes", marks=[pytest.mark.kubernetes, pytest.mark.chaos])], indirect=True
+)
 
 START_AND_DIE = """
 import os, pickle, signal, sys
@@ -121,6 +125,7 @@ def test_stopping_or_deleting_a_missing_cluster_succeeds(harness: Harness) -> No
 
 
 @pytest.mark.product
+@ONLY_LOCAL_IN_CI
 def test_one_node_serves_several_partitions_and_restores_them(harness: Harness) -> None:
     with new_cluster(harness, size=replace(SMALL, partitions=3)) as desired:
         assert fill(harness, desired).healthy_partitions == 3
@@ -289,25 +294,6 @@ def test_a_stale_worker_cannot_recreate_a_deleted_cluster(harness: Harness) -> N
 # --- backups ---
 
 
-def back_up_under_load(harness: Harness, desired: DesiredCluster) -> BackupRef:
-    """Take a backup while instances 3, 4, 5 and so on are created."""
-    finished = threading.Event()
-    with client(harness, desired) as engine, ThreadPoolExecutor(1) as pool:
-
-        def create() -> None:
-            for number in range(3, 500):
-                engine.create(number)
-                if finished.wait(0.01):
-                    return
-
-        load = pool.submit(create)
-        try:
-            return back_up(harness, desired, 1)
-        finally:
-            finished.set()
-            load.result()
-
-
 def test_a_backup_is_restored_in_place_and_rolled_back(harness: Harness, cluster: DesiredCluster) -> None:
     before = fill(harness, cluster)
     restored = replace(cluster, data=DesiredData(1, back_up_under_load(harness, cluster)))
@@ -352,6 +338,7 @@ def test_usage_tells_new_instances_from_inherited_ones(harness: Harness, cluster
 
 
 @pytest.mark.product
+@ONLY_LOCAL_IN_CI
 def test_an_engine_that_archives_can_be_restored_to_a_time(harness: Harness) -> None:
     with new_cluster(harness, archives_log=True) as desired:
         fill(harness, desired)
@@ -413,6 +400,7 @@ def test_lost_data_is_not_replaced_by_the_source_backup(harness: Harness, shared
 
 
 @pytest.mark.product
+@ONLY_LOCAL_IN_CI
 def test_deleting_a_backup_keeps_the_others(harness: Harness, shared: DesiredCluster) -> None:
     dropped, kept = back_up(harness, shared, 2), back_up(harness, shared, 20)
     # A worker that missed the backup's completion repeats the request.
@@ -437,6 +425,7 @@ def test_deleting_a_backup_keeps_the_others(harness: Harness, shared: DesiredClu
 
 
 @pytest.mark.product
+@ONLY_LOCAL_IN_CI
 def test_damaged_data_is_reported_and_replaced_by_a_backup(harness: Harness, cluster: DesiredCluster) -> None:
     fill(harness, cluster)
     restored = replace(cluster, data=DesiredData(1, back_up(harness, cluster, 1)))
@@ -455,6 +444,7 @@ def test_damaged_data_is_reported_and_replaced_by_a_backup(harness: Harness, clu
 
 
 @pytest.mark.product
+@ONLY_LOCAL_IN_CI
 def test_instances_survive_an_upgrade_a_rollback_and_a_downgrade(harness: Harness, cluster: DesiredCluster) -> None:
     fill(harness, cluster)
     upgraded = replace(cluster, release=NEXT)

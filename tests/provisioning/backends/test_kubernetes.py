@@ -35,6 +35,7 @@ def cluster(harness: KubernetesHarness) -> Iterator[DesiredCluster]:
 # --- Lifecycle --------------------------------------------------------------------------------------------------------
 
 
+@pytest.mark.chaos
 def test_resources_are_listed_before_a_deletion_and_gone_after_it(
     harness: KubernetesHarness, cluster: DesiredCluster
 ) -> None:
@@ -49,6 +50,7 @@ def test_resources_are_listed_before_a_deletion_and_gone_after_it(
     assert with_retries(harness.backend.list_resources, cluster.cluster_id) == ()
 
 
+@pytest.mark.chaos
 def test_deleted_pod_is_replaced_without_flowplane(harness: KubernetesHarness, cluster: DesiredCluster) -> None:
     """Kubernetes recreates the pod from the objects in its namespace alone."""
     namespace = harness.namespace(cluster)
@@ -127,6 +129,7 @@ def test_unschedulable_pod_is_reported(harness: KubernetesHarness, cluster: Desi
     assert not observed.available
 
 
+@pytest.mark.chaos
 def test_blocked_namespace_deletion_reports_the_cause(harness: KubernetesHarness) -> None:
     desired = harness.desired()
     with_retries(harness.backend.start, desired, desired.node_ids, fencing_token=harness.next_token())

@@ -105,7 +105,11 @@ def test_clients_can_connect_again_after_drift_is_repaired(harness: KubernetesHa
 
 
 @pytest.mark.parametrize(
-    ("setting", "status"), [(f"DISK_RESERVE={2**40}", NodeStatus.DISK_LOW), ("MEMORY_LIMIT=10", NodeStatus.MEMORY_FULL)]
+    ("setting", "status"),
+    [
+        (f"DISK_RESERVE={2**40}", NodeStatus.DISK_LOW),
+        pytest.param("MEMORY_LIMIT=10", NodeStatus.MEMORY_FULL, marks=pytest.mark.chaos),
+    ],
 )
 def test_a_shortage_is_described_and_workers_still_reach_the_engine(
     harness: KubernetesHarness, cluster: DesiredCluster, setting: str, status: NodeStatus

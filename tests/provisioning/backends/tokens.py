@@ -13,6 +13,7 @@ from joserfc import jwt
 from joserfc.jwk import ECKey
 from pyzeebe.proto import gateway_pb2, gateway_pb2_grpc
 
+from tests.polling import back_off
 from tests.provisioning.backends.contract import TIMEOUT_SECONDS
 
 # Instances wait at the only task, so tests can see which of them survived.
@@ -94,10 +95,10 @@ class EngineClient:
 
     def await_ready(self, token: str = "") -> None:
         """Retry until a token is accepted. Routes and keys take a while to reach an engine."""
-        deadline = time.monotonic() + TIMEOUT_SECONDS
+        started = time.monotonic()
         while (status := self.probe(token or self._token)) != "OK":
-            assert time.monotonic() < deadline, status
-            time.sleep(0.1)
+            assert time.monotonic() < started + TIMEOUT_SECONDS, status
+            back_off(started, 0.1)
 
     def deploy(self) -> None:
         self.call("DeployResource", resources=[gateway_pb2.Resource(name="waiting.bpmn", content=PROCESS)])

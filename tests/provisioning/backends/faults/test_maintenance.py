@@ -20,7 +20,7 @@ from tests.provisioning.helpers import act_on_region
 from tests.provisioning.kills import reconcile_next
 
 # The clock process also visits the local region.
-pytestmark = [pytest.mark.kubernetes, pytest.mark.usefixtures("fake_local_region")]
+pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.usefixtures("fake_local_region")]
 PERIODIC_TASKS = (
     periodic.sync_region_records,
     periodic.publish_keys,

@@ -129,6 +129,7 @@ def test_cluster_with_a_lost_row_is_found_and_adopted_unchanged(region: ProxiedR
     assert customer.view(stop).state == OperationState.SUCCEEDED
 
 
+@pytest.mark.chaos
 def test_orphan_is_deleted_only_at_an_operators_request(region: ProxiedRegion, customers: Customers) -> None:
     """Its resources are listed first. The deletion leaves nothing behind and is recorded in the orphan list."""
     customer = customers.new()
@@ -241,6 +242,7 @@ def detect_stale_database() -> bool:
     return stale_database.is_stale()
 
 
+@pytest.mark.chaos
 def test_stale_database_deletes_nothing_and_pauses_clusters_that_differ(
     region: ProxiedRegion, synced_customers: Customers
 ) -> None:
