@@ -86,9 +86,10 @@ def _start(part: Part) -> subprocess.Popen[bytes]:
     part.report.unlink(missing_ok=True)
     command = [*part.command, "--quiet", "-m", select(part.suites), f"--junit-xml={part.report}"]
     with part.log.open("wb") as log:
-        # In a group of its own, it gets exactly one interrupt, and has time to stop its servers.
+        # In a session of its own, it gets exactly one interrupt, and has time to stop its servers. Linux may also
+        # share the CPU among sessions, and every server has one.
         return subprocess.Popen(
-            command, cwd=part.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0
+            command, cwd=part.folder, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True
         )
 
 
