@@ -21,7 +21,7 @@ _RUN_AXE = """async () => {
   const { violations } = await axe.run({ runOnly: tags, resultTypes: ["violations"], preload: false });
   return violations.flatMap((rule) => rule.nodes.map((node) => `${rule.id} at ${node.target}`));
 }"""
-# A refresh would replace what axe is measuring. Only frequent polls are dropped, whose next turn comes soon.
+# A refresh would replace what axe is measuring. Only frequent polls are dropped, which are soon repeated.
 _HOLD_POLLS = """() => {
   const isFrequent = (it) => /every ([1-9]|10)s/.test(it.getAttribute("hx-trigger"));
   const pollers = [...document.querySelectorAll("[hx-trigger]")].filter(isFrequent);
