@@ -1,0 +1,39 @@
+"""Models for users, organizations, credentials and the audit trail."""
+
+from tenants.models.closures import Closure, ClosureState
+from tenants.models.credentials import Audience, Credential, CredentialSecret, SigningKey
+from tenants.models.mails import MailKind, OutgoingMail
+from tenants.models.organizations import (
+    GroupMember,
+    Invitation,
+    MemberGroup,
+    Membership,
+    Organization,
+    OwnedByOrganization,
+)
+from tenants.models.records import AuditEvent, CacheEntry, IdempotencyRecord
+from tenants.models.users import OperatorToken, User, UserManager, all_operator_roles
+
+__all__ = [
+    "Audience",
+    "AuditEvent",
+    "CacheEntry",
+    "Closure",
+    "ClosureState",
+    "Credential",
+    "CredentialSecret",
+    "GroupMember",
+    "IdempotencyRecord",
+    "Invitation",
+    "MailKind",
+    "MemberGroup",
+    "Membership",
+    "OperatorToken",
+    "Organization",
+    "OutgoingMail",
+    "OwnedByOrganization",
+    "SigningKey",
+    "User",
+    "UserManager",
+    "all_operator_roles",
+]

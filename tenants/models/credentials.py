@@ -1,0 +1,101 @@
+"""Credentials, and the audiences and keys of their tokens."""
+
+from __future__ import annotations
+
+import uuid
+
+from django.contrib.postgres.fields import ArrayField
+from django.db import models
+from django.db.models import Q
+from django.db.models.functions import Now
+
+from tenants.models.organizations import (
+    OwnedByOrganization,
+)
+from tenants.naming import MAX_NAME_LENGTH
+
+
+class Audience(OwnedByOrganization):
+    """The target of a cluster's tokens. Each cluster has one, with the same id.
+
+    A token's `aud` is `<id>/<token_version>`. After the version is incremented, a restarted engine rejects all earlier
+    tokens. Clients keep requesting the unchanged id.
+    """
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    token_version = models.PositiveIntegerField(default=1, db_column="epoch")
+    # By an operator. The engine may still run, because its stop can wait for its region.
+    is_suspended = models.BooleanField(default=False, db_default=False, editable=False)
+    closed_at = models.DateTimeField(null=True, blank=True)
+
+    def __str__(self) -> str:
+        return f"Cluster {self.id}"
+
+    @property
+    def value(self) -> str:
+        """The `aud` claim of tokens for this audience."""
+        return f"{self.id}/{self.token_version}"
+
+
+class Credential(OwnedByOrganization):
+    """An OAuth client for one cluster, or for the REST API if `audience` is null."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    audience = models.ForeignKey(Audience, null=True, blank=True, on_delete=models.PROTECT, related_name="credentials")
+    name = models.CharField(max_length=MAX_NAME_LENGTH)
+    client_id = models.CharField(max_length=40, unique=True)
+    scopes = ArrayField(models.CharField(max_length=40), default=list)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    created_by = models.CharField(max_length=254)
+    expires_at = models.DateTimeField(null=True, blank=True)
+    disabled_at = models.DateTimeField(null=True, blank=True)
+    revoked_at = models.DateTimeField(null=True, blank=True)
+    last_used_at = models.DateTimeField(null=True, blank=True)
+    last_used_address = models.CharField(max_length=45, blank=True)
+
+    class Meta:
+        constraints = [
+            models.UniqueConstraint(
+                fields=["organization", "audience", "name"],
+                condition=Q(revoked_at=None),
+                nulls_distinct=False,
+                name="credential_name_once",
+            )
+        ]
+
+    def __str__(self) -> str:
+        return self.name
+
+
+class CredentialSecret(OwnedByOrganization):
+    """A credential's secret, stored as a keyed HMAC. At most two are active."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    credential = models.ForeignKey(Credential, on_delete=models.CASCADE, related_name="secrets")
+    prefix = models.CharField(max_length=12)
+    digest = models.CharField(max_length=64)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    revoked_at = models.DateTimeField(null=True, blank=True)
+    last_used_at = models.DateTimeField(null=True, blank=True)
+
+    def __str__(self) -> str:
+        return f"{self.prefix}…"
+
+
+class SigningKey(models.Model):
+    """A key pair that signs access tokens. The private key is encrypted with the installation's master key.
+
+    The public key is published from creation, in the JWKS and in every region. The key signs from `activates_at`, or
+    earlier if the database's clock is behind every key's activation. It stays published until `retires_at`, when the
+    last token it signed has expired.
+    """
+
+    kid = models.CharField(max_length=40, primary_key=True)
+    public_jwk = models.JSONField()
+    private_sealed = models.BinaryField()
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    activates_at = models.DateTimeField()
+    retires_at = models.DateTimeField(null=True, blank=True)
+
+    def __str__(self) -> str:
+        return self.kid

@@ -1,0 +1,124 @@
+"""Organizations, with their members, groups and invitations."""
+
+from __future__ import annotations
+
+import uuid
+
+from django.contrib.postgres.fields import ArrayField
+from django.db import models
+from django.db.models import F, Q
+from django.db.models.functions import Lower, Now
+
+from tenants.models.users import User
+from tenants.naming import MAX_GROUP_NAME_LENGTH, MAX_NAME_LENGTH, MAX_REASON_LENGTH
+from tenants.roles import Role
+from tenants.scoping import OrganizationQuerySet
+
+
+class Organization(models.Model):
+    """A customer. Every customer-owned row references one."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    name = models.CharField(max_length=MAX_NAME_LENGTH)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    # Empty unless an operator has suspended it.
+    suspension_reason = models.CharField(max_length=MAX_REASON_LENGTH, default="", db_default="", editable=False)
+    support_until = models.DateTimeField(null=True, editable=False, verbose_name="support access until")
+    support_sees_variables = models.BooleanField(default=False, db_default=False, editable=False)
+    # Set by the first transfer of ownership. The organization keeps counting against this user's limit.
+    first_owner_id = models.UUIDField(null=True, editable=False)
+    # Set while it has a `Closure`, also a completed one. Nothing is charged after this time.
+    closes_at = models.DateTimeField(null=True, editable=False)
+
+    class Meta:
+        indexes = [models.Index(fields=["first_owner_id"], name="organization_first_owner")]
+
+    def __str__(self) -> str:
+        # For operators, who see organizations of the same name. Members read `name`.
+        return f"{self.name} ({str(self.pk)[:6]})"
+
+
+class OwnedByOrganization(models.Model):
+    """Base of customer-owned models: an organization, and a query set that filters by it."""
+
+    organization = models.ForeignKey(Organization, on_delete=models.PROTECT, related_name="+")
+
+    objects = OrganizationQuerySet.as_manager()
+
+    class Meta:
+        abstract = True
+
+
+class Membership(OwnedByOrganization):
+    """A user's role in an organization."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    user = models.ForeignKey(User, on_delete=models.CASCADE, related_name="memberships")
+    role = models.CharField(max_length=16, choices=[(role.value, role.value) for role in Role])
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    # The latest first.
+    read_notifications = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
+
+    class Meta:
+        constraints = [
+            models.UniqueConstraint(fields=["organization", "user"], name="membership_once"),
+            models.UniqueConstraint(
+                fields=["organization"], condition=Q(role=Role.OWNER.value), name="membership_one_owner"
+            ),
+        ]
+
+    def __str__(self) -> str:
+        return f"{self.user} in {self.organization}"
+
+
+class MemberGroup(OwnedByOrganization):
+    """A group of members. Models name it as a candidate group, and everything else refers to its id."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    name = models.CharField(max_length=MAX_GROUP_NAME_LENGTH)
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+
+    class Meta:
+        constraints = [models.UniqueConstraint(F("organization"), Lower("name"), name="group_name_once")]
+
+    def __str__(self) -> str:
+        return self.name
+
+
+class GroupMember(OwnedByOrganization):
+    """A member's place in a group."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    group = models.ForeignKey(MemberGroup, on_delete=models.CASCADE, related_name="places")
+    # The database deletes these with the member, also for an earlier release that does not know this table.
+    membership = models.ForeignKey(Membership, on_delete=models.DO_NOTHING, db_constraint=False, related_name="places")
+
+    class Meta:
+        constraints = [models.UniqueConstraint(fields=["group", "membership"], name="group_member_once")]
+
+
+class Invitation(OwnedByOrganization):
+    """An invitation for one e-mail address. The token appears only in the mail."""
+
+    id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
+    email = models.EmailField()
+    role = models.CharField(max_length=16, choices=[(role.value, role.value) for role in Role])
+    token_digest = models.CharField(max_length=64, unique=True)
+    invited_by = models.CharField(max_length=254, blank=True, db_default="")
+    created_at = models.DateTimeField(db_default=Now(), editable=False)
+    expires_at = models.DateTimeField()
+    accepted_at = models.DateTimeField(null=True, blank=True)
+    revoked_at = models.DateTimeField(null=True, blank=True)
+
+    class Meta:
+        constraints = [
+            models.UniqueConstraint(
+                F("organization"),
+                Lower("email"),
+                condition=Q(accepted_at=None, revoked_at=None),
+                name="invitation_pending_once",
+            )
+        ]
+
+    def __str__(self) -> str:
+        return f"Invitation for {self.email}"
