@@ -542,7 +542,7 @@ def test_the_product_and_tenant_isolation_work_on_a_restored_database(
     script = (
         "from tenants import tokens; from tenants.models import SigningKey;"
         "from django.contrib.auth.models import Group;"
-        "tokens._private_key(SigningKey.objects.get().kid); Group.objects.create(name='next'); print('opened')"
+        "tokens.keys.private_key(SigningKey.objects.get().kid); Group.objects.create(name='next'); print('opened')"
     )
     result = installation.run_process("shell", "--no-imports", "--command", script, role="owner")
     assert "opened" in result.output

@@ -300,7 +300,7 @@ def test_forged_expired_and_foreign_tokens_are_refused(alice: Person, settings: 
         )
     claims = claims_of(issued.access_token)
     key = SigningKey.objects.latest("activates_at")
-    own_key = tokens._private_key(key.kid)
+    own_key = tokens.keys.private_key(key.kid)
     foreign = RSAKey.generate_key(2048)
     head, body, signature = issued.access_token.split(".")
     unsigned = base64.urlsafe_b64encode(b'{"alg":"none"}').decode().rstrip("=")
@@ -354,7 +354,7 @@ def test_tokens_use_database_time_despite_host_clock_skew(
     claims, kid = claims_of(issued.access_token), SigningKey.objects.latest("activates_at").kid
     for seconds, status in ((0, 401), (1800, 200)):
         token = forged(
-            {**claims, "exp": claims["iat"] + seconds}, {"alg": "RS256", "kid": kid}, tokens._private_key(kid)
+            {**claims, "exp": claims["iat"] + seconds}, {"alg": "RS256", "kid": kid}, tokens.keys.private_key(kid)
         )
         assert anonymous.get("/api/v1/me", headers={"Authorization": f"Bearer {token}"}).status_code == status
 
@@ -370,10 +370,10 @@ def test_a_token_that_does_not_name_its_organization_is_looked_up_by_its_client(
     key = SigningKey.objects.latest("activates_at")
     claims = claims_of(issued.access_token)
     assert claims.pop("org") == str(alice.organization.pk)
-    older = forged(claims, {"alg": "RS256", "kid": key.kid}, tokens._private_key(key.kid))
+    older = forged(claims, {"alg": "RS256", "kid": key.kid}, tokens.keys.private_key(key.kid))
     response = anonymous.get("/api/v1/me", headers={"Authorization": f"Bearer {older}"})
     assert response.status_code == 200, response.content
-    other = forged({**claims, "org": str(uuid4())}, {"alg": "RS256", "kid": key.kid}, tokens._private_key(key.kid))
+    other = forged({**claims, "org": str(uuid4())}, {"alg": "RS256", "kid": key.kid}, tokens.keys.private_key(key.kid))
     response = anonymous.get("/api/v1/me", headers={"Authorization": f"Bearer {other}"})
     assert response.status_code == 401, response.content
 
@@ -401,8 +401,8 @@ def test_private_key_is_encrypted_and_any_master_key_decrypts_it(settings: Any) 
     key = SigningKey.objects.latest("activates_at")
     assert b'"d"' not in bytes(key.private_sealed)
     settings.MASTER_KEYS = (Fernet.generate_key().decode(), *settings.MASTER_KEYS)
-    tokens._private_key.cache_clear()
-    assert tokens._private_key(key.kid).as_dict(private=True)["kid"] == key.kid
+    tokens.keys.private_key.cache_clear()
+    assert tokens.keys.private_key(key.kid).as_dict(private=True)["kid"] == key.kid
 
 
 def test_ensure_signing_key_is_idempotent() -> None:

@@ -1,0 +1,42 @@
+"""Access tokens: client secrets, signing keys, issuing and verification.
+
+Engines verify tokens offline with the public keys, so a private key gives access to every engine. Private keys are
+encrypted with the installation's master key and are never shared.
+"""
+
+from tenants.tokens.issuing import LAST_USE_RESOLUTION, IssuedToken, issue_token, issue_view_token
+from tenants.tokens.keys import ALGORITHM, engine_keys, ensure_signing_key, public_jwks, rotate_signing_key
+from tenants.tokens.secret_values import (
+    SECRET_PREFIX_LENGTH,
+    digest,
+    invitation_token,
+    new_client_id,
+    new_operator_token,
+    new_secret,
+    random_text,
+    seal,
+    unseal,
+)
+from tenants.tokens.verifying import verify_api_token
+
+__all__ = [
+    "ALGORITHM",
+    "LAST_USE_RESOLUTION",
+    "SECRET_PREFIX_LENGTH",
+    "IssuedToken",
+    "digest",
+    "engine_keys",
+    "ensure_signing_key",
+    "invitation_token",
+    "issue_token",
+    "issue_view_token",
+    "new_client_id",
+    "new_operator_token",
+    "new_secret",
+    "public_jwks",
+    "random_text",
+    "rotate_signing_key",
+    "seal",
+    "unseal",
+    "verify_api_token",
+]

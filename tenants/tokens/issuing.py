@@ -1,0 +1,209 @@
+"""Issues access tokens to credentials, and for a cluster's view."""
+
+from __future__ import annotations
+
+import hmac
+import re
+import uuid
+from collections.abc import Callable, Collection
+from dataclasses import dataclass, field
+from datetime import timedelta
+from uuid import UUID
+
+from django.conf import settings
+from django.db.models import Q, Subquery
+from django.db.models.functions import Now
+
+from common.errors import NotFound, Temporary
+from tenants.actor import Actor
+from tenants.errors import InvalidClient, InvalidScope, InvalidTarget
+from tenants.models import Audience, Credential, CredentialSecret
+from tenants.roles import VIEW_SCOPES, Permission
+from tenants.scoping import scope
+from tenants.tokens.keys import encode, signing_keys
+from tenants.tokens.secret_values import CLIENT_ID, digest
+from tenants.tokens.standing import CLOSING, live_secrets, suspension_of
+
+# "Last used" is only informational. Updating it once a minute avoids a write for every token of a busy client.
+LAST_USE_RESOLUTION = timedelta(minutes=1)
+# A token for a view serves one request. The rest is for an engine whose clock is ahead.
+VIEW_TOKEN_SECONDS = 60
+
+_NO_KEY = "No token can be issued yet: the installation is still creating its signing key."
+# OAuth libraries send these by default. They name no permission, so they neither widen nor narrow a token.
+_NEUTRAL_SCOPE = re.compile(
+    r"openid|profile|email|offline_access|\*|(.*/)?\.default|(?i:(zeebe|operate|tasklist|optimize|console),?)+"
+)
+
+
+@dataclass(frozen=True, slots=True)
+class IssuedToken:
+    """An access token as returned by the token endpoint."""
+
+    access_token: str = field(repr=False)
+    expires_in: int
+    scope: str
+
+
+def issue_token(
+    *,
+    client_id: str,
+    client_secret: str,
+    audience: str,
+    source_address: str,
+    scopes: Collection[str] = (),
+    throttle: Callable[[str], None] | None = None,
+) -> IssuedToken:
+    """Exchange a client's id and secret for an access token. Needs a transaction.
+
+    Args:
+        audience: a cluster's id or the REST API's URL. "" means the credential's own audience.
+        scopes: the requested scopes. Empty means all of the credential's scopes.
+        throttle: called with the secret's id after authentication. Raises to refuse the token.
+
+    Raises:
+        InvalidClient: unknown client, wrong secret, disabled, expired or revoked; always the same message. Only a valid
+            secret learns that its organization or cluster is suspended.
+        InvalidTarget: the client is not for this audience, or its cluster is deleted.
+        InvalidScope: the credential lacks one of the scopes.
+        Temporary: the installation has no signing key yet.
+    """
+    secret = _authenticate(client_id, client_secret)
+    credential = secret.credential
+    if throttle:
+        throttle(str(secret.pk))
+    target = _target(credential, audience)
+    granted = _granted_scope(credential, scopes)
+    issued = _sign(credential, target, secret, granted)
+    _record_use(secret, source_address)
+    return issued
+
+
+def _authenticate(client_id: str, client_secret: str) -> CredentialSecret:
+    """Return the matching active secret. Does as many comparisons for an unknown client as for a known one."""
+    presented = digest(client_secret)
+    found = None
+    for candidate in _active_secrets(client_id):
+        if hmac.compare_digest(candidate.digest, presented):
+            found = candidate
+    if found is None:
+        hmac.compare_digest(presented, digest(client_id))
+        raise InvalidClient("The client is unknown, its secret is wrong, or it is disabled, expired or revoked.")
+    scope(organization_id=found.organization_id)
+    return found
+
+
+def _active_secrets(client_id: str) -> list[CredentialSecret]:
+    if not CLIENT_ID.fullmatch(client_id):
+        return []
+    scope(presented=client_id)
+    return list(live_secrets(client_id))
+
+
+def _target(credential: Credential, audience: str) -> str:
+    """Return the token's `aud` claim."""
+    if credential.audience_id is None:
+        if audience in ("", settings.API_AUDIENCE):
+            return str(settings.API_AUDIENCE)
+    elif audience in ("", str(credential.audience_id)):
+        if value := _open_audience_value(credential.audience_id):
+            return value
+        raise InvalidTarget("This client's cluster has been deleted.")
+    raise InvalidTarget("This client cannot get tokens for that audience. Omit the audience, or use the client's own.")
+
+
+def _granted_scope(credential: Credential, scopes: Collection[str]) -> str:
+    """Return the token's `scope` claim, or "" for an engine, which has no scopes."""
+    requested = {name for name in scopes if not _NEUTRAL_SCOPE.fullmatch(name)}
+    if credential.audience_id is not None:
+        if requested & set(Permission):
+            raise InvalidScope(
+                "A cluster token gives full access to its engine and cannot be narrowed. Omit the scope."
+            )
+        return ""
+    if missing := sorted(requested - set(credential.scopes)):
+        raise InvalidScope(
+            f"This credential lacks the scope '{missing[0]}'. "
+            f"Choose from these, separated by spaces: {' '.join(credential.scopes)}"
+        )
+    return " ".join(sorted(requested or credential.scopes))
+
+
+def _open_audience_value(audience_id: UUID) -> str:
+    audience = Audience.objects.filter(pk=audience_id, closed_at=None).first()
+    if audience and audience.is_suspended:
+        raise InvalidClient("An operator has suspended this client's cluster. The console says why.")
+    return audience.value if audience else ""
+
+
+def _record_use(secret: CredentialSecret, source_address: str) -> None:
+    """Record when and from where the secret was last used, at most once a minute for each row."""
+    stale = Q(last_used_at=None) | Q(last_used_at__lt=Now() - LAST_USE_RESOLUTION)
+    Credential.objects.filter(stale, pk=secret.credential_id).update(
+        last_used_at=Now(), last_used_address=source_address
+    )
+    CredentialSecret.objects.filter(stale, pk=secret.pk).update(last_used_at=Now())
+
+
+def _sign(credential: Credential, target: str, secret: CredentialSecret, granted: str) -> IssuedToken:
+    keys = signing_keys().annotate(now=Now(), suspension=Subquery(suspension_of(credential.organization_id)))
+    found = keys.values_list("kid", "now", "suspension").first()
+    if found is None:
+        raise Temporary(_NO_KEY)
+    kid, now, suspension = found
+    if suspension == CLOSING:
+        raise InvalidClient("This client's organization is being closed.")
+    if suspension:
+        raise InvalidClient("An operator has suspended this client's organization. The console says why.")
+    issued_at = int(now.timestamp())
+    lifetime_seconds: int = settings.TOKEN_LIFETIME_SECONDS
+    if credential.expires_at is not None:
+        # Engines verify tokens offline, so a token must not outlive its credential.
+        lifetime_seconds = max(1, min(lifetime_seconds, int(credential.expires_at.timestamp()) - issued_at))
+    claims = {
+        "iss": settings.API_URL,
+        "sub": credential.client_id,
+        "client_id": credential.client_id,
+        "azp": credential.client_id,
+        "aud": [target],
+        "iat": issued_at,
+        "exp": issued_at + lifetime_seconds,
+        "jti": uuid.uuid4().hex,
+        # Lets the REST API reject a token as soon as its secret is revoked.
+        "sid": str(secret.pk),
+    }
+    if credential.audience_id is None:
+        # The REST API uses this to scope its queries. Engines do not need it.
+        claims["org"] = str(credential.organization_id)
+    if granted:
+        claims["scope"] = granted
+    return IssuedToken(access_token=encode(kid, claims), expires_in=lifetime_seconds, scope=granted)
+
+
+def issue_view_token(actor: Actor, audience_id: UUID, identity: Collection[str] = ()) -> str:
+    """Return a short-lived token that opens only a cluster's view, with the actor's share of its scopes. One query.
+
+    `identity` has further scopes, which name the member.
+
+    Raises:
+        NotFound: the audience belongs to another organization.
+        Temporary: the installation has no signing key yet.
+    """
+    audiences = Audience.objects.for_organization(actor.organization).filter(pk=audience_id)
+    keys = signing_keys().annotate(now=Now(), version=Subquery(audiences.values("token_version")))
+    found = keys.values_list("kid", "now", "version").first()
+    if found is None:
+        raise Temporary(_NO_KEY)
+    kid, now, version = found
+    if version is None:
+        raise NotFound("There is no such cluster in this organization.")
+    issued_at = int(now.timestamp())
+    claims = {
+        "iss": settings.API_URL,
+        "sub": actor.principal_id,
+        "aud": [f"{Audience(pk=audience_id, token_version=version).value}/view"],
+        "iat": issued_at,
+        "exp": issued_at + VIEW_TOKEN_SECONDS,
+        "scope": " ".join([*sorted(actor.permissions & VIEW_SCOPES), *identity]),
+    }
+    return encode(kid, claims)

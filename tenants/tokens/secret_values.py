@@ -1,0 +1,68 @@
+"""Generates secrets, and hashes or encrypts them for storage."""
+
+from __future__ import annotations
+
+import hashlib
+import hmac
+import re
+import secrets
+import string
+from datetime import datetime
+from uuid import UUID
+
+from cryptography.fernet import Fernet, MultiFernet
+from django.conf import settings
+
+_ALPHABET = string.ascii_letters + string.digits
+CLIENT_ID = re.compile(r"[A-Za-z0-9_-]{1,40}")
+SECRET_PREFIX_LENGTH = 12
+
+
+def new_client_id() -> str:
+    """Generate a client id, which is public."""
+    return "fpc_" + random_text(20)
+
+
+def new_secret() -> str:
+    """Generate a secret of 40 random characters. With 238 bits, a fast keyed hash is enough to store it."""
+    return "fps_" + random_text(40)
+
+
+def new_operator_token() -> str:
+    """Generate a token for the operator API, as strong as a secret."""
+    return "fpo_" + random_text(40)
+
+
+def digest(text: str) -> str:
+    """Return the keyed hash used to store and look up a secret or an invitation token."""
+    # Accept any input, even a lone surrogate. It simply matches nothing.
+    return hmac.new(
+        settings.CREDENTIAL_PEPPER.encode(), text.encode(errors="surrogatepass"), hashlib.sha256
+    ).hexdigest()
+
+
+def invitation_token(invitation_id: UUID, expires_at: datetime) -> str:
+    """Derive an invitation's token from its row and the pepper, so that the token need not be stored.
+
+    Changing the expiry changes the token and invalidates the old one.
+    """
+    return digest(f"invitation {invitation_id} {expires_at.timestamp():.6f}")
+
+
+def random_text(length: int) -> str:
+    """Generate letters and digits that nobody can guess."""
+    return "".join(secrets.choice(_ALPHABET) for _ in range(length))
+
+
+def seal(text: str) -> bytes:
+    """Encrypt a secret that Flowplane has to read again, with the first master key."""
+    return _cipher().encrypt(text.encode())
+
+
+def unseal(sealed: bytes | memoryview) -> str:
+    """Decrypt what `seal` returned, with any master key."""
+    return _cipher().decrypt(bytes(sealed)).decode()
+
+
+def _cipher() -> MultiFernet:
+    return MultiFernet([Fernet(key) for key in settings.MASTER_KEYS])
