@@ -31,6 +31,7 @@ class Actor:
         request_id: correlates the audit events and log lines of one request.
         suspension_reason: why an operator has suspended the member's organization, or "".
         is_closing: the member's organization is being closed.
+        is_confined: a user who has access to this organization only, and none to their account.
         withheld: the role's permissions that the suspension or the closure takes away.
         operator_roles: empty outside the operator site and the operator API.
     """
@@ -44,6 +45,7 @@ class Actor:
     request_id: str = ""
     suspension_reason: str = ""
     is_closing: bool = False
+    is_confined: bool = False
     withheld: frozenset[Permission] = frozenset()
     operator_roles: frozenset[OperatorRole] = frozenset()
 
@@ -78,6 +80,8 @@ class Actor:
             *others, last = (
                 role.replace("_", " ").capitalize() for role in PERMISSIONS if permission in PERMISSIONS[role]
             )
+            if not others and self.is_confined:
+                return "Only the organization’s owner can do this, after signing in with a password or passkey."
             if not others:
                 return "Only the organization’s owner can do this."
             return f"This needs the role {', '.join(others)} or {last}. Ask an owner or admin of the organization."

@@ -75,6 +75,18 @@ class SignInNeeded(NotPermitted):
     http_status = 401
 
 
+class RequirementUnmet(NotPermitted):
+    """The session does not meet the organization's rules for sign-in. `url` and `action` say how to meet them."""
+
+    code = "sign_in_requirement_unmet"
+
+
+class ProviderRequired(RequirementUnmet):
+    """The organization requires a sign-in through its identity provider."""
+
+    code = "identity_provider_required"
+
+
 class NameTaken(Conflict):
     """Another active object of the same kind has this name."""
 

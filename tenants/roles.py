@@ -12,6 +12,7 @@ class Permission(StrEnum):
     ORGANIZATION_UPDATE = "organization:update"
     ORGANIZATION_TRANSFER = "organization:transfer"
     ORGANIZATION_CLOSE = "organization:close"
+    SIGN_IN_WRITE = "sign_in:write"
     MEMBERS_READ = "members:read"
     MEMBERS_WRITE = "members:write"
     CLUSTERS_READ = "clusters:read"
@@ -90,8 +91,11 @@ _ADMIN = (
     }
 )
 
+# A session from the organization's identity provider lacks these, so that the provider cannot lock the owner out.
+OWNER_ONLY = frozenset({Permission.ORGANIZATION_TRANSFER, Permission.ORGANIZATION_CLOSE, Permission.SIGN_IN_WRITE})
+
 PERMISSIONS: dict[Role, frozenset[Permission]] = {
-    Role.OWNER: _ADMIN | {Permission.ORGANIZATION_TRANSFER, Permission.ORGANIZATION_CLOSE},
+    Role.OWNER: _ADMIN | OWNER_ONLY,
     Role.ADMIN: _ADMIN,
     Role.DEVELOPER: _DEVELOPER,
     Role.BILLING: _BILLING,

@@ -66,6 +66,8 @@ def organizations_of(actor: Actor, known: list[Membership] | None = None) -> lis
     memberships = memberships.filter(
         Q(user__closes_at=None) | Q(organization__closes_at__isnull=False, role=Role.OWNER)
     )
+    if actor.is_confined:
+        memberships = memberships.filter(organization_id=actor.organization)
     return without_membership + [
         OrganizationEntry(
             membership.organization_id,

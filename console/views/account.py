@@ -24,11 +24,12 @@ from tenants.services.accounts import end_session
 
 @require_GET
 @user_page
-def home(_request: HttpRequest, actor: Actor) -> HttpResponse:
+def home(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Redirect to the role's first page, a pending invitation, or the form for a first organization."""
     if actor.organization_id is None and (tokens := selectors.invitation_tokens_of(actor)):
         return redirect("console:invitation", tokens[0])
     if actor.organization_id is None:
+        auth.raise_unmet_requirement(request)
         return redirect("console:organization_new")
     if actor.sees_only_tasks:
         return redirect("console:tasks")

@@ -13,7 +13,7 @@ from django.contrib import messages
 from django.contrib.auth.decorators import login_required
 from django.forms import BaseForm
 from django.http import HttpRequest, HttpResponse, QueryDict
-from django.shortcuts import redirect
+from django.shortcuts import redirect, render
 from django.utils.cache import patch_cache_control
 
 from common.errors import ControlPlaneError, NotFound, NotPermitted
@@ -22,7 +22,8 @@ from console.views.links import follow_link, follow_named
 from provisioning import services
 from provisioning.selectors.costs import SizeOffers, size_offers
 from tenants.actor import Actor
-from tenants.auth import actor_of
+from tenants.auth import actor_of, raise_unmet_requirement
+from tenants.errors import RequirementUnmet
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
@@ -50,7 +51,10 @@ def user_page(view: ActorView[_P]) -> PlainView[_P]:
 
     @wraps(view)
     def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
-        response = _call_as(view, request, actor_of(request), *args, **kwargs)
+        try:
+            response = _call_as(view, request, actor_of(request), *args, **kwargs)
+        except RequirementUnmet as unmet:
+            response = render(request, "console/requirement.html", {"requirement": unmet}, status=unmet.http_status)
         if not response.has_header("Cache-Control"):
             patch_cache_control(response, private=True, no_cache=True)
         return response
@@ -69,10 +73,10 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
             # Button views show errors instead of raising them, so resolve the organization up front.
             return _call_as(view, request, follow_link(request, actor, kwargs) or actor, *args, **kwargs)
         if actor.organization_id is None:
-            switched = follow_link(request, actor, kwargs)
-            return (
-                _call_as(view, request, switched, *args, **kwargs) if switched else redirect("console:organization_new")
-            )
+            if switched := follow_link(request, actor, kwargs):
+                return _call_as(view, request, switched, *args, **kwargs)
+            raise_unmet_requirement(request)
+            return redirect("console:organization_new")
         try:
             return _call_as(view, request, actor, *args, **kwargs)
         except (NotFound, NotPermitted):

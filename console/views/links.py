@@ -52,8 +52,8 @@ def follow_link(request: HttpRequest, actor: Actor, parameters: Mapping[str, Any
         return None
     others = [entry.id for entry in tenancy.organizations_of(actor) if entry.id != actor.organization_id]
     for organization_id in others:
-        candidate = auth.act_in(request, organization_id)
         with suppress(NotFound, NotPermitted):
+            candidate = auth.act_in(request, organization_id)
             _FINDERS[name](candidate, parameters[name])
             return _switch_to(request, candidate)
     if others and actor.organization_id:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+from contextlib import suppress
 from dataclasses import replace
 from typing import TYPE_CHECKING
 from uuid import UUID
@@ -16,10 +18,10 @@ from rest_framework.request import Request
 from common.errors import NotFound
 from tenants import tokens
 from tenants.actor import Actor, PrincipalKind
-from tenants.auth import support_session
-from tenants.errors import InvalidToken, SignInNeeded
+from tenants.auth import gate, support_session
+from tenants.errors import InvalidToken, RequirementUnmet, SignInNeeded
 from tenants.models import Membership, User
-from tenants.roles import KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, Role, permissions_of
+from tenants.roles import KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, OWNER_ONLY, Role, permissions_of
 from tenants.scoping import scope
 
 if TYPE_CHECKING:
@@ -30,6 +32,9 @@ ORGANIZATION_KEY = "organization_id"
 ORGANIZATION_HEADER = "X-Organization"
 REQUEST_ORGANIZATION_KEY = "flowplane.organization_id"
 _MEMBERSHIPS_KEY = "flowplane.memberships"
+_UNMET_KEY = "flowplane.unmet_requirement"
+# No organization's rules keep a user from these.
+_ACCOUNT_ROUTES = re.compile("/api/v1/(me(/.*)?|organizations|invitations/accept)")
 REQUEST_ID_KEY = "flowplane.request_id"
 
 
@@ -61,8 +66,15 @@ def act_in(request: HttpRequest, organization: UUID | str) -> Actor:
 
 def switch_organization(request: HttpRequest, organization_id: UUID) -> None:
     """Switch the session to another of the user's organizations. Raises `NotFound`, `SignInNeeded`."""
-    _user_actor(request, str(organization_id), is_strict=True)
+    with suppress(RequirementUnmet):  # the next page explains it
+        _user_actor(request, str(organization_id), is_strict=True)
     request.session[ORGANIZATION_KEY] = str(organization_id)
+
+
+def raise_unmet_requirement(request: HttpRequest) -> None:
+    """Raise `RequirementUnmet` if that is why the request's actor has no organization."""
+    if unmet := request.META.get(_UNMET_KEY):
+        raise unmet
 
 
 def known_memberships(request: HttpRequest) -> list[Membership] | None:
@@ -85,12 +97,15 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     if not isinstance(user, User) or not user.is_active:
         raise SignInNeeded("Sign in first.")
     scope(user_id=user.pk)
-    memberships = request.META[_MEMBERSHIPS_KEY] = _load_memberships(user)
-    actor = actor_for(request, user, _membership(memberships, organization))
+    memberships = request.META[_MEMBERSHIPS_KEY] = gate.visible_memberships(request, _load_memberships(user))
+    membership = _membership(memberships, organization)
+    unmet = gate.unmet_requirement(request, membership) if membership else None
+    request.META.setdefault(_UNMET_KEY, unmet)  # later calls only search the user's other organizations
+    actor = actor_for(request, user, None if unmet else membership)
     if actor.organization_id is None and (granted := support_session.permissions_in(request, user, organization)):
         actor = replace(actor, kind=PrincipalKind.OPERATOR, organization_id=UUID(organization), permissions=granted)
     if actor.organization_id is None and is_strict:
-        raise NotFound("You are not a member of this organization, or it does not exist.")
+        raise unmet or NotFound("You are not a member of this organization, or it does not exist.")
     scope(organization_id=actor.organization_id)
     return actor
 
@@ -118,6 +133,8 @@ def _membership(memberships: list[Membership], organization: str) -> Membership 
 def actor_for(request: HttpRequest | Request, user: User, membership: Membership | None = None) -> Actor:
     """Return the actor of a user who need not be signed in yet. This sets no database scope."""
     permissions = permissions_of(Role(membership.role)) if membership else frozenset()
+    if is_confined := gate.provider_session(request) is not None:
+        permissions -= OWNER_ONLY
     suspension = membership.organization.suspension_reason if membership else ""
     withheld = permissions - KEPT_WHILE_SUSPENDED if suspension else frozenset()
     if is_closing := bool(membership and membership.organization.closes_at):
@@ -130,6 +147,7 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
         permissions=permissions - withheld,
         withheld=withheld,
         is_closing=is_closing,
+        is_confined=is_confined,
         suspension_reason=suspension,
         source_address=source_address_of(request),
         request_id=request_id_of(request),
@@ -171,7 +189,10 @@ class ConsoleSessionAuthentication(SessionAuthentication):
         self.enforce_csrf(request)
         requested = request.headers.get(ORGANIZATION_HEADER, "")
         chosen = requested or request._request.session.get(ORGANIZATION_KEY, "")
-        return user, _user_actor(request._request, chosen, is_strict=bool(requested))
+        actor = _user_actor(request._request, chosen, is_strict=bool(requested))
+        if not _ACCOUNT_ROUTES.fullmatch(request.path):
+            raise_unmet_requirement(request._request)
+        return user, actor
 
 
 class IsAuthenticatedActor(BasePermission):

@@ -12,6 +12,7 @@ from tenants.models.organizations import (
     OwnedByOrganization,
 )
 from tenants.models.records import AuditEvent, CacheEntry, IdempotencyRecord
+from tenants.models.sign_in import Domain, FormerMember, IdentityProvider
 from tenants.models.users import OperatorToken, User, UserManager, all_operator_roles
 
 __all__ = [
@@ -22,8 +23,11 @@ __all__ = [
     "ClosureState",
     "Credential",
     "CredentialSecret",
+    "Domain",
+    "FormerMember",
     "GroupMember",
     "IdempotencyRecord",
+    "IdentityProvider",
     "Invitation",
     "MailKind",
     "MemberGroup",

@@ -25,6 +25,8 @@ class Organization(models.Model):
     suspension_reason = models.CharField(max_length=MAX_REASON_LENGTH, default="", db_default="", editable=False)
     support_until = models.DateTimeField(null=True, editable=False, verbose_name="support access until")
     support_sees_variables = models.BooleanField(default=False, db_default=False, editable=False)
+    # A setting of its `IdentityProvider`. It is here so that a request needs no query for it.
+    requires_provider = models.BooleanField(default=False, db_default=False, editable=False)
     # Set by the first transfer of ownership. The organization keeps counting against this user's limit.
     first_owner_id = models.UUIDField(null=True, editable=False)
     # Set while it has a `Closure`, also a completed one. Nothing is charged after this time.
@@ -56,6 +58,8 @@ class Membership(OwnedByOrganization):
     user = models.ForeignKey(User, on_delete=models.CASCADE, related_name="memberships")
     role = models.CharField(max_length=16, choices=[(role.value, role.value) for role in Role])
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    # Who this is at the organization's identity provider, from the first sign-in on.
+    subject_digest = models.CharField(max_length=64, default="", db_default="", editable=False)
     # The latest first.
     read_notifications = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
 

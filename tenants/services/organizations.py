@@ -16,6 +16,7 @@ from tenants.naming import clean_name
 from tenants.roles import Permission, Role, grantable_with
 from tenants.scoping import acting_in
 from tenants.selectors import own_membership
+from tenants.services.former_members import bar_member
 from tenants.services.ownership_limit import CountFree, within_ownership_limit
 
 
@@ -89,6 +90,7 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
         target=membership,
         changes={"email": (membership.user.email, None), "role": (membership.role, None)},
     )
+    bar_member(membership)
     membership.delete()
 
 

@@ -31,6 +31,7 @@ from tenants.models import (
 )
 from tenants.services.accounts import end_all_sessions
 from tenants.services.closures import announce
+from tenants.services.former_members import bar_member
 
 _COPIES = "Earlier backups of Flowplane’s own database, and its logs, for as long as its operators keep those"
 
@@ -84,6 +85,8 @@ def erase_account(closure: Closure, user: User) -> None:
     pattern, pseudonym = _call("tenants_address_pattern", user.pk), _call("tenants_pseudonym", str(user.pk))
     end_all_sessions(user=user)
     left: Any = {row: {"email": (pseudonym, None), "role": (row.role, None)} for row in user.memberships.all()}
+    for membership in left:
+        bar_member(membership)
     audit.record_each(SYSTEM, action="member.removed", changes=left)
     audit.record(SYSTEM, action="account.closed", target=user)
     whole = f"^{pattern}$"

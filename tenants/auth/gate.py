@@ -1,0 +1,59 @@
+"""The one check between a session and a membership: how the organization wants its members to sign in."""
+
+from __future__ import annotations
+
+from typing import TypedDict
+
+from django.conf import settings
+from django.http import HttpRequest
+from rest_framework.request import Request
+
+from tenants.errors import ProviderRequired, RequirementUnmet, SignInNeeded
+from tenants.models import Membership
+from tenants.roles import Role
+
+PROVIDER_SESSION_KEY = "identity_provider"
+
+
+class ProviderSession(TypedDict):
+    """The only membership that a session from an organization's identity provider opens."""
+
+    membership_id: str
+    subject_digest: str
+
+
+def provider_session(request: HttpRequest | Request) -> ProviderSession | None:
+    """Return what the session is confined to, or None if it is the account's own."""
+    confined: ProviderSession | None = getattr(request, "session", {}).get(PROVIDER_SESSION_KEY)
+    return confined
+
+
+def are_providers_allowed() -> bool:
+    """Return False if the operator has made the installation's provider the only way in."""
+    return not (settings.SIGN_IN.oidc and settings.SIGN_IN.oidc.is_only)
+
+
+def visible_memberships(request: HttpRequest | Request, memberships: list[Membership]) -> list[Membership]:
+    """Return those that the session may know of. A provider's session ends with its own: raises `SignInNeeded`."""
+    if (confined := provider_session(request)) is None:
+        return memberships
+    for row in memberships:
+        if (str(row.pk), row.subject_digest) == (confined["membership_id"], confined["subject_digest"]):
+            return [row]
+    request.session.flush()
+    raise SignInNeeded("Your session in this organization has ended. Sign in again.")
+
+
+def unmet_requirement(request: HttpRequest | Request, membership: Membership) -> RequirementUnmet | None:
+    """Return why this session may not use one of its `visible_memberships`, or None."""
+    if provider_session(request):
+        return None
+    organization = membership.organization
+    # The owner must be able to repair a broken provider.
+    if organization.requires_provider and membership.role != Role.OWNER and are_providers_allowed():
+        return ProviderRequired(
+            f"“{organization.name}” requires its members to use company sign-in.",
+            url=f"{settings.PUBLIC_URL}/accounts/sso/{organization.pk}/login/",
+            action="Use company sign-in",
+        )
+    return None

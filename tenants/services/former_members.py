@@ -1,0 +1,46 @@
+"""Keeps a removed member from returning through the organization's identity provider."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from allauth.account.models import EmailAddress
+from allauth.usersessions.models import UserSession
+
+from tenants import tokens
+from tenants.models import AuditEvent, Domain, FormerMember, Membership
+
+
+def bar_member(membership: Membership) -> None:
+    """End the provider's sessions of a member who is about to be removed, and remember not to admit them."""
+    organization_id = membership.organization_id
+    end_provider_sessions(organization_id, user_id=membership.user_id)
+    if Domain.objects.for_organization(organization_id).exists():
+        addresses = EmailAddress.objects.filter(user_id=membership.user_id, verified=True)
+        for name in {membership.user.email, membership.subject_digest, *(row.email for row in addresses)} - {""}:
+            bar_address(organization_id, name)
+
+
+def bar_address(organization_id: UUID, address: str) -> None:
+    """Admit this address only by an invitation or through SCIM."""
+    FormerMember.objects.get_or_create(organization_id=organization_id, digest=_digest(organization_id, address))
+
+
+def is_barred(organization_id: UUID, address: str, subject_digest: str) -> bool:
+    """Return whether this person was a member. Only the audit trail has removals from before the first domain."""
+    digests = [_digest(organization_id, name) for name in (address, subject_digest)]
+    removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
+    return (
+        FormerMember.objects.for_organization(organization_id).filter(digest__in=digests).exists()
+        or removals.filter(changes__email__0=address).exists()
+    )
+
+
+def end_provider_sessions(organization_id: UUID, **filters: object) -> None:
+    """End sessions that the organization's provider has opened."""
+    for session in UserSession.objects.filter(data__organization=str(organization_id), **filters):
+        session.end()
+
+
+def _digest(organization_id: UUID, name: str) -> str:
+    return tokens.digest(f"former member {organization_id} {name.lower()}")
