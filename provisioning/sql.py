@@ -22,6 +22,7 @@ from django.db.models.expressions import DatabaseDefault
 from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransaction
 
 from provisioning.domain.releases import MANAGED_PATTERN
+from tenants.actor import Actor
 
 # A cluster is quarantined after this many consecutive worker crashes.
 MAX_WORKER_CRASHES = 3
@@ -175,8 +176,8 @@ SELECT {columns}, statement_timestamp(), operation.id, operation.kind,
     ) END,
     drill.id, drill.verified_at, drill.recovery_seconds, drill.loss_seconds
 FROM (
-    SELECT * FROM provisioning_cluster
-    WHERE organization_id = %(organization_id)s AND deleted_at IS NULL AND {which}
+    SELECT * FROM provisioning_cluster AS cluster
+    WHERE organization_id = %(organization_id)s AND deleted_at IS NULL {within} AND {which}
 ) AS cluster
 JOIN provisioning_region AS region ON region.slug = cluster.region_id
 JOIN provisioning_plantype AS size ON size.slug = cluster.plan_type_id
@@ -199,19 +200,34 @@ _ENGINES = {"is_own_backup": _IS_MANAGED, "is_managed": f"(cluster.release_id ~ 
 _LISTED = f"(drill_of_id IS NULL OR NOT {_IS_MANAGED})"
 _NEWEST_FIRST = _LISTED + " {after} ORDER BY created_at DESC, id DESC LIMIT {limit}"
 _AFTER = "AND (created_at, id) < (%(created_at)s, %(id)s)"
+# `OrganizationQuerySet.within` as SQL.
+_WITHIN = """AND EXISTS (
+    SELECT FROM provisioning_cluster AS original
+    WHERE id = COALESCE((SELECT cluster_id FROM provisioning_backup WHERE id = cluster.drill_of_id), cluster.id)
+        AND (original.id = ANY(%(clusters)s::uuid[]) OR original.stage = ANY(%(stages)s::text[]))
+)"""
 
 
-def detail_statement(columns: str) -> str:
+def parameters_of(actor: Actor) -> dict[str, Any]:
+    """Return the parameters that confine a statement to the actor's organization and limits."""
+    return {"organization_id": actor.organization, **(actor.limits.to_json() if actor.limits else {})}
+
+
+def _format(statement: str, is_limited: bool, **parts: str) -> str:
+    return statement.format(within=_WITHIN if is_limited else "", **_ENGINES, **parts)
+
+
+def detail_statement(columns: str, *, is_limited: bool) -> str:
     """Return SQL that reads one cluster of an organization; see `selectors.cluster`."""
-    return _DETAIL.format(columns=columns, which="id = %(cluster_id)s", **_ENGINES)
+    return _format(_DETAIL, is_limited, columns=columns, which="id = %(cluster_id)s")
 
 
-def chosen_statement(columns: str) -> str:
+def chosen_statement(columns: str, *, is_limited: bool) -> str:
     """Return SQL that reads several clusters of an organization; see `selectors.clusters_with_ids`."""
-    return _DETAIL.format(columns=columns, which="id = ANY(%(cluster_ids)s::uuid[])", **_ENGINES)
+    return _format(_DETAIL, is_limited, columns=columns, which="id = ANY(%(cluster_ids)s::uuid[])")
 
 
-def list_statement(columns: str, *, limit: int, is_first: bool, matching: Iterable[str] = ()) -> str:
+def list_statement(columns: str, *, limit: int, is_first: bool, is_limited: bool, matching: Iterable[str] = ()) -> str:
     """Return SQL that lists an organization's clusters, newest first; see `selectors.clusters_of`.
 
     The limit is inlined, because the server would estimate a parameter at a tenth of all rows. Each column in
@@ -219,7 +235,7 @@ def list_statement(columns: str, *, limit: int, is_first: bool, matching: Iterab
     """
     which = "".join(f"{column} = %({column})s AND " for column in matching)
     which += _NEWEST_FIRST.format(after="" if is_first else _AFTER, limit=limit)
-    return _DETAIL.format(columns=columns, which=which, **_ENGINES)
+    return _format(_DETAIL, is_limited, columns=columns, which=which)
 
 
 # One operation. Its steps and the organization's step history are read separately.
@@ -234,16 +250,16 @@ JOIN provisioning_cluster AS cluster ON cluster.id = operation.cluster_id
 JOIN provisioning_region AS region ON region.slug = cluster.region_id
 LEFT JOIN provisioning_backup AS drill_of ON drill_of.id = cluster.drill_of_id
 LEFT JOIN provisioning_cluster AS source_cluster ON source_cluster.id = drill_of.cluster_id
-WHERE operation.id = %(operation_id)s AND operation.organization_id = %(organization_id)s
+WHERE operation.id = %(operation_id)s AND operation.organization_id = %(organization_id)s {within}
 """
 _STEPS = (
     "SELECT {columns} FROM provisioning_operationstep AS step WHERE operation_id = %(operation_id)s ORDER BY position"
 )
 
 
-def operation_statement(columns: str) -> str:
+def operation_statement(columns: str, *, is_limited: bool) -> str:
     """Return SQL that reads one operation of an organization; see `selectors.operation`."""
-    return _OPERATION.format(columns=columns)
+    return _format(_OPERATION, is_limited, columns=columns)
 
 
 def steps_statement(columns: str) -> str:

@@ -8,6 +8,7 @@ from uuid import UUID
 
 from common.errors import NotPermitted
 from tenants.errors import BeingClosed, OrganizationSuspended
+from tenants.limits import KEPT_WHILE_LIMITED, Limits
 from tenants.roles import API_SCOPES, KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, PERMISSIONS, OperatorRole, Permission
 
 
@@ -34,6 +35,7 @@ class Actor:
         is_confined: a user who has access to this organization only, and none to their account.
         withheld: the role's permissions that the suspension or the closure takes away.
         operator_roles: empty outside the operator site and the operator API.
+        limits: the clusters that exist for this actor, or None for all.
     """
 
     kind: PrincipalKind
@@ -48,6 +50,13 @@ class Actor:
     is_confined: bool = False
     withheld: frozenset[Permission] = frozenset()
     operator_roles: frozenset[OperatorRole] = frozenset()
+    limits: Limits | None = None
+
+    def __post_init__(self) -> None:
+        """Take the permissions over the whole organization from a limited actor, however it was authenticated."""
+        if self.limits:
+            object.__setattr__(self, "permissions", self.permissions & KEPT_WHILE_LIMITED)
+            object.__setattr__(self, "withheld", self.withheld & KEPT_WHILE_LIMITED)
 
     def require(self, permission: Permission) -> None:
         """Raise `NotPermitted`, naming the permission, unless the actor has it."""
@@ -57,6 +66,13 @@ class Actor:
             raise OrganizationSuspended.because("Ask an admin." if self.sees_only_tasks else self.suspension_reason)
         if permission not in self.permissions:
             raise NotPermitted(self._explain_missing(permission), permission=str(permission))
+
+    def require_stage(self, stage: str) -> None:
+        """Raise `NotPermitted` unless the actor may put a cluster into this stage."""
+        if self.limits and stage not in self.limits.stages:
+            own = ", ".join(sorted(self.limits.stages))
+            advice = f"Choose from: {own}." if own else "Ask an owner or admin of the organization."
+            raise NotPermitted(f"Your limits do not include the stage “{stage}”. {advice}", field="stage")
 
     @property
     def sees_only_tasks(self) -> bool:
@@ -74,6 +90,8 @@ class Actor:
             raise NotPermitted(f"This needs the operator role {names}. A superuser assigns roles.")
 
     def _explain_missing(self, permission: Permission) -> str:
+        if self.limits and permission not in KEPT_WHILE_LIMITED:
+            return "This concerns the whole organization, and your access is limited to some clusters. Ask its owner."
         if self.kind is PrincipalKind.OPERATOR:
             return f"An operator’s access to an organization does not include “{permission}”."
         if self.kind is not PrincipalKind.CREDENTIAL:

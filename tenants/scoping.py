@@ -12,6 +12,10 @@ from typing import Any, Self, TypeVar
 from uuid import UUID
 
 from django.db import connection, models
+from django.db.models import Q
+
+from tenants.actor import Actor
+from tenants.limits import Limits
 
 _Model = TypeVar("_Model", bound=models.Model)
 
@@ -19,9 +23,28 @@ _Model = TypeVar("_Model", bound=models.Model)
 class OrganizationQuerySet(models.QuerySet[_Model]):
     """Base of every customer-owned model's query set."""
 
+    # The lookup from a row to its cluster.
+    cluster_path = "cluster"
+
     def for_organization(self, organization_id: UUID) -> Self:
         """Return only this organization's rows."""
         return self.filter(organization_id=organization_id)
+
+    def for_actor(self, actor: Actor, via: str = "") -> Self:
+        """Return the organization's rows whose cluster is within the actor's limits. `via` replaces `cluster_path`."""
+        return self.for_organization(actor.organization).within(actor.limits, via)
+
+    def within(self, limits: Limits | None, via: str = "") -> Self:
+        """Return the rows whose cluster these limits admit. `provisioning.sql` has the same rule."""
+        if limits is None:
+            return self
+
+        def admits(prefix: str) -> Q:
+            return Q((f"{prefix}pk__in", limits.clusters)) | Q((f"{prefix}stage__in", limits.stages))
+
+        own = f"{via or self.cluster_path}__".lstrip("_")
+        # A restore test's copy has its original's data, so its own stage does not count.
+        return self.filter((Q((f"{own}drill_of", None)) & admits(own)) | admits(f"{own}drill_of__cluster__"))
 
 
 def scope(*, organization_id: UUID | None = None, user_id: UUID | None = None, presented: str | None = None) -> None:

@@ -145,9 +145,7 @@ def actor_names(actor: Actor, principal_ids: Iterable[str]) -> dict[str, str]:
     members = Membership.objects.for_organization(actor.organization).filter(
         user_id__in=ids if Permission.MEMBERS_READ in actor.permissions else ()
     )
-    credentials = Credential.objects.for_organization(actor.organization).filter(
-        pk__in=ids if Permission.CREDENTIALS_READ in actor.permissions else ()
-    )
+    credentials = _credentials(actor).filter(pk__in=ids if Permission.CREDENTIALS_READ in actor.permissions else ())
     rows = members.values_list("user_id", "user__email", Value("")).union(
         credentials.values_list("pk", "name", Value(" (credential)"))
     )
@@ -216,21 +214,21 @@ def audit_events_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[AuditEvent]:
 def credentials_of(actor: Actor, audience_id: UUID | None = None, page: Page = FIRST_PAGE) -> Slice[Credential]:
     """Return the unrevoked credentials of a cluster or the REST API (None), with `.active_secrets`. Two queries."""
     actor.require(Permission.CREDENTIALS_READ)
-    live = Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
+    live = _credentials(actor).filter(Q(audience_id=audience_id), revoked_at=None)
     return slice_newest_first(live.prefetch_related(_active_secrets()), page)
 
 
 def last_used_credential(actor: Actor, audience_id: UUID | None) -> Credential | None:
     """Return the one of `credentials_of` that got a token last, or else the newest. One query."""
     actor.require(Permission.CREDENTIALS_READ)
-    live = Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
+    live = _credentials(actor).filter(Q(audience_id=audience_id), revoked_at=None)
     return live.order_by(F("last_used_at").desc(nulls_last=True), "-created_at").first()
 
 
 def expiring_credentials(actor: Actor, *, ahead: timedelta, behind: timedelta) -> list[tuple[Credential, datetime]]:
     """Return the enabled credentials that expire around now, each with that time, the earliest first. One query."""
     actor.require(Permission.CREDENTIALS_READ)
-    live = Credential.objects.for_organization(actor.organization).filter(revoked_at=None, disabled_at=None)
+    live = _credentials(actor).filter(revoked_at=None, disabled_at=None)
     rows = live.filter(audience__closed_at=None, expires_at__range=(Now() - behind, Now() + ahead))
     return [(row, row.expires_at) for row in rows.order_by("expires_at")[:MAX_LIMIT] if row.expires_at]
 
@@ -244,13 +242,18 @@ def credential(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | No
         NotFound, NotPermitted.
     """
     actor.require(Permission.CREDENTIALS_READ)
-    live = Credential.objects.for_organization(actor.organization).filter(revoked_at=None)
+    live = _credentials(actor).filter(revoked_at=None)
     if not isinstance(audience_id, Unset):
         live = live.filter(Q(audience_id=audience_id))
     row = live.prefetch_related(_active_secrets()).filter(pk=credential_id).first()
     if row is None:
         raise NotFound("There is no such credential.")
     return row
+
+
+def _credentials(actor: Actor) -> QuerySet[Credential]:
+    """API credentials belong to no cluster, so a limited actor finds none."""
+    return Credential.objects.for_actor(actor, via="audience__cluster")
 
 
 def _active_secrets() -> Prefetch[str, QuerySet[CredentialSecret], str]:

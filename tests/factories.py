@@ -78,6 +78,7 @@ def make_actor(membership: Membership, /, **overrides: Any) -> Actor:
         "label": membership.user.email,
         "organization_id": membership.organization_id,
         "permissions": permissions_of(Role(membership.role)),
+        "limits": membership.effective_limits,
         "source_address": "192.0.2.1",
         "request_id": "test",
     }

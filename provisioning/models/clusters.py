@@ -50,6 +50,8 @@ IS_RESTORING = Q(is_rolling_out=True) | Q(was_healthy=False) | Q(is_recovering=T
 class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
     """Cluster filters, and the leases that make concurrent reconciliation safe."""
 
+    cluster_path = ""
+
     def live(self) -> ClusterQuerySet:
         """Exclude soft-deleted rows."""
         return self.filter(deleted_at=None)
@@ -143,7 +145,7 @@ class Cluster(OwnedByOrganization):
     """An engine cluster's desired state, lease and last observed state. It never holds workflow data."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
-    audience = models.OneToOneField(Audience, on_delete=models.PROTECT, related_name="+")
+    audience = models.OneToOneField(Audience, on_delete=models.PROTECT, related_name="cluster")
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     stage = models.CharField(max_length=8, choices=[(stage.value, stage.value) for stage in Stage])
     # Low-cardinality keys have no index: no query would use it, and every reconciliation writes to all indexes.

@@ -20,7 +20,7 @@ def list_alert_mail_choices(actor: Actor) -> list[tuple[UUID, str, bool]]:
     """Return each cluster's id and name, newest first, and whether the actor gets its alert mails. One statement."""
     actor.require(Permission.CLUSTERS_READ)
     is_subscribed = Exists(_query_subscriptions(actor).filter(cluster=OuterRef("pk")))
-    rows = Cluster.objects.for_organization(actor.organization).filter(deleted_at=None)
+    rows = Cluster.objects.for_actor(actor).filter(deleted_at=None)
     return list(rows.order_by("-created_at", "-pk").values_list("pk", "name", is_subscribed))
 
 

@@ -194,7 +194,7 @@ def _problem_of(as_of: datetime, nearest: NearestTimes, source: ArchiveSource) -
 
 def _clusters(actor: Actor) -> QuerySet[Cluster]:
     actor.require(Permission.CLUSTERS_READ)
-    rows = Cluster.objects.for_organization(actor.organization).select_related("region", "size")
+    rows = Cluster.objects.for_actor(actor).select_related("region", "size")
     return rows.annotate(now=Now(), open_operation_kind=open_operation_field("kind"))
 
 

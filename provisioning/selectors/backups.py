@@ -88,7 +88,7 @@ def annotated_backups(actor: Actor) -> QuerySet[Backup]:
     """Return the organization's backups with `drill_id` and `is_cancelled`."""
     copies = Operation.objects.filter(organization=OuterRef("organization"), cluster__drill_of=OuterRef("pk"))
     drills = copies.filter(kind=OperationKind.CREATE, state__in=OPEN_STATES)
-    rows = Backup.objects.for_organization(actor.organization).select_related("cluster__region")
+    rows = Backup.objects.for_actor(actor).select_related("cluster__region")
     return rows.annotate(drill_id=Subquery(drills.values("pk")[:1]), is_cancelled=is_cancelled())
 
 

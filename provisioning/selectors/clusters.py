@@ -112,9 +112,9 @@ def _listed_clusters(actor: Actor, page: Page, *, batch: int) -> Iterator[Cluste
     columns = {str(field.column): page.filters[field.name] for field in fields if field.name in page.filters}
     after = position_of(page)
     while True:
-        statement = _list_statement(batch, tuple(columns), is_first=after is None)
+        statement = _list_statement(batch, tuple(columns), is_first=after is None, is_limited=bool(actor.limits))
         created_at, cluster_id = after or (None, None)
-        parameters = {**columns, "organization_id": actor.organization, "created_at": created_at, "id": cluster_id}
+        parameters = {**columns, **sql.parameters_of(actor), "created_at": created_at, "id": cluster_id}
         rows = [_build_cluster(values) for values in sql.fetch_all(statement, parameters)]
         yield from rows
         if len(rows) < batch:
@@ -131,8 +131,8 @@ def cluster(actor: Actor, cluster_id: UUID, *, for_tasks: bool = False) -> Clust
         NotFound: no such cluster in the actor's organization, or it is gone.
     """
     actor.require(Permission.TASKS_WORK if for_tasks else Permission.CLUSTERS_READ)
-    parameters = {"organization_id": actor.organization, "cluster_id": cluster_id}
-    values = sql.fetch(_detail_statement(), parameters)
+    parameters = {**sql.parameters_of(actor), "cluster_id": cluster_id}
+    values = sql.fetch(_detail_statement(is_limited=bool(actor.limits)), parameters)
     if values is None:
         raise NotFound("There is no such cluster in this organization.")
     return _cluster_detail(_build_cluster(values))
@@ -142,15 +142,17 @@ def cluster_names(actor: Actor) -> list[tuple[UUID, str]]:
     """Return the id and name of each of the organization's clusters, newest first. One query."""
     if Permission.TASKS_WORK not in actor.permissions:
         actor.require(Permission.CLUSTERS_READ)
-    rows = Cluster.objects.for_organization(actor.organization).filter(deleted_at=None)
+    rows = Cluster.objects.for_actor(actor).filter(deleted_at=None)
     return list(rows.order_by("-created_at", "-pk").values_list("pk", "name"))
 
 
 def clusters_with_ids(actor: Actor, cluster_ids: list[UUID]) -> list[ClusterDetail]:
     """Return those of the organization's clusters that have these ids, newest first. One prepared statement."""
     actor.require(Permission.CLUSTERS_READ)
-    parameters = {"organization_id": actor.organization, "cluster_ids": cluster_ids}
-    rows = sql.fetch_all(sql.chosen_statement(sql.columns_of(_CLUSTER_TABLES)), parameters)
+    parameters = {**sql.parameters_of(actor), "cluster_ids": cluster_ids}
+    rows = sql.fetch_all(
+        sql.chosen_statement(sql.columns_of(_CLUSTER_TABLES), is_limited=bool(actor.limits)), parameters
+    )
     return [_cluster_detail(_build_cluster(values)) for values in rows]
 
 
@@ -188,13 +190,15 @@ def phase_of(row: Cluster) -> Phase:
 
 
 @cache
-def _detail_statement() -> str:
-    return sql.detail_statement(sql.columns_of(_CLUSTER_TABLES))
+def _detail_statement(*, is_limited: bool) -> str:
+    return sql.detail_statement(sql.columns_of(_CLUSTER_TABLES), is_limited=is_limited)
 
 
 @lru_cache(maxsize=256)
-def _list_statement(limit: int, matching: tuple[str, ...], *, is_first: bool) -> str:
-    return sql.list_statement(sql.columns_of(_CLUSTER_TABLES), limit=limit, is_first=is_first, matching=matching)
+def _list_statement(limit: int, matching: tuple[str, ...], *, is_first: bool, is_limited: bool) -> str:
+    return sql.list_statement(
+        sql.columns_of(_CLUSTER_TABLES), limit=limit, is_first=is_first, is_limited=is_limited, matching=matching
+    )
 
 
 def _build_cluster(values: Sequence[Any]) -> Cluster:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import datetime
 
-from django.db.models import QuerySet
 from django.db.models.functions import Now
 
 from billing.pricing.hours import WeeklyHours
@@ -14,6 +13,7 @@ from provisioning.models import Cluster, MaintenanceWindow, PendingMaintenance
 from provisioning.policy import maintenance as rules
 from provisioning.policy.maintenance import MaintenanceKind, MaintenanceState
 from tenants.actor import Actor
+from tenants.scoping import OrganizationQuerySet
 
 MAX_ANNOUNCED = 10
 
@@ -45,7 +45,7 @@ def window_of(cluster: Cluster) -> WindowDetail:
         return WindowDetail(rules.default_window(cluster.pk), is_default=True)
 
 
-def all_waiting() -> QuerySet[PendingMaintenance]:
+def all_waiting() -> OrganizationQuerySet[PendingMaintenance]:
     """Return the maintenance that has not started, in all organizations."""
     return PendingMaintenance.objects.filter(state=MaintenanceState.WAITING).select_related("cluster__window")
 
@@ -59,7 +59,7 @@ def planned_start(row: PendingMaintenance, now: datetime) -> datetime | None:
 
 def list_announced(actor: Actor) -> list[PendingMaintenance]:
     """Return the organization's next maintenance, for notifications. One query."""
-    rows = all_waiting().filter(organization=actor.organization).exclude(cluster__lifecycle=Lifecycle.DELETED)
+    rows = all_waiting().for_actor(actor).exclude(cluster__lifecycle=Lifecycle.DELETED)
     return list(rows.order_by("due_at", "pk")[:MAX_ANNOUNCED])
 
 

@@ -23,7 +23,7 @@ LIMIT = 10
 def clusters_with_alerts(actor: Actor) -> list[Cluster]:
     """Return the running clusters whose view had an open alert when they were last observed. One query."""
     actor.require(Permission.WORKFLOWS_READ)
-    rows = Cluster.objects.for_organization(actor.organization).named()
+    rows = Cluster.objects.for_actor(actor).named()
     return list(rows.filter(lifecycle=Lifecycle.RUNNING, attention__gt=0).order_by("name")[:LIMIT])
 
 
@@ -38,7 +38,7 @@ def notable_operations(actor: Actor, span: timedelta) -> list[OperationDetail]:
         Q(is_recent, state=OperationState.FAILED, cluster__drill_of=None) & ~Q(kind=OperationKind.BACK_UP),
         Q(is_recent, is_own, state=OperationState.SUCCEEDED) & ~Q(kind=OperationKind.UPDATE),
     )
-    rows = Operation.objects.for_organization(actor.organization).order_by("-created_at").values("pk")
+    rows = Operation.objects.for_actor(actor).order_by("-created_at").values("pk")
     first, *others = (rows.filter(kind)[:LIMIT] for kind in kinds)
     return operations_matching(actor, Q(pk__in=first.union(*others)), limit=len(kinds) * LIMIT)
 

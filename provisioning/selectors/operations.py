@@ -128,7 +128,7 @@ class OperationDetail:
 def operations_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> Slice[OperationDetail]:
     """Return the organization's operations, or one cluster's, newest first. Three queries."""
     actor.require(Permission.CLUSTERS_READ)
-    rows = _with_steps(Operation.objects.for_organization(actor.organization))
+    rows = _with_steps(Operation.objects.for_actor(actor))
     if cluster_id is not None:
         rows = rows.filter(cluster_id=cluster_id)
     found = slice_newest_first(rows, page)
@@ -139,7 +139,7 @@ def operations_of(actor: Actor, page: Page, cluster_id: UUID | None = None) -> S
 def operations_matching(actor: Actor, condition: Q, *, limit: int) -> list[OperationDetail]:
     """Return the organization's newest operations that meet a condition. At most three queries."""
     actor.require(Permission.CLUSTERS_READ)
-    rows = _with_steps(Operation.objects.for_organization(actor.organization)).filter(condition)
+    rows = _with_steps(Operation.objects.for_actor(actor)).filter(condition)
     found = list(rows.order_by("-created_at")[:limit])
     baselines = _baselines(actor.organization, found)
     return [_operation_detail(row, list(row.steps.all()), baselines) for row in found]
@@ -152,8 +152,8 @@ def operation(actor: Actor, operation_id: UUID) -> OperationDetail:
         NotFound: no such operation in the actor's organization.
     """
     actor.require(Permission.CLUSTERS_READ)
-    parameters = {"organization_id": actor.organization, "operation_id": operation_id}
-    values = sql.fetch(_operation_statement(), parameters)
+    parameters = {**sql.parameters_of(actor), "operation_id": operation_id}
+    values = sql.fetch(_operation_statement(is_limited=bool(actor.limits)), parameters)
     if values is None:
         raise NotFound("There is no such operation in this organization.")
     row = _build_operation(values)
@@ -192,8 +192,8 @@ def _baselines(organization_id: UUID, operations: Iterable[Operation]) -> Mappin
 
 
 @cache
-def _operation_statement() -> str:
-    return sql.operation_statement(sql.columns_of(_OPERATION_TABLES))
+def _operation_statement(*, is_limited: bool) -> str:
+    return sql.operation_statement(sql.columns_of(_OPERATION_TABLES), is_limited=is_limited)
 
 
 @cache

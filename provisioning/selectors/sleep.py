@@ -121,4 +121,4 @@ def simulate_budget(budget: Budget, now: datetime) -> BudgetSimulation:
 
 def _list_clusters(actor: Actor) -> QuerySet[Cluster]:
     actor.require(Permission.CLUSTERS_READ)
-    return Cluster.objects.for_organization(actor.organization).counted().order_by("name")
+    return Cluster.objects.for_actor(actor).counted().order_by("name")

@@ -68,7 +68,7 @@ def delete_backup(*, actor: Actor, backup_id: UUID) -> Backup:
         BackupNotUsable: the backup is pending, is being restored, or is already deleted.
     """
     actor.require(policy.permission_for_backup(policy.BackupUse.DELETE))
-    rows = Backup.objects.for_organization(actor.organization).select_for_update(of=("self",), no_key=True)
+    rows = Backup.objects.for_actor(actor).select_for_update(of=("self",), no_key=True)
     backup = rows.select_related("cluster__region").filter(pk=backup_id).first()
     if backup is None:
         raise NotFound("There is no such backup in this organization.")

@@ -111,7 +111,7 @@ def lock_for_change(
 
 
 def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | None) -> Cluster:
-    rows = Cluster.objects.for_organization(actor.organization).live().select_for_update(of=("self",), no_key=True)
+    rows = Cluster.objects.for_actor(actor).live().select_for_update(of=("self",), no_key=True)
     related = rows.select_related(
         "audience", "region", "size", "release", "previous_release", "channel", "data_source"
     ).annotate(now=Now())

@@ -61,6 +61,7 @@ def validate_update(
             require_free_name(row.organization_id, cleaned)
             fields["name"] = cleaned
         if stage is not None and parse_stage(stage) != row.stage:
+            actor.require_stage(stage)
             fields["stage"] = parse_stage(stage).value
         if is_protected is not None:
             fields["is_protected"] = is_protected

@@ -201,7 +201,9 @@ def restore_backup(
         NotFound: no such backup in the organization.
         BackupNotUsable: the backup is not complete, or its partitions or release are incompatible.
     """
-    return apply_change(actor, cluster_id, expected_generation, Change.RESTORE_BACKUP, validate_restore(backup_id))
+    return apply_change(
+        actor, cluster_id, expected_generation, Change.RESTORE_BACKUP, validate_restore(actor, backup_id)
+    )
 
 
 def request_deletion(

@@ -44,7 +44,7 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operati
     """
     actor.require(policy.permission_for_backup(policy.BackupUse.TEST))
     lock_unless_suspended(actor.organization)
-    rows = Backup.objects.for_organization(actor.organization).filter(pk=backup_id)
+    rows = Backup.objects.for_actor(actor).filter(pk=backup_id)
     region_id = rows.values_list("cluster__region_id", flat=True).first()
     if region_id is None:
         raise NotFound("There is no such backup in this organization.")

@@ -14,6 +14,7 @@ from provisioning.domain.releases import version_order
 from provisioning.domain.spec import ClusterRequest
 from provisioning.errors import InvalidSpec, NoRegionAvailable
 from provisioning.models import Backup, Channel, Region, Release, Size
+from tenants.actor import Actor
 from tenants.db_time import database_now
 
 _CATALOGUE_MODELS = (("region", Region), ("size", Size), ("channel", Channel), ("release", Release))
@@ -24,12 +25,12 @@ def _lookup_statement() -> str:
     return sql.catalogue_statement(sql.columns_of(_CATALOGUE_MODELS))
 
 
-def with_inherited_labels(request: ClusterRequest, organization_id: UUID) -> ClusterRequest:
+def with_inherited_labels(request: ClusterRequest, actor: Actor) -> ClusterRequest:
     """Check the request's labels, and add those of a copy's original, which may be deleted."""
     _require_labels(request)
     inherited = None
     if request.from_backup:
-        rows = Backup.objects.for_organization(organization_id).filter(pk=request.from_backup)
+        rows = Backup.objects.for_actor(actor).filter(pk=request.from_backup)
         inherited = rows.values_list("cluster__required_labels", flat=True).first()
     return replace(request, labels=tuple(sorted({*request.labels, *(inherited or ())})))
 

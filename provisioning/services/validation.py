@@ -80,7 +80,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
     refuse_if_in_arrears(actor.organization)
     # Lock the organization before any region or backup, in the same order as restore tests.
     lock_unless_suspended(actor.organization)
-    placed = region_choice.with_inherited_labels(request, actor.organization)
+    placed = region_choice.with_inherited_labels(request, actor)
     region, size, channel, release = region_choice.resolve_request(
         placed, actor.organization, prefers_source=not request.labels
     )
@@ -94,6 +94,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
         size=size or get_size(request.size),
         channel=channel or _get_catalogue_row(Channel, request.channel, "channel"),
     )
+    actor.require_stage(row.stage)
     row.partitions = row.size.partitions
     if request.from_backup is None:
         row.release = release or get_release(row.channel, request.release)
@@ -105,7 +106,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
             else:
                 region_choice.require_open(row.release)
     else:
-        backup = _lock_usable_backup(actor.organization, request.from_backup, policy.BackupUse.COPY)
+        backup = _lock_usable_backup(actor, request.from_backup, policy.BackupUse.COPY)
         _set_source_backup(row, backup, request.release)
     require_managed_release(row.release, row.channel)
     region_choice.require_release(region, row.release.pk)
@@ -172,9 +173,9 @@ def choose_erasing_release(backup: Backup, version: str, *, instead: str) -> str
     return next(it for it in (instead, backup.cluster.release_id, CURRENT_RELEASE) if supports(it, Feature.ERASURES))
 
 
-def _lock_usable_backup(organization_id: UUID, backup_id: UUID, use: policy.BackupUse) -> Backup:
+def _lock_usable_backup(actor: Actor, backup_id: UUID, use: policy.BackupUse) -> Backup:
     # The lock prevents the backup from being deleted before the change that needs it is saved.
-    rows = Backup.objects.for_organization(organization_id).select_related("cluster__region", "release")
+    rows = Backup.objects.for_actor(actor).select_related("cluster__region", "release")
     backup = rows.select_for_update(of=("self",), no_key=True).filter(pk=backup_id).first()
     if backup is None:
         raise NotFound("There is no such backup in this organization.")
@@ -335,11 +336,11 @@ def next_backup_number(row: Cluster) -> int:
     return max(int(database_now().timestamp()), last + 1)
 
 
-def validate_restore(backup_id: UUID) -> ChangeValidator:
+def validate_restore(actor: Actor, backup_id: UUID) -> ChangeValidator:
     """Return a validator for restoring a backup. The current data is kept until the engine is healthy again."""
 
     def validate(row: Cluster) -> ValidatedChange:
-        backup = _lock_usable_backup(row.organization_id, backup_id, policy.BackupUse.RESTORE)
+        backup = _lock_usable_backup(actor, backup_id, policy.BackupUse.RESTORE)
         region_choice.require_labels_of(backup, row.region)
         _require_layout(backup, row)
         _require_readable(backup, row.release)

@@ -13,19 +13,28 @@ from tenants import selectors
 from tenants.api.base import StrictSerializer, actor_in, page_response, page_serializer, read_body
 from tenants.api.fields import documented
 from tenants.api.idempotency import idempotent
+from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
 from tenants.api.serializers import EmptyBody, Shape
 from tenants.api.strict import StrictView, accepts
 from tenants.naming import MAX_GROUP_NAME_LENGTH
 from tenants.services import groups
+from tenants.services.limits import limit_group
 
 _GroupName = documented(serializers.CharField, type="string", minLength=1, maxLength=MAX_GROUP_NAME_LENGTH)
 
 
 class GroupBody(StrictSerializer):
-    """A new group, or a new name for one."""
+    """A new group."""
 
     name = _GroupName(allow_blank=True)
+    limits = AccessLimits()
+
+
+class GroupChangeBody(GroupBody):
+    """A group's new name or limits. Omitted fields are unchanged."""
+
+    name = _GroupName(allow_blank=True, required=False)
 
 
 class GroupShape(Shape):
@@ -35,6 +44,7 @@ class GroupShape(Shape):
     name = serializers.CharField()
     member_count = serializers.IntegerField(help_text="`GET /members?group=ID` lists them.")
     created_at = serializers.DateTimeField()
+    limits = AccessLimits()
 
 
 class GroupsView(StrictView):
@@ -62,11 +72,16 @@ class GroupView(StrictView):
         """Get a group."""
         return Response(GroupShape(selectors.group(actor_in(request), group_id)).data)
 
-    @extend_schema(operation_id="rename_group", request=GroupBody, responses=GroupShape)
+    @extend_schema(operation_id="rename_group", request=GroupChangeBody, responses=GroupShape)
     @idempotent()
     def patch(self, request: Request, group_id: UUID) -> Response:
-        """Rename the group. Its members then see the tasks that have the new name."""
-        group = groups.rename_group(actor=actor_in(request), group_id=group_id, **read_body(GroupBody, request))
+        """Change the group's limits or name. Its members see the tasks that have the new name."""
+        if not (body := read_body(GroupChangeBody, request)):
+            raise serializers.ValidationError({"name": ["Send a name, limits, or both."]})
+        if "name" in body:
+            group = groups.rename_group(actor=actor_in(request), group_id=group_id, name=body["name"])
+        if "limits" in body:
+            group = limit_group(actor=actor_in(request), group_id=group_id, limits=body["limits"])
         return Response(GroupShape(group).data)
 
     @extend_schema(operation_id="delete_group", request=None, responses={204: None})

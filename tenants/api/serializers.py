@@ -8,6 +8,7 @@ from rest_framework import serializers
 
 from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
+from tenants.api.limits import AccessLimits
 from tenants.roles import API_SCOPES, Role
 
 Shape = serializers.Serializer[Any]
@@ -29,9 +30,10 @@ class OrganizationBody(StrictSerializer):
 
 
 class RoleBody(StrictSerializer):
-    """A member's new role."""
+    """A member's new role or limits. Omitted fields are unchanged."""
 
-    role = _GrantableRole()
+    role = _GrantableRole(required=False)
+    limits = AccessLimits()
 
 
 class TransferBody(StrictSerializer):
@@ -45,6 +47,7 @@ class InvitationBody(StrictSerializer):
 
     email = _Email(max_length=254)
     role = _GrantableRole()
+    limits = AccessLimits()
 
 
 class AcceptBody(StrictSerializer):
@@ -59,6 +62,7 @@ class ApiCredentialBody(StrictSerializer):
     name = NameField()
     scopes = _Scopes(child=serializers.CharField(max_length=40), max_length=40)
     expires_at = ExpiryField()
+    limits = AccessLimits()
 
 
 class CredentialChangeBody(StrictSerializer):
@@ -67,6 +71,7 @@ class CredentialChangeBody(StrictSerializer):
     name = NameField(required=False)
     is_disabled = serializers.BooleanField(required=False)
     expires_at = ExpiryField()
+    limits = AccessLimits()
 
 
 class EmptyBody(StrictSerializer):
@@ -83,6 +88,7 @@ class MeShape(Shape):
     label = serializers.CharField()  # type: ignore[assignment]  # shadows REST framework's `Field.label`
     organization_id = serializers.UUIDField(allow_null=True)
     permissions = serializers.ListField(child=serializers.CharField())
+    limits = AccessLimits()
 
 
 class PlanShape(Shape):
@@ -122,6 +128,8 @@ class MemberShape(Shape):
     email = serializers.EmailField(source="user.email")
     role = serializers.ChoiceField(_ROLES)
     created_at = serializers.DateTimeField()
+    limits = AccessLimits()
+    effective_limits = AccessLimits(help_text="The member's own limits, united with those of their groups.")
 
 
 class InvitationShape(Shape):
@@ -132,6 +140,7 @@ class InvitationShape(Shape):
     role = serializers.ChoiceField(_ROLES)
     created_at = serializers.DateTimeField()
     expires_at = serializers.DateTimeField()
+    limits = AccessLimits()
 
 
 class AuditActorShape(Shape):
@@ -185,6 +194,7 @@ class CredentialShape(Shape):
     last_used_at = serializers.DateTimeField(allow_null=True)
     last_used_address = serializers.CharField()
     secrets = SecretShape(source="active_secrets", many=True)
+    limits = AccessLimits()
 
     def get_is_disabled(self, credential: Any) -> bool:
         """Return whether the credential is blocked from getting tokens until it is enabled again."""

@@ -9,6 +9,7 @@ from uuid import UUID
 from django.core.exceptions import ImproperlyConfigured
 from drf_spectacular.utils import extend_schema
 from rest_framework import status
+from rest_framework.exceptions import ValidationError
 from rest_framework.request import Request
 from rest_framework.response import Response
 
@@ -16,9 +17,12 @@ from tenants import selectors, services
 from tenants.api import serializers as shapes
 from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
+from tenants.api.limits import LimitsBody
 from tenants.api.queries import AuditQuery, InvitationQuery, MemberQuery, NameQuery
 from tenants.api.strict import StrictView, accepts
 from tenants.services import NewSecret
+from tenants.services.invitations import limit_invitation
+from tenants.services.limits import limit_member
 from tenants.services.ownership_limit import CountFree
 
 
@@ -68,6 +72,7 @@ class MeView(StrictView):
                 "label": actor.label,
                 "organization_id": actor.organization_id,
                 "permissions": sorted(actor.permissions),
+                "limits": actor.limits and actor.limits.to_json(),
             }
         )
 
@@ -158,9 +163,14 @@ class MemberView(StrictView):
     @extend_schema(operation_id="change_role", request=shapes.RoleBody, responses=shapes.MemberShape)
     @idempotent()
     def patch(self, request: Request, member_id: UUID) -> Response:
-        """Change the member's role."""
+        """Change the member's role or limits."""
         body = read_body(shapes.RoleBody, request)
-        member = services.change_role(actor=actor_in(request), membership_id=member_id, role=body["role"])
+        if not body:
+            raise ValidationError({"role": ["Send a role, limits, or both."]})
+        if "role" in body:
+            member = services.change_role(actor=actor_in(request), membership_id=member_id, role=body["role"])
+        if "limits" in body:
+            member = limit_member(actor=actor_in(request), membership_id=member_id, limits=body["limits"])
         return Response(shapes.MemberShape(member).data)
 
     @extend_schema(operation_id="remove_member", request=None, responses={204: None})
@@ -195,6 +205,13 @@ class InvitationsView(PlanView):
 
 class InvitationView(StrictView):
     """One open invitation."""
+
+    @extend_schema(operation_id="update_invitation", request=LimitsBody, responses=shapes.InvitationShape)
+    @idempotent()
+    def patch(self, request: Request, invitation_id: UUID) -> Response:
+        """Change the limits with which the invited person will join."""
+        row = limit_invitation(actor=actor_in(request), invitation_id=invitation_id, **read_body(LimitsBody, request))
+        return Response(shapes.InvitationShape(row).data)
 
     @extend_schema(operation_id="revoke_invitation", request=None, responses={204: None})
     @idempotent()
@@ -285,7 +302,7 @@ class ApiCredentialView(StrictView):
     )
     @idempotent()
     def patch(self, request: Request, credential_id: UUID) -> Response:
-        """Rename, disable or enable the credential, or change its expiry."""
+        """Rename, disable or enable the credential, or change its expiry or limits."""
         body = read_body(shapes.CredentialChangeBody, request)
         services.update_credential(actor=actor_in(request), credential_id=credential_id, audience_id=None, **body)
         return _credential_response(request, credential_id)

@@ -146,6 +146,7 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
         organization_id=membership.organization_id if membership else None,
         permissions=permissions - withheld,
         withheld=withheld,
+        limits=membership.effective_limits if membership else None,
         is_closing=is_closing,
         is_confined=is_confined,
         suspension_reason=suspension,

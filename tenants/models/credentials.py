@@ -46,6 +46,7 @@ class Credential(OwnedByOrganization):
     client_id = models.CharField(max_length=40, unique=True)
     scopes = ArrayField(models.CharField(max_length=40), default=list)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
+    limits = models.JSONField(null=True, editable=False)
     created_by = models.CharField(max_length=254)
     expires_at = models.DateTimeField(null=True, blank=True)
     disabled_at = models.DateTimeField(null=True, blank=True)

@@ -9,6 +9,7 @@ from django.db import models
 from django.db.models import F, Q
 from django.db.models.functions import Lower, Now
 
+from tenants.limits import Limits
 from tenants.models.users import User
 from tenants.naming import MAX_GROUP_NAME_LENGTH, MAX_NAME_LENGTH, MAX_REASON_LENGTH
 from tenants.roles import Role
@@ -60,6 +61,9 @@ class Membership(OwnedByOrganization):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     # Who this is at the organization's identity provider, from the first sign-in on.
     subject_digest = models.CharField(max_length=64, default="", db_default="", editable=False)
+    limits = models.JSONField(null=True, editable=False)
+    # The union of the limits of the member's groups. Triggers keep it; see the migration `limits`.
+    group_limits = models.JSONField(null=True, editable=False)
     # The latest first.
     read_notifications = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
 
@@ -74,12 +78,18 @@ class Membership(OwnedByOrganization):
     def __str__(self) -> str:
         return f"{self.user} in {self.organization}"
 
+    @property
+    def effective_limits(self) -> Limits | None:
+        """What the member's own limits and those of their groups admit together."""
+        return None if self.role == Role.OWNER else Limits.from_json(self.limits, self.group_limits)
+
 
 class MemberGroup(OwnedByOrganization):
     """A group of members. Models name it as a candidate group, and everything else refers to its id."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_GROUP_NAME_LENGTH)
+    limits = models.JSONField(null=True, editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 
     class Meta:
@@ -107,6 +117,7 @@ class Invitation(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     email = models.EmailField()
     role = models.CharField(max_length=16, choices=[(role.value, role.value) for role in Role])
+    limits = models.JSONField(null=True, editable=False)
     token_digest = models.CharField(max_length=64, unique=True)
     invited_by = models.CharField(max_length=254, blank=True, db_default="")
     created_at = models.DateTimeField(db_default=Now(), editable=False)

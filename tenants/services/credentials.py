@@ -21,11 +21,13 @@ from tenants.actor import Actor
 from tenants.audit import Changes
 from tenants.db_time import database_now
 from tenants.errors import CredentialLimit, NameTaken
+from tenants.limits import Limits
 from tenants.models import Audience, Credential, CredentialSecret
 from tenants.naming import clean_name
 from tenants.roles import API_SCOPES, Permission
 from tenants.scoping import OrganizationQuerySet
 from tenants.selectors import UNSET, Unset
+from tenants.services.limits import save_limits
 from tenants.services.organizations import lock_organization
 
 # Rotation needs exactly two secrets: the old and the new.
@@ -51,6 +53,7 @@ def create_credential(
     scopes: Iterable[str] = (),
     expires_at: datetime | None = None,
     limit: int | None = None,
+    limits: Limits | None = None,
 ) -> NewSecret:
     """Create a credential with its first secret.
 
@@ -86,7 +89,8 @@ def create_credential(
         actor,
         action="credential.created",
         target=credential,
-        changes={"name": (None, cleaned), "scopes": (None, granted), "expires_at": (None, expires_at)},
+        changes={"name": (None, cleaned), "scopes": (None, granted), "expires_at": (None, expires_at)}
+        | save_limits(credential, limits),
     )
     return _create_secret(credential)
 
@@ -144,8 +148,9 @@ def update_credential(
     name: str | None = None,
     is_disabled: bool | None = None,
     expires_at: datetime | Unset | None = UNSET,
+    limits: Limits | Unset | None = UNSET,
 ) -> Credential:
-    """Rename, disable or enable a credential, or change its expiry (None: never).
+    """Rename, disable or enable a credential, or change its limits or its expiry (None: never).
 
     Raises:
         InvalidName, InvalidRequest, NameTaken, NotFound, NotPermitted.
@@ -162,6 +167,8 @@ def update_credential(
     if not isinstance(expires_at, Unset) and expires_at != credential.expires_at:
         _require_future(expires_at)
         changes["expires_at"], credential.expires_at = (credential.expires_at, expires_at), expires_at
+    if not isinstance(limits, Unset):
+        changes |= save_limits(credential, limits)
     _save_changes(actor, credential, changes)
     return credential
 

@@ -12,9 +12,11 @@ from common.errors import Conflict
 from tenants import audit, selectors
 from tenants.actor import Actor
 from tenants.errors import NameTaken
+from tenants.limits import Limits
 from tenants.models import GroupMember, MemberGroup
 from tenants.naming import MAX_GROUP_NAME_LENGTH, clean_name, fold_name
 from tenants.roles import Permission
+from tenants.services.limits import save_limits
 from tenants.services.organizations import lock_member, lock_organization
 
 MAX_GROUPS = 1000
@@ -23,7 +25,7 @@ MAX_GROUPS_OF_MEMBER = 100
 
 
 @transaction.atomic
-def create_group(*, actor: Actor, name: str) -> MemberGroup:
+def create_group(*, actor: Actor, name: str, limits: Limits | None = None) -> MemberGroup:
     """Create an empty group. Raises `Conflict`, `InvalidName`, `NotPermitted`."""
     _begin(actor)
     if MemberGroup.objects.for_organization(actor.organization).count() >= MAX_GROUPS:
@@ -31,7 +33,8 @@ def create_group(*, actor: Actor, name: str) -> MemberGroup:
     group = MemberGroup(organization_id=actor.organization)
     _set_name(group, name)
     group.save(force_insert=True)
-    audit.record(actor, action="group.created", target=group, changes={"name": (None, group.name)})
+    changes = {"name": (None, group.name), **save_limits(group, limits)}
+    audit.record(actor, action="group.created", target=group, changes=changes)
     return selectors.group(actor, group.pk)
 
 

@@ -17,9 +17,12 @@ from tenants import audit, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.errors import BeingClosed, InvalidMember, InvitationUnusable
+from tenants.limits import Limits
 from tenants.models import Invitation, MailKind, Membership, Organization, User
 from tenants.roles import Permission
 from tenants.scoping import OrganizationQuerySet, acting_in, scope
+from tenants.selectors import UNSET, Unset
+from tenants.services.limits import save_limits
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import grantable_role, lock_organization
 
@@ -30,7 +33,9 @@ MemberLimit = Callable[[UUID], int]
 
 
 @transaction.atomic
-def invite_member(*, actor: Actor, email: str, role: str, member_limit: MemberLimit) -> Invitation:
+def invite_member(
+    *, actor: Actor, email: str, role: str, member_limit: MemberLimit, limits: Limits | None = None
+) -> Invitation:
     """Invite an address and mail the link. Pending invitations count as members.
 
     Raises:
@@ -59,9 +64,20 @@ def invite_member(*, actor: Actor, email: str, role: str, member_limit: MemberLi
         actor,
         action="invitation.created",
         target=invitation,
-        changes={"email": (None, address), "role": (None, new_role.value)},
+        changes={"email": (None, address), "role": (None, new_role.value), **save_limits(invitation, limits)},
     )
     queue_mail(kind=MailKind.INVITATION, address=address, invitation=invitation)
+    return invitation
+
+
+@transaction.atomic
+def limit_invitation(*, actor: Actor, invitation_id: UUID, limits: Limits | Unset | None = UNSET) -> Invitation:
+    """Replace the limits with which the invited person will join. Raises `InvalidRequest`, `InvitationUnusable`."""
+    actor.require(Permission.MEMBERS_WRITE)
+    invitation = _lock_open(actor, invitation_id)
+    if not isinstance(limits, Unset) and (changes := save_limits(invitation, limits)):
+        changes["email"] = (None, invitation.email)
+        audit.record(actor, action="invitation.limits_changed", target=invitation, changes=changes)
     return invitation
 
 
@@ -148,7 +164,10 @@ def _join(invitation: Invitation, actor: Actor) -> None:
     if members.filter(user_id=actor.principal_id).exists():
         raise InvalidMember("You are already a member of this organization.")
     membership = Membership.objects.create(
-        organization_id=invitation.organization_id, user_id=actor.principal_id, role=invitation.role
+        organization_id=invitation.organization_id,
+        user_id=actor.principal_id,
+        role=invitation.role,
+        limits=invitation.limits,
     )
     invitation.accepted_at = database_now()
     invitation.save(update_fields=["accepted_at"])

@@ -84,11 +84,13 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
     if str(membership.user_id) != actor.principal_id:
         actor.for_revoking().require(Permission.MEMBERS_WRITE)
     _refuse_owner(membership)
+    # `starting_limits` looks for this.
+    limited = {"limited_account": (membership.user_id, None)} if membership.effective_limits else {}
     audit.record(
         actor,
         action="member.removed",
         target=membership,
-        changes={"email": (membership.user.email, None), "role": (membership.role, None)},
+        changes={"email": (membership.user.email, None), "role": (membership.role, None), **limited},
     )
     bar_member(membership)
     membership.delete()

@@ -16,6 +16,7 @@ from joserfc.jwk import RSAKey
 
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import BeingClosed, InvalidToken, OrganizationSuspended
+from tenants.limits import Limits
 from tenants.models import CredentialSecret, SigningKey
 from tenants.roles import API_SCOPES, Permission
 from tenants.scoping import scope
@@ -44,6 +45,7 @@ def verify_api_token(token: str, *, source_address: str = "", request_id: str = 
         kind=PrincipalKind.CREDENTIAL,
         principal_id=str(credential.pk),
         label=credential.name,
+        limits=Limits.from_json(credential.limits),
         organization_id=credential.organization_id,
         permissions=frozenset(Permission(name) for name in granted & API_SCOPES),
         source_address=source_address,
