@@ -112,6 +112,10 @@ LABELS: dict[str, Label] = {
     Permission.TASKS_MANAGE: Label("Manage all tasks"),
     Permission.AUDIT_READ: Label("View the audit trail"),
     Permission.BILLING_READ: Label("View usage, invoices and budgets"),
+    Permission.BILLING_WRITE: Label("Manage the budget, billing details and payments"),
+    Permission.ORGANIZATION_UPDATE: Label("Change the organization"),
+    Permission.MEMBERS_WRITE: Label("Manage members and groups"),
+    Permission.API_CREDENTIALS_WRITE: Label("Create API credentials that end with this one"),
 }
 
 # Step states have their own labels, because they share values with operation states but are shown differently.

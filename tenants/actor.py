@@ -74,6 +74,11 @@ class Actor:
             advice = f"Choose from: {own}." if own else "Ask an owner or admin of the organization."
             raise NotPermitted(f"Your limits do not include the stage “{stage}”. {advice}", field="stage")
 
+    def require_all(self, permissions: frozenset[Permission]) -> None:
+        """Raise `NotPermitted` for the first of these permissions that the actor lacks."""
+        for permission in sorted(permissions):
+            self.require(permission)
+
     @property
     def sees_only_tasks(self) -> bool:
         """Whether this is a task worker, even while the organization is suspended."""

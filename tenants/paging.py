@@ -27,7 +27,7 @@ class Page:
 
     limit: int = DEFAULT_LIMIT
     cursor: str = ""
-    filters: Mapping[str, str] = field(default_factory=dict)
+    filters: Mapping[str, Any] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)

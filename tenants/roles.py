@@ -124,8 +124,26 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.TASKS_MANAGE: "With tasks:work, read, assign and complete all user tasks, with their forms' data.",
     Permission.AUDIT_READ: "Read the audit trail.",
     Permission.BILLING_READ: "Read usage, invoices and budgets.",
+    Permission.BILLING_WRITE: "With billing:read, change the budget and the billing details, redeem coupons, and pay.",
+    Permission.ORGANIZATION_UPDATE: "Rename the organization, and grant support access to what the token can read.",
+    Permission.MEMBERS_WRITE: (
+        "With members:read, manage groups, and the members and invitations of roles whose rights the token has."
+    ),
+    Permission.API_CREDENTIALS_WRITE: (
+        "With credentials:read, create API credentials with the token's other scopes, and manage those. "
+        "They are revoked and disabled with the credential that created them, and expire no later."
+    ),
 }
 API_SCOPES: frozenset[Permission] = frozenset(SCOPE_DESCRIPTIONS)
+# A token has these only if somebody has asked for them by name.
+ADMIN_SCOPES = frozenset(
+    {
+        Permission.BILLING_WRITE,
+        Permission.ORGANIZATION_UPDATE,
+        Permission.MEMBERS_WRITE,
+        Permission.API_CREDENTIALS_WRITE,
+    }
+)
 # The scopes that a cluster's view checks, under the same names.
 VIEW_SCOPES = frozenset(
     {

@@ -106,6 +106,13 @@ def members_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Membership]:
     return slice_newest_first(members, page)
 
 
+def member(actor: Actor, membership_id: UUID) -> Membership:
+    """Return one of `members_of`. Raises `NotFound`."""
+    for row in members_of(actor, Page(filters={"pk": membership_id})):
+        return row
+    raise NotFound("There is no such member in this organization.")
+
+
 def own_membership(actor: Actor) -> Membership:
     """Return the user's own membership with `.user`, which needs no permission. One query. Raises `NotFound`."""
     members = Membership.objects.for_organization(actor.organization).select_related("user")
@@ -171,6 +178,13 @@ def invitations_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Invitation]:
     actor.require(Permission.MEMBERS_READ)
     invitations = Invitation.objects.for_organization(actor.organization)
     return slice_newest_first(invitations.filter(accepted_at=None, revoked_at=None), page)
+
+
+def invitation(actor: Actor, invitation_id: UUID) -> Invitation:
+    """Return one of `invitations_of`. Raises `NotFound`."""
+    for row in invitations_of(actor, Page(filters={"pk": invitation_id})):
+        return row
+    raise NotFound("There is no such open invitation. It may have been accepted or revoked.")
 
 
 def presented_invitation(token: str) -> InvitationDetail:

@@ -189,6 +189,9 @@ class CredentialShape(Shape):
     scopes = serializers.ListField(child=serializers.CharField())
     created_at = serializers.DateTimeField()
     created_by = serializers.CharField()
+    parent_id = serializers.UUIDField(
+        allow_null=True, help_text="The API credential that created it. It ends with that."
+    )
     expires_at = serializers.DateTimeField(allow_null=True)
     is_disabled = serializers.SerializerMethodField()
     last_used_at = serializers.DateTimeField(allow_null=True)

@@ -160,6 +160,11 @@ class MembersView(StrictView):
 class MemberView(StrictView):
     """One member."""
 
+    @extend_schema(operation_id="get_member", responses=shapes.MemberShape)
+    def get(self, request: Request, member_id: UUID) -> Response:
+        """Get a member."""
+        return Response(shapes.MemberShape(selectors.member(actor_in(request), member_id)).data)
+
     @extend_schema(operation_id="change_role", request=shapes.RoleBody, responses=shapes.MemberShape)
     @idempotent()
     def patch(self, request: Request, member_id: UUID) -> Response:
@@ -205,6 +210,11 @@ class InvitationsView(PlanView):
 
 class InvitationView(StrictView):
     """One open invitation."""
+
+    @extend_schema(operation_id="get_invitation", responses=shapes.InvitationShape)
+    def get(self, request: Request, invitation_id: UUID) -> Response:
+        """Get an invitation. Once it is accepted or revoked, the status is 404."""
+        return Response(shapes.InvitationShape(selectors.invitation(actor_in(request), invitation_id)).data)
 
     @extend_schema(operation_id="update_invitation", request=LimitsBody, responses=shapes.InvitationShape)
     @idempotent()

@@ -48,6 +48,8 @@ class Credential(OwnedByOrganization):
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     limits = models.JSONField(null=True, editable=False)
     created_by = models.CharField(max_length=254)
+    # The API credential that created this one, which ends with it.
+    parent_id = models.UUIDField(null=True, blank=True, editable=False)
     expires_at = models.DateTimeField(null=True, blank=True)
     disabled_at = models.DateTimeField(null=True, blank=True)
     revoked_at = models.DateTimeField(null=True, blank=True)

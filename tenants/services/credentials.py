@@ -17,7 +17,7 @@ from django.db.models.functions import Now
 
 from common.errors import EntitlementExceeded, InvalidRequest, NotFound
 from tenants import audit, tokens
-from tenants.actor import Actor
+from tenants.actor import Actor, PrincipalKind
 from tenants.audit import Changes
 from tenants.db_time import database_now
 from tenants.errors import CredentialLimit, NameTaken
@@ -27,6 +27,7 @@ from tenants.naming import clean_name
 from tenants.roles import API_SCOPES, Permission
 from tenants.scoping import OrganizationQuerySet
 from tenants.selectors import UNSET, Unset
+from tenants.services import delegation
 from tenants.services.limits import save_limits
 from tenants.services.organizations import lock_organization
 
@@ -73,6 +74,8 @@ def create_credential(
     cleaned = clean_name(name)
     granted = _clean_scopes(actor, audience_id, scopes)
     _require_future(expires_at)
+    creator = delegation.lock_acting_credential(actor) if audience_id is None else None
+    delegation.require_expiry_within(creator, expires_at)
     _lock_parent(actor, audience_id)
     _require_below_limit(actor, audience_id, limit)
     _require_unique_name(actor, audience_id, cleaned)
@@ -83,6 +86,7 @@ def create_credential(
         client_id=tokens.new_client_id(),
         scopes=granted,
         created_by=actor.label,
+        parent_id=creator.pk if creator else None,
         expires_at=expires_at,
     )
     audit.record(
@@ -169,7 +173,14 @@ def update_credential(
         changes["expires_at"], credential.expires_at = (credential.expires_at, expires_at), expires_at
     if not isinstance(limits, Unset):
         changes |= save_limits(credential, limits)
+    if "expires_at" in changes and credential.audience_id is None:
+        delegation.require_expiry_within(delegation.lock_acting_credential(actor), credential.expires_at)
     _save_changes(actor, credential, changes)
+    for child in _lock_children(credential):
+        if is_disabled:
+            update_credential(actor=actor, credential_id=child.pk, is_disabled=True)
+        if "expires_at" in changes and delegation.outlives(child.expires_at, credential):
+            update_credential(actor=actor, credential_id=child.pk, expires_at=credential.expires_at)
     return credential
 
 
@@ -185,6 +196,8 @@ def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | 
     credential.revoked_at = database_now()
     credential.save(update_fields=["revoked_at"])
     audit.record(actor, action="credential.revoked", target=credential, changes={"name": (credential.name, None)})
+    for child in _lock_children(credential):
+        revoke_credential(actor=actor, credential_id=child.pk)
 
 
 # --- Audiences: for provisioning, which has already authorized the actor ----------------------------------------------
@@ -254,6 +267,8 @@ def _clean_scopes(actor: Actor, audience_id: UUID | None, scopes: Iterable[str])
             raise InvalidRequest("A cluster credential has no scopes. Omit them.", field="scopes")
         return []
     available = sorted(API_SCOPES & actor.permissions)
+    if actor.kind is PrincipalKind.CREDENTIAL:
+        available.remove(Permission.API_CREDENTIALS_WRITE)
     if refused := [name for name in requested if name not in available]:
         raise InvalidRequest(
             f"“{refused[0]}” is not a scope that you can grant. Choose from: {', '.join(available)}.", field="scopes"
@@ -300,7 +315,16 @@ def _live(actor: Actor, audience_id: UUID | None) -> OrganizationQuerySet[Creden
     return Credential.objects.for_organization(actor.organization).filter(Q(audience_id=audience_id), revoked_at=None)
 
 
+def _lock_children(credential: Credential) -> list[Credential]:
+    """Return the API credentials that this one has created. They end with it."""
+    rows = Credential.objects.for_organization(credential.organization_id).filter(revoked_at=None)
+    return [] if credential.audience_id else list(rows.select_for_update().filter(parent_id=credential.pk))
+
+
 def _lock_live(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None) -> Credential:
+    if audience_id is None:
+        # Before its child, in the same order as its own revocation.
+        delegation.lock_acting_credential(actor)
     rows = Credential.objects.for_organization(actor.organization).filter(revoked_at=None)
     if not isinstance(audience_id, Unset):
         rows = rows.filter(Q(audience_id=audience_id))
@@ -308,6 +332,8 @@ def _lock_live(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | No
     if credential is None:
         raise NotFound("There is no such credential.")
     _require_writer(actor, credential.audience_id)
+    if credential.audience_id is None:
+        delegation.require_control(actor, credential)
     return credential
 
 

@@ -16,6 +16,7 @@ from tenants.limits import Limits
 from tenants.models import GroupMember, MemberGroup
 from tenants.naming import MAX_GROUP_NAME_LENGTH, clean_name, fold_name
 from tenants.roles import Permission
+from tenants.services.delegation import require_rights_of
 from tenants.services.limits import save_limits
 from tenants.services.organizations import lock_member, lock_organization
 
@@ -65,6 +66,7 @@ def add_to_group(*, actor: Actor, group_id: UUID, membership_id: UUID) -> None:
     """Put a member into a group, if they are not in it. Raises `Conflict`, `NotFound`, `NotPermitted`."""
     _begin(actor)
     group, member = selectors.group(actor, group_id), lock_member(actor, membership_id)
+    require_rights_of(actor, member.role)
     joined = set(member.places.values_list("group", flat=True))
     if group.pk in joined:
         return
@@ -80,6 +82,7 @@ def remove_from_group(*, actor: Actor, group_id: UUID, membership_id: UUID) -> N
     """Take a member out of a group, if they are in it. Raises `NotFound`, `NotPermitted`."""
     _begin(actor.for_revoking())
     group, member = selectors.group(actor, group_id), lock_member(actor, membership_id)
+    require_rights_of(actor, member.role)
     if member.places.filter(group=group).delete()[0]:
         changes = {"group": (group.name, None), "email": (member.user.email, None)}
         audit.record(actor, action="group.member_removed", target=group, changes=changes)

@@ -22,6 +22,7 @@ from tenants.models import Invitation, MailKind, Membership, Organization, User
 from tenants.roles import Permission
 from tenants.scoping import OrganizationQuerySet, acting_in, scope
 from tenants.selectors import UNSET, Unset
+from tenants.services.delegation import require_rights_of
 from tenants.services.limits import save_limits
 from tenants.services.mails import queue_mail
 from tenants.services.organizations import grantable_role, lock_organization
@@ -225,4 +226,5 @@ def _lock_open(actor: Actor, invitation_id: UUID) -> Invitation:
         raise NotFound("There is no such invitation in this organization.")
     if invitation.accepted_at or invitation.revoked_at:
         raise InvitationUnusable("This invitation has already been accepted or revoked.")
+    require_rights_of(actor, invitation.role)
     return invitation

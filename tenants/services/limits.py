@@ -13,6 +13,7 @@ from tenants.errors import InvalidMember
 from tenants.limits import KEPT_WHILE_LIMITED, MAX_CLUSTERS, STAGES, Limits, StoredLimits, summarize
 from tenants.models import Audience, AuditEvent, Credential, Invitation, MemberGroup, Membership
 from tenants.roles import Permission, Role
+from tenants.services.delegation import require_rights_of
 from tenants.services.organizations import lock_member, lock_organization
 
 
@@ -21,6 +22,7 @@ def limit_member(*, actor: Actor, membership_id: UUID, limits: Limits | None) ->
     """Replace a member's own limits. Raises `InvalidRequest`, `NotFound`, `NotPermitted`."""
     actor.require(Permission.MEMBERS_WRITE)
     member = lock_member(actor, membership_id)
+    require_rights_of(actor, member.role)
     if member.role == Role.OWNER and limits is not None:
         raise InvalidMember("The owner always has all clusters, and cannot be limited.", field="limits")
     if changes := save_limits(member, limits):
@@ -36,6 +38,8 @@ def limit_group(*, actor: Actor, group_id: UUID, limits: Limits | None) -> Membe
     lock_organization(actor.organization)
     group = selectors.group(actor, group_id)
     if changes := save_limits(group, limits):
+        for role in set(group.places.values_list("membership__role", flat=True)):
+            require_rights_of(actor, role)
         # The database computes the column again. None tells it that lifting a member's last limits is intended.
         Membership.objects.filter(places__group=group).update(group_limits=None)
         changes["group"] = (None, group.name)

@@ -13,9 +13,10 @@ from tenants.actor import Actor, PrincipalKind
 from tenants.errors import BeingClosed, InvalidMember, LastOwner, OrganizationSuspended
 from tenants.models import Membership, Organization
 from tenants.naming import clean_name
-from tenants.roles import Permission, Role, grantable_with
+from tenants.roles import Permission, Role, grantable_with, permissions_of
 from tenants.scoping import acting_in
 from tenants.selectors import own_membership
+from tenants.services.delegation import require_rights_of
 from tenants.services.former_members import bar_member
 from tenants.services.ownership_limit import CountFree, within_ownership_limit
 
@@ -68,6 +69,7 @@ def change_role(*, actor: Actor, membership_id: UUID, role: str) -> Membership:
     new_role = grantable_role(actor, role)
     membership = lock_member(actor, membership_id)
     _refuse_owner(membership)
+    require_rights_of(actor, membership.role)
     _set_role(actor, membership, new_role)
     return membership
 
@@ -83,6 +85,7 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
     membership = lock_member(actor, membership_id)
     if str(membership.user_id) != actor.principal_id:
         actor.for_revoking().require(Permission.MEMBERS_WRITE)
+        require_rights_of(actor, membership.role)
     _refuse_owner(membership)
     # `starting_limits` looks for this.
     limited = {"limited_account": (membership.user_id, None)} if membership.effective_limits else {}
@@ -179,6 +182,9 @@ def lock_unless_suspended(organization_id: UUID) -> None:
 def grantable_role(actor: Actor, role: str) -> Role:
     """Return the named role if the actor may grant it. Raises `InvalidMember`."""
     allowed = sorted(grantable_with(actor.permissions))
+    if role in set(Role) - {Role.OWNER, *allowed}:
+        missing = ", ".join(sorted(permissions_of(Role(role)) - actor.permissions))
+        raise InvalidMember(f"“{role}” is not a role that you can grant, because you lack: {missing}.", field="role")
     if role not in allowed:
         raise InvalidMember(
             f"“{role}” is not a role that you can grant. Choose one of: {', '.join(allowed)}.", field="role"

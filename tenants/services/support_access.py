@@ -15,7 +15,7 @@ from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.models import Organization
 from tenants.naming import clean_reason
-from tenants.roles import OperatorRole, Permission
+from tenants.roles import SUPPORT_ACCESS, OperatorRole, Permission
 from tenants.services.organizations import lock_organization
 
 MAX_HOURS = 7 * 24
@@ -39,6 +39,7 @@ def find_grant(organization_id: UUID) -> SupportGrant | None:
 def grant_access(*, actor: Actor, hours: int, with_variables: bool = False) -> SupportGrant:
     """Grant access from now on, in place of any earlier grant. Raises `InvalidRequest`, `NotPermitted`."""
     actor.require(Permission.ORGANIZATION_UPDATE)
+    actor.for_revoking().require_all(SUPPORT_ACCESS | {Permission.VARIABLES_READ} if with_variables else SUPPORT_ACCESS)
     if not 1 <= hours <= MAX_HOURS:
         raise InvalidRequest(f"Support access lasts 1 to {MAX_HOURS} hours.", field="hours")
     row, until = lock_organization(actor.organization), database_now() + timedelta(hours=hours)

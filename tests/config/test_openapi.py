@@ -151,4 +151,4 @@ def test_request_schemas_reject_what_the_server_rejects(document: dict[str, Any]
     assert not is_valid("patch", "organizations/current", {})
     assert not is_valid("patch", "clusters/{cluster_id}", {"backups_kept": 0})
     assert not is_valid("patch", "members/{member_id}", {"role": "owner"})
-    assert not is_valid("post", "api-credentials", {"name": "x", "scopes": ["members:write"]})
+    assert not is_valid("post", "api-credentials", {"name": "x", "scopes": ["organization:close"]})

@@ -267,7 +267,7 @@ def test_api_credential_lifecycle(api: Any, alice: Person) -> None:
         {"name": "x"},
         {"name": "x", "scopes": []},
         {"name": "x", "scopes": ["everything"]},
-        {"name": "x", "scopes": ["api_credentials:write"]},
+        {"name": "x", "scopes": ["organization:close"]},
         {"name": "x", "scopes": ["clusters:read"], "expires_at": "2001-01-01T00:00:00Z"},
         {"name": "x", "scopes": ["clusters:read"], "expires_at": "soon"},
         {"name": "", "scopes": ["clusters:read"]},

@@ -127,7 +127,7 @@ def test_an_expiry_in_the_past_is_refused(alice: Person, audience: Audience) -> 
         services.update_credential(actor=alice.actor, credential_id=created.credential.pk, expires_at=past)
 
 
-@pytest.mark.parametrize("scopes", [(), ("members:write",), ("nonsense",), ("billing:write",)])
+@pytest.mark.parametrize("scopes", [(), ("organization:close",), ("nonsense",), ("organization:transfer",)])
 def test_unsupported_scopes_are_rejected(alice: Person, scopes: tuple[str, ...]) -> None:
     with pytest.raises(InvalidRequest) as raised:
         make_credential(alice, scopes=scopes)

@@ -27,14 +27,8 @@ def test_roles_grow_from_viewer_to_owner() -> None:
     assert all(weaker < stronger for weaker, stronger in pairwise(ladder))
 
 
-def test_api_scopes_cannot_manage_members_api_credentials_or_billing() -> None:
-    forbidden = {
-        Permission.MEMBERS_WRITE,
-        Permission.API_CREDENTIALS_WRITE,
-        Permission.ORGANIZATION_TRANSFER,
-        Permission.BILLING_WRITE,
-    }
-    assert not API_SCOPES & forbidden
+def test_api_scopes_are_an_admins_rights_and_none_of_the_owners() -> None:
+    assert permissions_of(Role.ADMIN) == API_SCOPES
 
 
 @pytest.mark.parametrize(

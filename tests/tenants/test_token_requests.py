@@ -38,7 +38,8 @@ def test_a_token_has_the_scopes_that_were_requested(request_token, anonymous):
         assert body["scope"] == granted == " ".join(anonymous.get("/api/v1/me").json()["permissions"])
     assert "token lacks the scope “members:read”" in anonymous.get("/api/v1/members").json()["detail"]
     invited = anonymous.post("/api/v1/invitations", {"email": "a@example.com", "role": "viewer"}, format="json")
-    assert "no API credential can have" in invited.json()["detail"]
+    assert "token lacks the scope “members:write”" in invited.json()["detail"]
+    assert "no API credential can have" in anonymous.get("/api/v1/organizations/current/export").json()["detail"]
 
 
 def test_default_scopes_of_client_libraries_are_ignored(request_token, anonymous):

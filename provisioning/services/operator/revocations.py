@@ -50,7 +50,8 @@ def _revoke(run: ActionRun, credentials: QuerySet[Credential], clusters: QuerySe
         else:
             if rollout:
                 run.notes.append(f"The change of release or restore of “{cluster.name}” is cancelled and rolled back.")
-    for credential in credentials.filter(revoked_at=None, audience__closed_at=None).order_by("name"):
+    # Those with a parent come first, because the parent's revocation would take them along.
+    for credential in credentials.filter(revoked_at=None, audience__closed_at=None).order_by("parent_id", "name"):
         tenancy.revoke_credential(actor=run.actor, credential_id=credential.pk)
         run.notes.append(f"The credential “{credential.name}” ({credential.client_id}) is revoked permanently.")
 
