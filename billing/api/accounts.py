@@ -10,7 +10,9 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from billing.selectors.accounts import get_account
-from tenants.api.base import actor_in
+from billing.services.accounts import DETAILS, change_details
+from tenants.api.base import StrictSerializer, actor_in, read_body
+from tenants.api.idempotency import idempotent
 from tenants.api.strict import StrictView
 
 
@@ -33,10 +35,25 @@ class BillingAccountShape(serializers.Serializer[Any]):
     tax_percent = serializers.DecimalField(source="tax.percent", max_digits=5, decimal_places=2)
 
 
+class BillingAccountBody(StrictSerializer):
+    """The billing details to change. An empty text removes one."""
+
+    def get_fields(self) -> dict[str, Any]:
+        """Return a text field for each detail. The service validates them."""
+        return {name: serializers.CharField(required=False, allow_blank=True, max_length=1000) for name in DETAILS}
+
+
 class AccountView(StrictView):
     """The organization's billing details."""
 
     @extend_schema(operation_id="get_billing_account", responses=BillingAccountShape)
     def get(self, request: Request) -> Response:
         """Get the billing details, the currency, and the tax that the next invoice will have."""
+        return Response(BillingAccountShape(get_account(actor_in(request))).data)
+
+    @extend_schema(operation_id="update_billing_account", request=BillingAccountBody, responses=BillingAccountShape)
+    @idempotent()
+    def patch(self, request: Request) -> Response:
+        """Change billing details. Invoices that are already final keep theirs."""
+        change_details(actor=actor_in(request), details=read_body(BillingAccountBody, request))
         return Response(BillingAccountShape(get_account(actor_in(request))).data)

@@ -1,20 +1,51 @@
-"""The route for an organization's budget."""
+"""The routes for an organization's budget."""
 
 from __future__ import annotations
 
 from typing import Any
 
 from drf_spectacular.utils import extend_schema
-from rest_framework import serializers
+from rest_framework import serializers, status
 from rest_framework.request import Request
 from rest_framework.response import Response
 
 from billing.enums import BudgetAction, BudgetBasis
-from billing.selectors.budgets import get_budget, report_budget
-from tenants.api.base import actor_in
+from billing.pricing.hours import parse_time_of_day
+from billing.pricing.thresholds import BudgetRules, Threshold
+from billing.selectors.budgets import get_budget, load_currency, report_budget
+from billing.services import budgets
+from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.fields import one_of
+from tenants.api.idempotency import idempotent
+from tenants.api.queries import ChoiceParameter
+from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView
 from tenants.db_time import database_now
+
+
+class BudgetThresholdBody(StrictSerializer):
+    """What is to happen at a percentage of the budget."""
+
+    percent = serializers.IntegerField(min_value=1, max_value=budgets.MAX_PERCENT)
+    basis = ChoiceParameter(BudgetBasis, default=BudgetBasis.SPENT.value)
+    action = ChoiceParameter(BudgetAction, default=BudgetAction.TELL.value)
+
+
+class BudgetBody(StrictSerializer):
+    """A whole budget. An omitted field gets its default."""
+
+    amount = serializers.IntegerField(min_value=1, help_text="For a month, in minor units, without tax.")
+    currency = serializers.CharField(required=False, help_text="It must be the organization's, which is the default.")
+    thresholds = serializers.ListField(child=BudgetThresholdBody(), default=list, max_length=budgets.MAX_THRESHOLDS)
+    night_starts = serializers.CharField(default="20:00", max_length=20)
+    night_ends = serializers.CharField(default="07:00", max_length=20)
+    time_zone = serializers.CharField(default="UTC", max_length=64, help_text="An IANA name, such as Europe/Berlin.")
+
+
+class BudgetArmingBody(StrictSerializer):
+    """The state of the budget that was simulated."""
+
+    revision = serializers.UUIDField(help_text="From `GET /billing/budget/simulation`.")
 
 
 class BudgetThresholdShape(serializers.Serializer[Any]):
@@ -35,6 +66,7 @@ class BudgetShape(serializers.Serializer[Any]):
     night_ends = serializers.TimeField(source="rules.night_ends", format="%H:%M")
     time_zone = serializers.CharField(source="rules.time_zone")
     is_armed = serializers.BooleanField(help_text="Whether thresholds may suspend development clusters.")
+    has_question = serializers.BooleanField(help_text="Whether a threshold asks which clusters to suspend.")
     thresholds = BudgetThresholdShape(many=True)
     billed_currency = serializers.CharField(help_text="That of the figures below. If it differs, no threshold fires.")
     spent = serializers.IntegerField()
@@ -49,4 +81,54 @@ class BudgetView(StrictView):
     @extend_schema(operation_id="get_budget", responses=BudgetShape)
     def get(self, request: Request) -> Response:
         """Get the budget, with what is spent and forecast this month. Without a budget, the status is 404."""
-        return Response(BudgetShape(report_budget(get_budget(actor_in(request)), database_now())).data)
+        return budget_response(request)
+
+    @extend_schema(operation_id="set_budget", request=BudgetBody, responses=BudgetShape)
+    @idempotent()
+    def put(self, request: Request) -> Response:
+        """Set or replace the budget. Any change disarms it."""
+        actor, body, now = actor_in(request), read_body(BudgetBody, request), database_now()
+        thresholds = tuple(
+            Threshold(it["percent"], BudgetBasis(it["basis"]), BudgetAction(it["action"])) for it in body["thresholds"]
+        )
+        starts, ends = (parse_time_of_day(body[name], field=name) for name in ("night_starts", "night_ends"))
+        currency = body.get("currency", "").upper() or load_currency(actor.organization, now)
+        rules = BudgetRules(body["amount"], currency, thresholds, starts, ends, body["time_zone"])
+        budgets.save_budget(actor=actor, rules=rules, now=now)
+        return budget_response(request)
+
+    @extend_schema(operation_id="delete_budget", responses={204: None})
+    @idempotent()
+    def delete(self, request: Request) -> Response:
+        """Remove the budget. The clusters that it has suspended by itself are resumed."""
+        budgets.remove_budget(actor=actor_in(request))
+        return Response(status=status.HTTP_204_NO_CONTENT)
+
+
+class ArmBudgetView(StrictView):
+    """Arms the budget."""
+
+    @extend_schema(operation_id="arm_budget", request=BudgetArmingBody, responses=BudgetShape)
+    @idempotent()
+    def post(self, request: Request) -> Response:
+        """Let the budget suspend development clusters. This also needs `clusters:write`."""
+        revision = str(read_body(BudgetArmingBody, request)["revision"])
+        budgets.arm_budget(actor=actor_in(request), revision=revision, now=database_now())
+        return budget_response(request)
+
+
+class DisarmBudgetView(StrictView):
+    """Disarms the budget."""
+
+    @extend_schema(operation_id="disarm_budget", request=None, responses=BudgetShape)
+    @idempotent()
+    def post(self, request: Request) -> Response:
+        """Keep the budget from suspending clusters. Those that it has suspended by itself are resumed."""
+        read_body(EmptyBody, request)
+        budgets.disarm_budget(actor=actor_in(request))
+        return budget_response(request)
+
+
+def budget_response(request: Request) -> Response:
+    """Return the budget as it is now. Raises `NotFound`."""
+    return Response(BudgetShape(report_budget(get_budget(actor_in(request)), database_now())).data)

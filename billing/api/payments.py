@@ -1,17 +1,21 @@
-"""The REST view for payments."""
+"""The REST views for payments and the card."""
 
 from __future__ import annotations
 
 from typing import Any
 
+from django.conf import settings
 from drf_spectacular.utils import extend_schema
 from rest_framework import serializers
 from rest_framework.request import Request
 from rest_framework.response import Response
 
-from billing.selectors.charges import list_payments
-from tenants.api.base import actor_in, page_response, page_serializer
+from billing.selectors.charges import PaymentOverview, list_payments, load_payment_overview
+from billing.services import cards
+from tenants.api.base import actor_in, page_response, page_serializer, read_body
+from tenants.api.idempotency import idempotent
 from tenants.api.queries import PageQuery
+from tenants.api.serializers import EmptyBody, Shape
 from tenants.api.strict import StrictView, accepts
 
 
@@ -40,3 +44,55 @@ class PaymentsView(StrictView):
     def get(self, request: Request) -> Response:
         """List allocations, charges, refunds, bank transfers and write-offs, newest first."""
         return page_response(list_payments(actor_in(request), self.page), lambda row: dict(PaymentShape(row).data))
+
+
+class OpenInvoiceShape(Shape):
+    """An invoice that is not paid in full."""
+
+    id = serializers.UUIDField(source="row.pk")
+    number = serializers.CharField(source="row.number")
+    currency = serializers.CharField(source="row.currency")
+    balance = serializers.IntegerField(source="row.balance", help_text="What is left to pay, in minor units.")
+    next_attempt_at = serializers.DateTimeField(allow_null=True, help_text="When the card is charged next.")
+
+
+class PaymentMethodShape(Shape):
+    """How the organization pays, and what it still owes."""
+
+    takes_cards = serializers.BooleanField(help_text="Whether this installation charges cards.")
+    card = serializers.CharField(allow_blank=True, help_text="Its brand and last digits. Empty without a card.")
+    cost_centre = serializers.CharField(allow_blank=True)
+    is_charging = serializers.BooleanField(help_text="Whether the outcome of a charge is expected within moments.")
+    open_invoices = OpenInvoiceShape(many=True)
+    card_url = serializers.SerializerMethodField(help_text="Where a member enters a card. No route takes its number.")
+
+    def get_card_url(self, overview: PaymentOverview) -> str | None:
+        """Return the page, if the installation takes cards."""
+        return self.context["card_url"] if overview.takes_cards else None
+
+
+class PaymentMethodView(StrictView):
+    """How the organization pays."""
+
+    @extend_schema(operation_id="get_payment_method", responses=PaymentMethodShape)
+    def get(self, request: Request) -> Response:
+        """Get the card and the open invoices."""
+        return _respond(request)
+
+
+class PayView(StrictView):
+    """Pays the open invoices."""
+
+    @extend_schema(operation_id="pay_invoices", request=None, responses=PaymentMethodShape)
+    @idempotent()
+    def post(self, request: Request) -> Response:
+        """Have the open invoices charged to the card now. `GET /billing/payments` then lists the outcome."""
+        read_body(EmptyBody, request)
+        cards.request_payment(actor=actor_in(request))
+        return _respond(request)
+
+
+def _respond(request: Request) -> Response:
+    actor = actor_in(request)
+    context = {"card_url": f"{settings.PUBLIC_URL}/payment?organization={actor.organization}"}
+    return Response(PaymentMethodShape(load_payment_overview(actor), context=context).data)

@@ -11,7 +11,9 @@ from rest_framework.response import Response
 
 from billing.pricing.usage import UNITS
 from billing.selectors.prices import current_prices
-from tenants.api.base import actor_in
+from billing.services.coupons import redeem_coupon
+from tenants.api.base import StrictSerializer, actor_in, read_body
+from tenants.api.idempotency import idempotent
 from tenants.api.serializers import Shape
 from tenants.api.strict import StrictView
 
@@ -71,4 +73,21 @@ class PricesView(StrictView):
     @extend_schema(operation_id="get_prices", summary="Get the prices", responses=PricesSchema)
     def get(self, request: Request) -> Response:
         """Return the prices that apply now. Needs `billing:read` or `clusters:write`."""
+        return Response(PricesSchema({"price_list": current_prices(actor_in(request))}).data)
+
+
+class CouponBody(StrictSerializer):
+    """A coupon to redeem."""
+
+    code = serializers.CharField(max_length=200)
+
+
+class CouponsView(StrictView):
+    """Redeems coupons."""
+
+    @extend_schema(operation_id="redeem_coupon", summary="Redeem a coupon", request=CouponBody, responses=PricesSchema)
+    @idempotent()
+    def post(self, request: Request) -> Response:
+        """Apply a coupon from now on, and return the prices."""
+        redeem_coupon(actor=actor_in(request), **read_body(CouponBody, request))
         return Response(PricesSchema({"price_list": current_prices(actor_in(request))}).data)

@@ -75,7 +75,7 @@ def find_budget(actor: Actor) -> Budget | None:
 def get_budget(actor: Actor) -> Budget:
     """Return the organization's budget. Raises `NotFound`."""
     if (budget := find_budget(actor)) is None:
-        raise NotFound("This organization has no budget. You can set one in the console.")
+        raise NotFound("This organization has no budget.")
     return budget
 
 

@@ -14,9 +14,9 @@ from billing.pricing.hours import clean_time_zone
 from billing.pricing.money import to_decimal
 from billing.pricing.thresholds import BudgetRules, Threshold
 from billing.selectors.budgets import get_budget, list_open_questions, load_currency
-from common.errors import Conflict, InvalidRequest, NotPermitted
+from common.errors import Conflict, InvalidRequest
 from tenants import audit
-from tenants.actor import Actor, PrincipalKind
+from tenants.actor import Actor
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
 
@@ -58,7 +58,7 @@ def remove_budget(*, actor: Actor) -> None:
 
 @transaction.atomic
 def arm_budget(*, actor: Actor, revision: str, now: datetime) -> None:
-    """Let the budget suspend development clusters. Only its simulation's page tells a person the `revision`.
+    """Let the budget suspend development clusters. Only its simulation tells the `revision`.
 
     Raises:
         Conflict: the budget has changed since that simulation, or has nothing to arm.
@@ -85,7 +85,7 @@ def disarm_budget(*, actor: Actor) -> None:
 
 @transaction.atomic
 def record_answer(*, actor: Actor, suspended_names: Sequence[str], now: datetime) -> None:
-    """Close the budget's question with the clusters that a person suspends. Raises `Conflict` if none is open."""
+    """Close the budget's question with the clusters that the actor suspends. Raises `Conflict` if none is open."""
     budget = _lock_budget(actor)
     questions = list_open_questions(budget, now)
     if not questions:
@@ -97,8 +97,6 @@ def record_answer(*, actor: Actor, suspended_names: Sequence[str], now: datetime
 
 def _lock_budget(actor: Actor) -> Budget:
     actor.require(Permission.BILLING_WRITE)
-    if actor.kind is not PrincipalKind.PERSON:
-        raise NotPermitted("Only a member of the organization can do this.")
     Budget.objects.for_organization(actor.organization).select_for_update().first()
     return get_budget(actor)
 
@@ -109,9 +107,9 @@ def _clean(rules: BudgetRules, currency: str) -> BudgetRules:
     if not 0 < to_decimal(rules.amount, currency) < MAX_AMOUNT:
         raise InvalidRequest("The amount must be above zero, and below a trillion.", field="amount")
     if len(rules.thresholds) > MAX_THRESHOLDS:
-        raise InvalidRequest(f"A budget has at most {MAX_THRESHOLDS} thresholds.")
+        raise InvalidRequest(f"A budget has at most {MAX_THRESHOLDS} thresholds.", field="thresholds")
     if not all(0 < threshold.percent <= MAX_PERCENT for threshold in rules.thresholds):
-        raise InvalidRequest(f"A threshold must be between 1 % and {MAX_PERCENT} % of the budget.")
+        raise InvalidRequest(f"A threshold must be between 1 % and {MAX_PERCENT} % of the budget.", field="thresholds")
     if rules.night_starts == rules.night_ends:
         raise InvalidRequest("The night must end at another time than it starts.", field="night_ends")
     return replace(rules, thresholds=tuple(sorted(set(rules.thresholds))), time_zone=clean_time_zone(rules.time_zone))

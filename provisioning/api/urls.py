@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from provisioning.api import archives, backups, closures, files, former, maintenance, moves, sleep, views
+from provisioning.api import archives, backups, budgets, closures, files, former, maintenance, moves, sleep, views
 from provisioning.api.audit_download import AuditDownloadView
 from provisioning.api.notices import NoticesView
 
@@ -15,6 +15,8 @@ urlpatterns = [
     *closures.routes("organizations/current", "organization"),
     *closures.routes("me", "account"),
     path("audit-events.csv", AuditDownloadView.as_view()),
+    path("billing/budget/simulation", budgets.BudgetSimulationView.as_view()),
+    path("billing/budget/answer", budgets.BudgetAnswerView.as_view()),
     path("catalogue", views.CatalogueView.as_view(), name="catalogue"),
     path("notices", NoticesView.as_view(), name="notices"),
     *(path(f"trust/{view.file_name}", view.as_view()) for view in files.TRUST_VIEWS),

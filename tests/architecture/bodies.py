@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
+from billing.models import Budget
 from tests.architecture.conftest import TenantResources
 from tests.architecture.routes import Route
 from tests.billing.budget_rows import OFFICE_HOURS
@@ -22,6 +23,10 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/groups"): {"name": "more"},
     ("patch", "/api/v1/groups/<uuid:group_id>"): {"name": "renamed"},
     ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},
+    ("put", "/api/v1/billing/budget"): {"amount": 50_000},
+    ("post", "/api/v1/billing/budget/answer"): {"clusters": []},
+    ("patch", "/api/v1/billing/account"): {"legal_name": "Acorn Ltd"},
+    ("post", "/api/v1/billing/coupons"): {"code": "WELCOME20"},
     ("post", "/api/v1/clusters"): cluster_body(name="more"),
     ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
@@ -75,6 +80,8 @@ def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any
         return {"typed_name": acorns.owner.user.email}
     if route.pattern.endswith("task_key>/assignment"):
         return {"assignee": acorns.owner.user.email}
+    if route.pattern.endswith("/budget/arm"):
+        return {"revision": str(Budget.objects.get(organization=acorns.owner.organization).revision)}
     if route.pattern.endswith("/transfer"):
         return {"member_id": acorns.ids["member_id"]}
     if route.pattern.endswith("/restore-backup"):

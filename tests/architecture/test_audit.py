@@ -57,7 +57,7 @@ THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 # Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
 # These need Stripe: see tests/billing/payments/test_console.py.
-PAYING = ("/payment/card", "/payment/pay")
+PAYING = ("/payment/card", "/payment/pay", "/api/v1/billing/pay")
 
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
 _MONITOR = "clusters/<uuid:cluster_id>/view/monitors/<slug:monitor_id>"

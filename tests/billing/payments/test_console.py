@@ -79,3 +79,15 @@ def test_the_api_lists_only_the_organizations_own_payments(alice, charlie, beare
     assert sorted(item["invoice_id"] for item in items) == sorted(invoices)
     expected = {"method": "allocation", "outcome": "succeeded", "amount": invoices[items[0]["invoice_id"]].total}
     assert items[0].items() >= expected.items()
+
+
+def test_a_token_pays(stripe, alice, bearer, browser, settings):
+    client, invoice = bearer(alice, "billing:read", "billing:write"), issue(alice)
+    assert "has no card" in client.post("/api/v1/billing/pay").json()["detail"]
+    method = client.get("/api/v1/billing/payment-method").json()
+    assert [it["balance"] for it in method["open_invoices"]] == [invoice.total]
+    assert "Add card" in text_of(browser(alice), method["card_url"].removeprefix(settings.PUBLIC_URL))
+    add_card(stripe, alice, DECLINES)
+    run_clock()
+    assert client.post("/api/v1/billing/pay").json()["is_charging"]
+    assert AuditEvent.objects.get(action="payment.requested").actor_kind == "credential"
