@@ -134,6 +134,7 @@ _DRILLS = {OperationKind.CREATE: "Restore test", OperationKind.DELETE: "Clean up
 _FIELDS = {
     "name": "Name",
     "stage": "Stage",
+    "tags": "Tags",
     "plan_type": "Size",
     "partitions": "Partitions",
     "replication_factor": "Replication factor",

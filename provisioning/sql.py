@@ -227,13 +227,16 @@ def chosen_statement(columns: str, *, is_limited: bool) -> str:
     return _format(_DETAIL, is_limited, columns=columns, which="id = ANY(%(cluster_ids)s::uuid[])")
 
 
+_HAS_TAGS = "tags @> %(tags)s::jsonb AND tags ?& %(tag_keys)s::text[] AND "
+
+
 def list_statement(columns: str, *, limit: int, is_first: bool, is_limited: bool, matching: Iterable[str] = ()) -> str:
     """Return SQL that lists an organization's clusters, newest first; see `selectors.clusters_of`.
 
     The limit is inlined, because the server would estimate a parameter at a tenth of all rows. Each column in
-    `matching` must equal the parameter of the same name.
+    `matching` must equal the parameter of the same name, but `tags` must contain it, and the `tag_keys`.
     """
-    which = "".join(f"{column} = %({column})s AND " for column in matching)
+    which = "".join(_HAS_TAGS if column == "tags" else f"{column} = %({column})s AND " for column in matching)
     which += _NEWEST_FIRST.format(after="" if is_first else _AFTER, limit=limit)
     return _format(_DETAIL, is_limited, columns=columns, which=which)
 

@@ -18,7 +18,7 @@ from billing.documents.spreadsheet import write_spreadsheet
 from billing.selectors.exports import export_month
 from billing.selectors.invoices import get_invoice
 from tenants.api.base import actor_in
-from tenants.api.queries import Query
+from tenants.api.queries import Flag, Query
 from tenants.api.strict import AnyMediaType, StrictView, accepts
 
 
@@ -26,6 +26,12 @@ class MonthQuery(Query):
     """Chooses a month."""
 
     month = serializers.CharField(default="", help_text="Such as 2026-11. The default is the running month.")
+
+
+class ExportQuery(MonthQuery):
+    """Chooses a month and its columns."""
+
+    with_tags = Flag("If true, a last column `Tags` has each cluster's latest tags as a JSON object.")
 
 
 class DownloadView(StrictView):
@@ -56,17 +62,17 @@ class UsageCsvView(DownloadView):
     """A month's charges for a spreadsheet."""
 
     @extend_schema(operation_id="get_usage_csv", responses={(200, CSV): OpenApiTypes.STR})
-    @accepts(MonthQuery)
+    @accepts(ExportQuery)
     def get(self, request: Request) -> HttpResponse:
         """Download a month's charges without tax, with one row for each cluster and charge."""
-        return write_spreadsheet(export_month(actor_in(request), self.query["month"])).to_response()
+        return write_spreadsheet(export_month(actor_in(request), **self.query)).to_response()
 
 
 class UsageFocusView(DownloadView):
     """A month's charges for a FinOps tool."""
 
     @extend_schema(operation_id="get_usage_focus", responses={(200, CSV): OpenApiTypes.STR})
-    @accepts(MonthQuery)
+    @accepts(ExportQuery)
     def get(self, request: Request) -> HttpResponse:
         """Download a month's charges without tax, in the columns of FOCUS 1.4."""
-        return write_focus(export_month(actor_in(request), self.query["month"])).to_response()
+        return write_focus(export_month(actor_in(request), **self.query)).to_response()

@@ -31,6 +31,7 @@ class ResourceCostShape(Shape):
     id = serializers.UUIDField()
     name = serializers.CharField()
     region = serializers.CharField()
+    tags = serializers.DictField(child=serializers.CharField(allow_blank=True), help_text="Its latest, in every month.")
     amount = serializers.IntegerField()
     quantities = serializers.SerializerMethodField(help_text="By meter, in seconds, MiB-seconds or instances.")
     days = serializers.SerializerMethodField()

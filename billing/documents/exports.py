@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import csv
+import json
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from decimal import Decimal
@@ -45,6 +46,17 @@ class ExportedMonth:
     buyer_name: str
     invoice_number: str
     lines: Sequence[InvoiceLine]
+    # By resource id. None leaves the column out, because programs may load these files into a table with fixed columns.
+    tags: Mapping[str, Mapping[str, str]] | None = None
+
+    def format_table(self, columns: Sequence[str], describe: Callable[[ExportRow], dict[str, Cell]]) -> str:
+        """Return the rows as CSV. The tags follow the `columns`, as a JSON object."""
+        if self.tags is None:
+            return format_csv(columns, map(describe, self.list_rows()))
+        # An apostrophe after a semicolon would change the tag, so JSON's own escape stands for it.
+        cells = {key: json.dumps(it, ensure_ascii=False).replace(";", r"\u003b") for key, it in self.tags.items() if it}
+        rows = (describe(row) | {"Tags": cells.get(row.resource_id, "")} for row in self.list_rows())
+        return format_csv([*columns, "Tags"], rows)
 
     def list_rows(self) -> Iterator[ExportRow]:
         """Yield rows whose amounts add up to the month's net amount."""

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 from decimal import Decimal
 
 from billing.documents.download import CSV, Download
-from billing.documents.exports import Cell, ExportedMonth, ExportRow, format_csv
+from billing.documents.exports import Cell, ExportedMonth, ExportRow
 from billing.enums import ChargeKind, Meter
 from billing.pricing.descriptions import METER_TITLES
 from billing.pricing.money import to_decimal
@@ -40,7 +40,7 @@ _QUANTITY_DECIMALS = 8
 def write_focus(month: ExportedMonth) -> Download:
     """Return one row for each cluster and charge."""
     shared = _describe_month(month)
-    text = format_csv(_COLUMNS, (shared | _describe_row(row, month) for row in month.list_rows()))
+    text = month.format_table(_COLUMNS, lambda row: shared | _describe_row(row, month))
     return Download(f"focus-{month.period}.csv", f"{CSV}; charset=utf-8", text.encode())
 
 

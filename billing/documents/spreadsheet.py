@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import UTC
 
 from billing.documents.download import CSV, Download
-from billing.documents.exports import Cell, ExportedMonth, ExportRow, format_csv
+from billing.documents.exports import Cell, ExportedMonth, ExportRow
 from billing.documents.wording import describe_rule
 from billing.enums import Meter
 from billing.pricing.descriptions import to_units
@@ -20,7 +20,7 @@ _COLUMNS = (
 
 def write_spreadsheet(month: ExportedMonth) -> Download:
     """Return one row for each cluster and charge."""
-    text = format_csv(_COLUMNS, (_describe_row(row, month) for row in month.list_rows()))
+    text = month.format_table(_COLUMNS, lambda row: _describe_row(row, month))
     # Excel reads UTF-8 only after a byte order mark.
     return Download(f"usage-{month.period}.csv", f"{CSV}; charset=utf-8", text.encode("utf-8-sig"))
 

@@ -19,6 +19,7 @@ class Resource(OwnedByOrganization):
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     kind = models.CharField(max_length=16)
     region = models.CharField(max_length=32)
+    tags = models.JSONField(default=dict, db_default={}, blank=True)
     metered_since = models.DateTimeField(db_default=Now())
     # Set if it ran before that: its timeline then. What it had counted on this timeline and earlier ones is free.
     unmetered_timeline = models.PositiveIntegerField(null=True, blank=True)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 from uuid import UUID
 
@@ -12,12 +12,18 @@ from billing.pricing.rating import Charge
 from billing.selectors.statements import MonthlyStatement
 
 
-def build_lines(drafts: Sequence[Invoice], statements: Mapping[UUID, MonthlyStatement]) -> list[InvoiceLine]:
-    """Return the drafts' unsaved lines, from their organizations' statements. One query."""
-    rows = Resource.objects.filter(organization_id__in=[draft.organization_id for draft in drafts])
-    resources = {
-        key: {"name": name, "region": region} for key, name, region in rows.values_list("pk", "name", "region")
-    }
+def select_resources(organization_ids: Iterable[UUID]) -> Iterable[Any]:
+    """Return what lines and reports say of these organizations' resources. One query, at the first iteration."""
+    rows = Resource.objects.filter(organization_id__in=organization_ids)
+    return rows.values_list("id", "name", "region", "tags", named=True)
+
+
+def build_lines(
+    drafts: Sequence[Invoice], statements: Mapping[UUID, MonthlyStatement], known: Iterable[Any] | None = None
+) -> list[InvoiceLine]:
+    """Return the drafts' unsaved lines from their statements. One query, unless `select_resources` is `known`."""
+    rows = select_resources([draft.organization_id for draft in drafts]) if known is None else known
+    resources = {row.id: {"name": row.name, "region": row.region} for row in rows}
     return [
         _build_line(draft, position, charge, resources)
         for draft in drafts

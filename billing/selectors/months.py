@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from datetime import datetime
+from typing import Any
 from uuid import UUID
 
 from billing.enums import InvoiceKind
@@ -34,10 +35,11 @@ def load_months(
     *,
     now: datetime,
     known: Mapping[UUID, MonthlyStatement] | None = None,
+    resources: Iterable[Any] | None = None,
 ) -> dict[UUID, BilledMonth]:
     """Return these organizations' months. The number of queries does not depend on theirs.
 
-    A caller that has all their statements already passes them as `known`.
+    A caller that has all their statements already passes them as `known`, and likewise `select_resources`.
     """
     invoices = Invoice.objects.filter(
         organization_id__in=organization_ids, month=period.month, kind=InvoiceKind.INVOICE
@@ -49,6 +51,6 @@ def load_months(
     if waiting := set(organization_ids) - set(months):
         statements = {key: known[key] for key in waiting} if known else compute_statements(waiting, period, now=now)
         months |= {key: BilledMonth(statement.currency, []) for key, statement in statements.items()}
-        for line in build_lines([Invoice(organization_id=key) for key in waiting], statements):
+        for line in build_lines([Invoice(organization_id=key) for key in waiting], statements, resources):
             months[line.organization_id].lines.append(line)
     return months

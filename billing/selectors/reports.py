@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import date, datetime, timedelta
 from uuid import UUID
@@ -14,6 +14,7 @@ from billing.pricing.money import allocate
 from billing.pricing.periods import Period, start_of
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.forecast import Forecast, forecast_months
+from billing.selectors.lines import select_resources
 from billing.selectors.months import BilledMonth, load_months
 from billing.selectors.usage import Gap, list_gaps, measure_usage
 from common.errors import InvalidRequest
@@ -29,6 +30,7 @@ class ResourceCost:
     id: UUID
     name: str
     region: str
+    tags: Mapping[str, str] = field(default_factory=dict)
     quantities: Counter[Meter] = field(default_factory=Counter)
     amounts_by_day: Counter[date] = field(default_factory=Counter)
 
@@ -72,13 +74,17 @@ def report_usage(actor: Actor, month: str = "") -> UsageReport:
     known, forecast = {}, None
     if period == present:
         known[organization_id], forecast = forecast_months([organization_id], now)[organization_id]
-    billed = load_months([organization_id], period, now=now, known=known)[organization_id]
+    resources = select_resources([organization_id])
+    billed = load_months([organization_id], period, now=now, known=known, resources=resources)[organization_id]
     (by_day,) = measure_usage([UsageWindow(organization_id, period.since, until)], by_day=True)
     gaps = list_gaps(organization_id, period, now)
-    return UsageReport(period, until, billed, _split_by_resource(billed.lines, by_day), gaps, forecast)
+    costs = _split_by_resource(billed.lines, by_day, {row.id: row.tags for row in resources})
+    return UsageReport(period, until, billed, costs, gaps, forecast)
 
 
-def _split_by_resource(lines: Sequence[InvoiceLine], by_day: Sequence[Usage]) -> list[ResourceCost]:
+def _split_by_resource(
+    lines: Sequence[InvoiceLine], by_day: Sequence[Usage], tags: Mapping[UUID, Mapping[str, str]]
+) -> list[ResourceCost]:
     """Return the resources, the dearest first."""
     series = defaultdict(list)
     for usage in by_day:
@@ -88,7 +94,9 @@ def _split_by_resource(lines: Sequence[InvoiceLine], by_day: Sequence[Usage]) ->
         meter = Meter(line.meter)
         for share in line.shares:
             resource_id = UUID(share["id"])
-            cost = costs.setdefault(resource_id, ResourceCost(resource_id, share["name"], share["region"]))
+            cost = costs.setdefault(
+                resource_id, ResourceCost(resource_id, share["name"], share["region"], tags.get(resource_id, {}))
+            )
             cost.quantities[meter] += share["quantity"]
             for day, amount in _spread(share["amount"], line, series[resource_id, meter, line.size]):
                 cost.amounts_by_day[day] += amount

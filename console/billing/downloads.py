@@ -8,6 +8,7 @@ from django.http import HttpRequest, HttpResponse
 from django.views.decorators.http import require_GET
 
 from billing.documents.einvoice import write_xml
+from billing.documents.exports import ExportedMonth
 from billing.documents.focus import write_focus
 from billing.documents.pdf import write_pdf
 from billing.documents.spreadsheet import write_spreadsheet
@@ -35,11 +36,15 @@ def invoice_xml(request: HttpRequest, actor: Actor, invoice_id: UUID) -> HttpRes
 @organization_page
 def usage_csv(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Send a month's charges for a spreadsheet."""
-    return write_spreadsheet(export_month(actor, request.GET.get("month", ""))).to_response()
+    return write_spreadsheet(_export(request, actor)).to_response()
 
 
 @require_GET
 @organization_page
 def usage_focus(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Send a month's charges in the columns of FOCUS."""
-    return write_focus(export_month(actor, request.GET.get("month", ""))).to_response()
+    return write_focus(_export(request, actor)).to_response()
+
+
+def _export(request: HttpRequest, actor: Actor) -> ExportedMonth:
+    return export_month(actor, request.GET.get("month", ""), with_tags=request.GET.get("with_tags") == "true")

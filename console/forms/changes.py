@@ -8,6 +8,7 @@ from typing import Any, ClassVar
 from django import forms
 
 from console.forms.names import MAX_INPUT_LENGTH, name_field
+from console.forms.tags import TagsField
 from console.labels import (
     STAGE_LABELS,
 )
@@ -18,6 +19,7 @@ class ClusterSettingsForm(forms.Form):
 
     name = name_field()
     stage = forms.ChoiceField(widget=forms.RadioSelect, choices=list(STAGE_LABELS.items()))
+    tags = TagsField()
     is_protected = forms.BooleanField(
         label="Protect against deletion",
         required=False,

@@ -10,6 +10,7 @@ from django import forms
 
 from console.forms.names import name_field
 from console.forms.sizes import size_choices
+from console.forms.tags import TagsField
 from console.labels import (
     STAGE_LABELS,
 )
@@ -53,6 +54,7 @@ class ClusterForm(forms.Form):
     )
     release = forms.ChoiceField(label="Engine release", help_text="")
     region = forms.ChoiceField(required=False)
+    tags = TagsField()
     from_backup = forms.UUIDField(required=False, widget=forms.HiddenInput)
     from_cluster = forms.UUIDField(required=False, widget=forms.HiddenInput)
     as_of = forms.CharField(required=False, widget=forms.HiddenInput)
@@ -85,6 +87,7 @@ class ClusterForm(forms.Form):
             release,
             data["from_backup"],
             labels=(label,) if label else (),
+            tags=tuple((data["tags"] or {}).items()),
             is_protected=data["stage"] == Stage.PROD,
             alerts_creator=data["stage"] == Stage.PROD,
         )

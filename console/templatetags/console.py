@@ -46,8 +46,12 @@ from provisioning.selectors import ClusterDetail, OperationDetail
 from provisioning.selectors.costs import SizeOffer, SizeOffers
 from provisioning.selectors.names import load_display_names
 from tenants.actor import Actor
+from tenants.tags import (
+    format_tags,
+)
 
 register = template.Library()
+register.filter("tag_texts", format_tags)
 register.filter(browser_name)
 register.filter(waits_for_maintenance)
 register.filter(operation_title)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from datetime import datetime
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -40,6 +41,9 @@ from tenants.actor import Actor
 from tenants.paging import parse_page
 from tenants.roles import Permission
 from tenants.selectors import last_used_credential
+from tenants.tags import (
+    build_tag_filters,
+)
 
 if TYPE_CHECKING:
     from provisioning.models import Operation
@@ -53,7 +57,8 @@ IDLE_POLL_SECONDS = 10
 @organization_page
 def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List the organization's clusters."""
-    clusters = selectors.clusters_of(actor, parse_page("", request.GET.get("cursor", "")))
+    page, tags = parse_page("", request.GET.get("cursor", "")), request.GET.getlist("tag")
+    clusters = selectors.clusters_of(actor, replace(page, filters=build_tag_filters(tags)))
     selectors.load_channels(clusters.items)
     should_poll = any(detail.current_operation_id for detail in clusters.items)
     regions = {detail.row.region_id: detail.row.region for detail in clusters.items}
@@ -61,6 +66,7 @@ def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
         "clusters": clusters.items,
         "next_cursor": clusters.next_cursor,
         "should_poll": should_poll,
+        "wanted_tags": tags,
         "shows_workflows": Permission.WORKFLOWS_READ in actor.permissions,
         "costs_url": _costs_url(actor, clusters.items),
         "regions": [region for _, region in sorted(regions.items())],
@@ -179,6 +185,7 @@ def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Ht
         initial={
             "name": row.name,
             "stage": row.stage,
+            "tags": row.tags,
             "is_protected": row.is_protected,
             "asks_before_recovery": not row.recovers_automatically,
             "generation": row.spec_generation,

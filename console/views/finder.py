@@ -23,10 +23,14 @@ from console.views.common import organization_page
 from provisioning import selectors, workflows
 from provisioning.errors import NoView
 from provisioning.selectors import ClusterDetail
+from provisioning.selectors.clusters import cluster_search_texts
 from tenants import selectors as tenancy
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page
 from tenants.roles import Permission
+from tenants.tags import (
+    format_tags,
+)
 
 _MAX_MATCHES = 12
 # Each takes a request of its own, and a question to its view.
@@ -137,7 +141,13 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
     """Yield everything that the actor may open, the likeliest first."""
     clusters = _candidates(actor, query, current_id=request.GET.get("cluster", ""))
     for detail in clusters:
-        yield FinderEntry(detail.row.name, "Cluster", _url("cluster", detail.row.pk), str(detail.row.pk))
+        # Only the tags that the query names, so that they explain the match.
+        tags = [
+            tag for tag in format_tags(detail.row.tags) if any(it in tag.casefold() for it in query.casefold().split())
+        ]
+        yield FinderEntry(
+            detail.row.name, ", ".join(["Cluster", *tags]), _url("cluster", detail.row.pk), str(detail.row.pk)
+        )
     current = [detail for detail in clusters if str(detail.row.pk) == request.GET.get("cluster")]
     for detail in current:
         yield from _pages(Navigation(CLUSTER_TABS, request, actor, detail), detail.row.name)
@@ -162,14 +172,16 @@ def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderE
 def _candidates(actor: Actor, query: str, *, current_id: str) -> Sequence[ClusterDetail]:
     """Return the open cluster and those that can be among the first matches. Reading all in full would be slow.
 
-    Clusters whose names and IDs contain the same words of the query match alike, so the newest of them are enough.
+    Clusters whose names, tags and IDs contain the same words of the query match alike, so the newest are enough.
     """
     words = query.casefold().split()
-    alike: dict[tuple[tuple[bool, bool], ...], list[UUID]] = {}
+    alike: dict[tuple[tuple[bool, bool, bool], ...], list[UUID]] = {}
     chosen = []
-    for cluster_id, name in selectors.cluster_names(actor):
+    for cluster_id, name, tags in cluster_search_texts(actor):
         identifier, folded = str(cluster_id), name.casefold()
-        group = alike.setdefault(tuple((word in folded, _is_in_id(word, identifier)) for word in words), [])
+        group = alike.setdefault(
+            tuple((word in folded, word in tags.casefold(), _is_in_id(word, identifier)) for word in words), []
+        )
         group.append(cluster_id)
         if len(group) <= _MAX_MATCHES or identifier == current_id:
             chosen.append(cluster_id)

@@ -41,6 +41,9 @@ from tenants.admin.display import link, list_of, page_of, yes_or_no
 from tenants.auth.operators import may_write
 from tenants.models import AuditEvent, Credential, Membership, Organization
 from tenants.roles import Role
+from tenants.tags import (
+    format_tags,
+)
 
 
 class ConditionFilter(admin.SimpleListFilter):
@@ -133,6 +136,8 @@ def _match_word(word: str) -> Q:
     if word.startswith(('"', "'")) and word[0] == word[-1]:
         word = unescape_string_literal(word)
     by_name = Q(name__icontains=word) | Q(organization__in=Organization.objects.filter(name__icontains=word))
+    if "=" in word:
+        by_name |= Q(tags__contains=dict([word.split("=", 1)]))
     return by_name | Q(id__contains=word.lower()) if set(word) <= {*hexdigits, "-"} else by_name
 
 
@@ -169,6 +174,7 @@ class ClusterAdmin(OperatorAdmin):
         "rolling_out",
         "protected",
         "has_served",
+        "tag_list",
     )
     fieldsets = (
         (
@@ -178,6 +184,7 @@ class ClusterAdmin(OperatorAdmin):
                     "id",
                     "organization",
                     "owner",
+                    "tag_list",
                     "related",
                     "former_engine",
                 )
@@ -239,6 +246,11 @@ class ClusterAdmin(OperatorAdmin):
     rolling_out = yes_or_no("is_rolling_out", "upgrade or restore in progress")
     protected = yes_or_no("is_protected", "protected against deletion")
     has_served = yes_or_no("was_healthy", "has been healthy")
+
+    @admin.display(description="tags")
+    def tag_list(self, row: Cluster) -> str:
+        """Show the team's tags."""
+        return ", ".join(format_tags(row.tags)) or "none"
 
     def get_queryset(self, request: HttpRequest) -> QuerySet[Cluster]:
         """Add the annotations needed to compute the phase."""

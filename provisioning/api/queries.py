@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from rest_framework import serializers
 
 from provisioning.api.times import InstantField
@@ -9,6 +11,9 @@ from provisioning.domain.enums import BackupReason, BackupState, OperationKind, 
 from provisioning.domain.envfile import FORMATS
 from provisioning.domain.spec import Lifecycle
 from tenants.api.queries import ChoiceParameter, Flag, NameQuery, PageQuery, Query
+from tenants.tags import (
+    build_tag_filters,
+)
 
 
 class DryRunQuery(Query):
@@ -32,6 +37,13 @@ class ClusterQuery(NameQuery):
     region = serializers.CharField(required=False)
     plan_type = serializers.CharField(source="size", required=False)
     release = serializers.CharField(required=False)
+    tag = serializers.ListField(
+        child=serializers.CharField(), required=False, help_text="`key=value`, or `key` for any value. All must match."
+    )
+
+    def validate(self, attrs: dict[str, Any]) -> dict[str, Any]:
+        """Turn the tags into filters."""
+        return build_tag_filters(attrs.pop("tag", [])) | attrs
 
 
 class OperationQuery(PageQuery):

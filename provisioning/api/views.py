@@ -95,6 +95,7 @@ class ClustersView(WriteView):
         """Accept the request and return immediately. Poll the operation for progress."""
         body = read_body(schemas.ClusterCreation, request)
         source_id, as_of, archive_days = (body.pop(name, None) for name in ("from_cluster", "as_of", "archive_days"))
+        body["tags"] = tuple(body.get("tags", {}).items())
         cluster_request = ClusterRequest(**{**body, "labels": tuple(body["labels"])})
         service: Callable[..., Any] = services.create_cluster
         if source_id is not None:
@@ -130,7 +131,7 @@ class ClusterView(WriteView):
     @accepts(DryRunQuery, IF_MATCH)
     @idempotent()
     def patch(self, request: Request, cluster_id: UUID) -> Response:
-        """Change the cluster's name, stage, deletion protection, schedules or days of point-in-time recovery."""
+        """Change the cluster's name, stage, tags, deletion protection, schedules or days of point-in-time recovery."""
         fields = read_body(schemas.ClusterChange, request)
         return self.submit_cluster_change(cluster_id, services.update_cluster, **fields)
 

@@ -372,3 +372,4 @@ class ClusterRequest:
     labels: tuple[str, ...] = ()
     is_protected: bool = False
     alerts_creator: bool = False
+    tags: tuple[tuple[str, str], ...] = ()

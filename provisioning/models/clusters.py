@@ -163,6 +163,7 @@ class Cluster(OwnedByOrganization):
 
     # Every region that gets this cluster's data must have these labels.
     required_labels = ArrayField(models.CharField(max_length=127), default=list, db_default=[], blank=True)
+    tags = models.JSONField(default=dict, db_default={}, blank=True)
     # See `DesiredPlacement`.
     placement = models.PositiveIntegerField(default=0, db_default=0, editable=False)
     # The domain of its first region, which stays in its address. Empty until it has moved.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
@@ -36,6 +37,9 @@ from provisioning.selectors.situations import open_operation_field, situation_of
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_of
 from tenants.roles import Permission
+from tenants.tags import (
+    format_tags,
+)
 
 # The tables read for a cluster, in the order of the statement's columns.
 _CLUSTER_TABLES = (("cluster", Cluster), ("region", Region), ("size", Size), ("data_source", Backup))
@@ -110,11 +114,14 @@ def clusters_of(actor: Actor, page: Page) -> Slice[ClusterDetail]:
 def _listed_clusters(actor: Actor, page: Page, *, batch: int) -> Iterator[Cluster]:
     fields = Cluster._meta.concrete_fields
     columns = {str(field.column): page.filters[field.name] for field in fields if field.name in page.filters}
+    if tag_keys := page.filters.get("tags__has_keys"):
+        columns["tags"] = json.dumps(page.filters["tags__contains"])
     after = position_of(page)
     while True:
         statement = _list_statement(batch, tuple(columns), is_first=after is None, is_limited=bool(actor.limits))
         created_at, cluster_id = after or (None, None)
         parameters = {**columns, **sql.parameters_of(actor), "created_at": created_at, "id": cluster_id}
+        parameters["tag_keys"] = tag_keys
         rows = [_build_cluster(values) for values in sql.fetch_all(statement, parameters)]
         yield from rows
         if len(rows) < batch:
@@ -144,6 +151,13 @@ def cluster_names(actor: Actor) -> list[tuple[UUID, str]]:
         actor.require(Permission.CLUSTERS_READ)
     rows = Cluster.objects.for_actor(actor).filter(deleted_at=None)
     return list(rows.order_by("-created_at", "-pk").values_list("pk", "name"))
+
+
+def cluster_search_texts(actor: Actor) -> list[tuple[UUID, str, str]]:
+    """Return the id, name and tags of each of the organization's clusters, newest first. One query."""
+    actor.require(Permission.CLUSTERS_READ)
+    rows = Cluster.objects.for_actor(actor).filter(deleted_at=None).order_by("-created_at", "-pk")
+    return [(pk, name, " ".join(format_tags(tags))) for pk, name, tags in rows.values_list("pk", "name", "tags")]
 
 
 def clusters_with_ids(actor: Actor, cluster_ids: list[UUID]) -> list[ClusterDetail]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import asdict, dataclass
 from datetime import timedelta
 from typing import Any
@@ -31,6 +32,10 @@ from tenants.actor import Actor
 from tenants.naming import clean_name
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
+from tenants.tags import (
+    clean_tags,
+    format_tags,
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,6 +56,7 @@ def validate_update(
     archive_days: int | None = None,
     *,
     recovers_automatically: bool | None = None,
+    tags: Mapping[str, str] | None = None,
 ) -> ChangeValidator:
     """Return a validator for changing settings. None leaves a setting unchanged."""
 
@@ -71,6 +77,9 @@ def validate_update(
             require_bounds("archive_days", archive_days)
             fields |= {"archive_days": archive_days, "cleanup_due_at": now_of(row)}
         changes = describe_changes(row, fields)
+        if tags is not None and (new_tags := clean_tags(tags.items())) != row.tags:
+            fields["tags"] = new_tags
+            changes = {**changes, "tags": [format_tags(row.tags), format_tags(new_tags)]}
         _require_right_to_delete(actor, row, changes)
         if archive_days is not None and bool(archive_days) != bool(row.archive_days):
             steps = _validate_archive_switch(row, archive_days)

@@ -6,6 +6,7 @@ cluster.
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from uuid import UUID
 
 from django.db import transaction
@@ -41,6 +42,9 @@ from provisioning.sql import insert
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import Actor
+from tenants.tags import (
+    format_tags,
+)
 
 
 @transaction.atomic
@@ -62,6 +66,8 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
     changes = {audit.key_of(row, name): [None, row.serializable_value(name)] for name in visible}
     if row.required_labels:
         changes["required_labels"] = [None, row.required_labels]
+    if row.tags:
+        changes["tags"] = [None, format_tags(row.tags)]
     if row.archive_days:
         changes["archive_days"] = [None, row.archive_days]
     if row.is_protected:
@@ -88,8 +94,9 @@ def update_cluster(
     drill_every_days: int | None = None,
     archive_days: int | None = None,
     recovers_automatically: bool | None = None,
+    tags: Mapping[str, str] | None = None,
 ) -> Operation:
-    """Change a cluster's name, stage, deletion protection, backup schedule or days of point-in-time recovery.
+    """Change a cluster's name, stage, tags, deletion protection, backup schedule or days of point-in-time recovery.
 
     Only turning point-in-time recovery on or off restarts the engine.
 
@@ -98,7 +105,14 @@ def update_cluster(
     """
     schedule = Schedule(backup_every_hours, backups_kept, drill_every_days)
     validator = validate_update(
-        actor, name, stage, is_protected, schedule, archive_days, recovers_automatically=recovers_automatically
+        actor,
+        name,
+        stage,
+        is_protected,
+        schedule,
+        archive_days,
+        recovers_automatically=recovers_automatically,
+        tags=tags,
     )
     change = Change.SCHEDULE if backup_every_hours or drill_every_days else Change.UPDATE
     operation = apply_change(actor, cluster_id, expected_generation, change, validator)

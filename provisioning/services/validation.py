@@ -40,6 +40,9 @@ from tenants.errors import NameTaken
 from tenants.naming import clean_name
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization, lock_unless_suspended
+from tenants.tags import (
+    clean_tags,
+)
 
 Changes = Mapping[str, Sequence[Any]]
 
@@ -89,6 +92,7 @@ def validate_creation(actor: Actor, request: ClusterRequest, archive_days: int |
         name=clean_name(request.name),
         stage=parse_stage(request.stage),
         is_protected=request.is_protected,
+        tags=clean_tags(request.tags),
         region=region,
         required_labels=list(placed.labels),
         size=size or get_size(request.size),

@@ -47,6 +47,7 @@ class FleetClusterSchema(ResponseSchema):
     organization_id = serializers.UUIDField()
     name = serializers.CharField()
     stage = serializers.CharField()
+    tags = serializers.DictField(child=serializers.CharField(allow_blank=True))
     region = serializers.CharField(source="region_id")
     plan_type = serializers.CharField(source="size_id")
     channel = serializers.CharField(source="channel_id")

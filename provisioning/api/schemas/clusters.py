@@ -117,6 +117,7 @@ class ClusterSchema(ResponseSchema):
         child=serializers.CharField(),
         help_text="Labels that its region, and that of each copy, must have.",
     )
+    tags = serializers.DictField(source="row.tags", child=serializers.CharField(allow_blank=True))
     suspension_reason = serializers.CharField(
         source="row.suspension_reason",
         allow_blank=True,

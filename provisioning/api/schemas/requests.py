@@ -15,6 +15,11 @@ from provisioning.policy import DEFAULT_ARCHIVE_DAYS
 from provisioning.services.validation import SCHEDULE_BOUNDS
 from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
+from tenants.tags import (
+    MAX_KEY_LENGTH,
+    MAX_TAGS,
+    MAX_VALUE_LENGTH,
+)
 
 # Longer than any valid value. The services validate and word the errors; this only rejects oversized input.
 _MAX_TEXT = 1000
@@ -23,6 +28,14 @@ _Stage = one_of(Stage)
 _Labels = documented(
     serializers.ListField, type="array", maxItems=MAX_LABELS, items={"type": "string", "pattern": f"^{LABEL.pattern}$"}
 )
+
+
+def _tags_field(purpose: str) -> serializers.DictField:
+    return serializers.DictField(
+        child=serializers.CharField(allow_blank=True, max_length=MAX_VALUE_LENGTH),
+        required=False,
+        help_text=f"{purpose} At most {MAX_TAGS}. A key has up to {MAX_KEY_LENGTH} characters, without `=`.",
+    )
 
 
 def _schedule_field(name: str, help_text: str) -> serializers.IntegerField:
@@ -56,6 +69,7 @@ class ClusterCreation(StrictSerializer):
         default=list,
         help_text="Labels that the region must have, such as country=de. A copy also gets its original's.",
     )
+    tags = _tags_field("Your own keys and values, for filters and usage exports.")
     plan_type = serializers.CharField(source="size", max_length=_MAX_TEXT)
     channel = serializers.CharField(max_length=_MAX_TEXT)
     release = serializers.CharField(max_length=_MAX_TEXT, required=False, default="", allow_blank=True)
@@ -96,6 +110,7 @@ class ClusterChange(StrictSerializer):
 
     name = NameField(required=False, allow_blank=False)
     stage = _Stage(max_length=_MAX_TEXT, required=False)
+    tags = _tags_field("Replaces all tags.")
     recovers_automatically = serializers.BooleanField(
         required=False, help_text="Whether it is recovered unasked if its region is lost. That needs `archive_days`."
     )

@@ -78,7 +78,9 @@ ORGANIZATION_TABLES = (
     OwnedTable("billing.Receivable", "receivables", is_kept=True),
     # The revenue of past months is computed from these.
     OwnedTable("billing.BillingAccount", "billing details", is_kept=True, cleared=dict.fromkeys(DETAILS, "")),
-    OwnedTable("billing.Resource", "resources", is_kept=True, cleared={"name": "Deleted", "measure_due_at": None}),
+    OwnedTable(
+        "billing.Resource", "resources", is_kept=True, cleared={"name": "Deleted", "tags": {}, "measure_due_at": None}
+    ),
     OwnedTable("billing.UsageSpan", "usage spans", is_kept=True),
     OwnedTable("billing.FoldedUsage", "daily usage", is_kept=True),
     OwnedTable("billing.InstanceCounter", "", is_kept=True),
