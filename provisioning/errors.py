@@ -73,12 +73,6 @@ class NoArchive(Conflict):
     code = "no_archive"
 
 
-class InvalidTime(InvalidRequest):
-    """A time is malformed or has no zone. The `field` detail identifies it."""
-
-    code = "invalid_time"
-
-
 class TimeNotRestorable(Conflict):
     """The log archive does not cover this time. The details are `reason`, `nearest_before` and `nearest_after`."""
 

@@ -5,6 +5,12 @@ from __future__ import annotations
 from common.errors import Conflict, InvalidRequest, NotPermitted
 
 
+class InvalidTime(InvalidRequest):
+    """A time is malformed or has no zone. The `field` detail identifies it."""
+
+    code = "invalid_time"
+
+
 class InvalidName(InvalidRequest):
     """A name is empty, too long, or contains misleading characters."""
 

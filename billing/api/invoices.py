@@ -13,7 +13,7 @@ from rest_framework.response import Response
 from billing.selectors import invoices
 from billing.selectors.payments import load_payment_states
 from tenants.api.base import actor_in, page_response, page_serializer
-from tenants.api.queries import PageQuery
+from tenants.api.queries import TimeRangeQuery
 from tenants.api.serializers import Shape
 from tenants.api.strict import StrictView, accepts
 
@@ -106,7 +106,7 @@ class InvoicesView(StrictView):
     """The organization's invoices and credit notes."""
 
     @extend_schema(operation_id="list_invoices", responses=page_serializer("Invoice", InvoiceShape))
-    @accepts(PageQuery)
+    @accepts(TimeRangeQuery)
     def get(self, request: Request) -> Response:
         """List invoices, drafts and credit notes, newest first."""
         items = invoices.page_invoices(actor_in(request), self.page)

@@ -14,7 +14,7 @@ from billing.selectors.charges import PaymentOverview, list_payments, load_payme
 from billing.services import cards
 from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
-from tenants.api.queries import PageQuery
+from tenants.api.queries import TimeRangeQuery
 from tenants.api.serializers import EmptyBody, Shape
 from tenants.api.strict import StrictView, accepts
 
@@ -40,7 +40,7 @@ class PaymentsView(StrictView):
     """The organization's payments."""
 
     @extend_schema(operation_id="list_payments", responses=page_serializer("Payment", PaymentShape))
-    @accepts(PageQuery)
+    @accepts(TimeRangeQuery)
     def get(self, request: Request) -> Response:
         """List allocations, charges, refunds, bank transfers and write-offs, newest first."""
         return page_response(list_payments(actor_in(request), self.page), lambda row: dict(PaymentShape(row).data))

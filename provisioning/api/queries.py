@@ -6,11 +6,11 @@ from typing import Any
 
 from rest_framework import serializers
 
-from provisioning.api.times import InstantField
 from provisioning.domain.enums import BackupReason, BackupState, OperationKind, OperationState, Phase, Stage
 from provisioning.domain.envfile import FORMATS
 from provisioning.domain.spec import Lifecycle
-from tenants.api.queries import ChoiceParameter, Flag, NameQuery, PageQuery, Query
+from tenants.api.queries import ChoiceParameter, ChoicesParameter, Flag, NameQuery, Query, TimeRangeQuery
+from tenants.api.times import InstantField
 from tenants.tags import (
     build_tag_filters,
 )
@@ -46,18 +46,18 @@ class ClusterQuery(NameQuery):
         return build_tag_filters(attrs.pop("tag", [])) | attrs
 
 
-class OperationQuery(PageQuery):
+class OperationQuery(TimeRangeQuery):
     """Filters for listing operations."""
 
     kind = ChoiceParameter(OperationKind)
-    state = ChoiceParameter(OperationState)
+    state = ChoicesParameter(OperationState, "state__in")
 
 
-class BackupQuery(PageQuery):
+class BackupQuery(TimeRangeQuery):
     """Filters for listing backups."""
 
     reason = ChoiceParameter(BackupReason)
-    state = ChoiceParameter([state for state in BackupState if state is not BackupState.REMOVED])
+    state = ChoicesParameter([state for state in BackupState if state is not BackupState.REMOVED], "state__in")
 
 
 class ArchiveQuery(Query):

@@ -9,6 +9,7 @@ from django.http import QueryDict
 from rest_framework import serializers
 
 from common.errors import InvalidRequest
+from tenants.api.times import InstantField
 from tenants.paging import DEFAULT_LIMIT, MAX_LIMIT
 from tenants.roles import Role
 
@@ -38,6 +39,15 @@ class ChoiceParameter(serializers.ChoiceField):
         super().__init__(choices, required=False, error_messages=dict(messages), **options)
 
 
+class ChoicesParameter(serializers.ListField):
+    """An optional parameter that may be repeated. Its `source` is a lookup with `__in`."""
+
+    def __init__(self, values: Any, source: str) -> None:
+        super().__init__(
+            child=ChoiceParameter(values), source=source, required=False, help_text="Repeat it for several."
+        )
+
+
 class Query(serializers.Serializer[Any]):
     """Base class for query parameters. It accepts none itself."""
 
@@ -53,7 +63,14 @@ class Query(serializers.Serializer[Any]):
                 data[name] = values
             elif len(values) > 1:
                 raise InvalidRequest(f"The query parameter “{name}” is given more than once.", field=name)
-        query.is_valid(raise_exception=True)
+        if not query.is_valid():
+            # A list's errors come by position, but programs expect the field `state` without one.
+            raise serializers.ValidationError(
+                {
+                    name: next(iter(it.values())) if isinstance(it, dict) and name == "state" else it
+                    for name, it in query.errors.items()
+                }
+            )
         return dict(query.validated_data)
 
 
@@ -68,6 +85,13 @@ class PageQuery(Query):
 
     limit = serializers.IntegerField(min_value=1, max_value=MAX_LIMIT, default=DEFAULT_LIMIT)
     cursor = serializers.CharField(default="", allow_blank=True, help_text="`next_cursor` of the previous page.")
+
+
+class TimeRangeQuery(PageQuery):
+    """A list that grows with time."""
+
+    created_after = InstantField("The earliest time of creation.", required=False, source="created_at__gte")
+    created_before = InstantField("It was created before this time.", required=False, source="created_at__lt")
 
 
 class NameQuery(PageQuery):

@@ -6,7 +6,6 @@ from typing import Any
 
 from rest_framework import serializers
 
-from provisioning.api.times import InstantField
 from provisioning.domain.enums import (
     Stage,
 )
@@ -15,6 +14,7 @@ from provisioning.policy import DEFAULT_ARCHIVE_DAYS
 from provisioning.services.validation import SCHEDULE_BOUNDS
 from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
+from tenants.api.times import InstantField
 from tenants.tags import (
     MAX_KEY_LENGTH,
     MAX_TAGS,

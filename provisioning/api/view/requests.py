@@ -8,11 +8,11 @@ from typing import Any
 from rest_framework import serializers
 from rest_framework.request import Request
 
-from provisioning.api.times import InstantField
 from provisioning.workflows.contract import REQUESTS, Json, ViewRoute, members_of
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.queries import Flag, Query
 from tenants.api.serializers import EmptyBody
+from tenants.api.times import InstantField
 
 # JavaScript's numbers cannot hold every key.
 _KEY = {"pattern": "^[0-9]{1,18}$", "invalid": "Give a key, which is a number."}

@@ -4,8 +4,8 @@ from datetime import UTC, datetime
 
 import pytest
 
-from provisioning.api.times import parse_time
-from provisioning.errors import InvalidTime
+from tenants.api.times import parse_time
+from tenants.errors import InvalidTime
 
 MINUTE = datetime(2030, 3, 31, 14, 3, tzinfo=UTC)
 

@@ -10,7 +10,7 @@ from typing import Any
 from drf_spectacular.utils import extend_schema_field
 from rest_framework import serializers
 
-from provisioning.errors import InvalidTime
+from tenants.errors import InvalidTime
 
 # A `+` that is not escaped in a query string arrives as a space, so an offset may lack its sign.
 _TIME = re.compile(
