@@ -82,6 +82,7 @@ def _describe_webhook(request: _Request, webhook: Channel) -> schemas.Webhook:
         "failed_count": failed_count,
         "is_paused": webhook.is_paused,
         "etag": webhook.etag,
+        "changed_by": webhook.changed_by,
     }
     return described if webhook.kind == DEFAULT_CHANNEL else {**described, "kind": webhook.kind}
 
@@ -141,7 +142,9 @@ def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.Creat
     alerts = request.view.alerts
     if body.kind not in CHANNELS:
         raise Refused(f"The body is not valid: `kind` must be one of {', '.join(CHANNELS)}.")
-    webhook = CHANNELS[body.kind](**_clean(request, body), created_at=request.view.follower.progress.now)
+    webhook = CHANNELS[body.kind](
+        **_clean(request, body), created_at=request.view.follower.progress.now, changed_by=request.actor_id
+    )
     if len(alerts.webhooks) >= MAX_WEBHOOKS:
         detail = f"A cluster has at most {MAX_WEBHOOKS} webhooks. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
@@ -177,7 +180,7 @@ def change_webhook(request: _Request) -> schemas.Webhook:
         refuse_changes(given, "webhook", kind=webhook.kind)
         members = _clean(request, msgspec.convert(stored | given, schemas.NewWebhook)) if given else {}
     if given or is_paused != webhook.is_paused:
-        webhook = webhook.revise(**members, is_paused=is_paused)
+        webhook = webhook.revise(**members, is_paused=is_paused, changed_by=request.actor_id)
         _refuse_repeat(request, webhook)
         with writing("webhooks"):
             request.view.alerts.change_webhook(webhook)
@@ -190,7 +193,7 @@ def rotate_webhook_secret(request: _Request) -> schemas.CreatedWebhook:
 
     Only this response has the new `secret`, which is used at once.
     """
-    webhook = _find_for_change(request).revise(secret=make_secret())
+    webhook = _find_for_change(request).revise(secret=make_secret(), changed_by=request.actor_id)
     with writing("webhooks"):
         request.view.alerts.change_webhook(webhook)
     return {**_describe_webhook(request, webhook), "secret": webhook.secret}

@@ -7,7 +7,9 @@ import logging
 import signal
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.app.access_routes import AccessRoutes
 from flowplane_engine.app.backup_source import BackupSource
+from flowplane_engine.app.change_journal import ChangeJournal
 from flowplane_engine.app.client_port import GRACE_SECONDS, ClientPort
 from flowplane_engine.app.connector_support import warn_while_off
 from flowplane_engine.app.control_routes import ControlRoutes
@@ -32,6 +34,7 @@ from flowplane_engine.backup.routes import BackupRoutes
 from flowplane_engine.backup.view_data import ViewData
 from flowplane_engine.backup.writer import BackupWriter
 from flowplane_engine.gateway import methods, node_handlers
+from flowplane_engine.gateway.revocations import Revocations
 from flowplane_engine.node.capacity import Capacity
 from flowplane_engine.node.documents import DocumentStore
 from flowplane_engine.node.event_log import EventLog
@@ -95,7 +98,8 @@ def connect_parts(
     node = _make_node(settings, folder, versions, log_server, clock)
     documents = DocumentStore(node, Sealer(settings.sealing_keys), folder.path)
     interval = settings.archive_interval_seconds
-    verifier, handlers = _make_verifier(settings), StartThrottle(node).wrap(node_handlers(node))
+    revocations, journal = Revocations(folder.path), ChangeJournal(folder.path)
+    verifier, handlers = _make_verifier(settings, revocations), StartThrottle(node).wrap(node_handlers(node))
     authorize = verifier.authorize if verifier else None
     resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
     purges = Purges(node, events, documents, handlers, RestService(handlers, node).route)
@@ -124,12 +128,14 @@ def connect_parts(
         find_archived_ends=archiver.find_archived_ends,
         otherwise=InboundRoutes(view.ask_webhook, rest.route).route,
     )
-    server = server_class(methods(handlers, node, authorize), http.route)
+    service = journal.watch(http.route, verifier.read_scopes) if verifier else http.route
+    server = server_class(methods(handlers, node, authorize), service)
+    access = AccessRoutes(revocations, verifier, server, journal)
     fence = Fence(node, settings)
     writer.on_replaced = fence.ask_now
     seal = SealKeeper(node, ClientPort(server, node, settings), keeper, settings)
-    status = NodeStatus(node, versions, archiver, view, seal)
-    management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **node.routes})
+    status = NodeStatus(node, versions, archiver, view, seal, access)
+    management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **access.routes, **node.routes})
     return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence)
 
 
@@ -207,7 +213,7 @@ def watch_signals() -> asyncio.Event:
     return stopped
 
 
-def _make_verifier(settings: Settings) -> TokenVerifier | None:
+def _make_verifier(settings: Settings, revocations: Revocations) -> TokenVerifier | None:
     """Return the access token check, or None if authentication is off."""
     if settings.token_keys is None:
         return None
@@ -216,6 +222,6 @@ def _make_verifier(settings: Settings) -> TokenVerifier | None:
     from flowplane_engine.gateway.token_keys import InvalidKeyFile  # noqa: PLC0415
 
     try:
-        return TokenVerifier(settings.token_keys, settings.audience, settings.earlier_audiences)
+        return TokenVerifier(settings.token_keys, settings.audience, settings.earlier_audiences, revocations)
     except InvalidKeyFile as error:
         raise CannotRun(Problem.INVALID_SETTING, str(error)) from error

@@ -14,6 +14,7 @@ from flowplane_engine.storage.usage import count_started
 from flowplane_engine.support.process_use import describe_use
 
 if TYPE_CHECKING:
+    from flowplane_engine.app.access_routes import AccessRoutes
     from flowplane_engine.app.seal_keeper import SealKeeper
     from flowplane_engine.app.view_host import ViewHost
     from flowplane_engine.backup.archiving import Archiver
@@ -28,9 +29,16 @@ class NodeStatus:
     """The status routes of the management interface."""
 
     def __init__(
-        self, node: Node, versions: DataVersions, archiver: Archiver, view: ViewHost, seal: SealKeeper
+        self,
+        node: Node,
+        versions: DataVersions,
+        archiver: Archiver,
+        view: ViewHost,
+        seal: SealKeeper,
+        access: AccessRoutes,
     ) -> None:
         self._seal = seal
+        self._access = access
         self._node = node
         self._versions = versions
         self._archiver = archiver
@@ -93,6 +101,7 @@ class NodeStatus:
             **self._archiver.describe(),
             **self._view.describe(),
             **self._seal.describe(),
+            **self._access.describe(),
         }
 
     async def _get_usage(self, _: Query) -> HttpResponse:

@@ -10,7 +10,8 @@ import msgspec
 
 from flowplane_engine.app.control_routes import NO_STORE, PREFIX, ControlRoutes
 from flowplane_engine.contract.protocol import ClientRequest
-from flowplane_engine.rest.service import check_access
+from flowplane_engine.contract.requests import Scope
+from flowplane_engine.rest.service import check_access, check_scopes
 from flowplane_engine.rpc.http import HttpError, HttpResponse
 
 if TYPE_CHECKING:
@@ -50,10 +51,11 @@ class ViewRoutes:
         if not head.target.startswith(PREFIX):
             return self._otherwise(head)
         scopes = check_access(head, self._read_scopes)
-        if (head.method, head.target) == ("GET", f"{PREFIX}nodes"):
-            return self._list_nodes
-        if (head.method, head.target) == ("GET", f"{PREFIX}archive"):
-            return self._describe_archive
+        own = {f"{PREFIX}nodes": self._list_nodes, f"{PREFIX}archive": self._describe_archive}
+        if head.method == "GET" and head.target in own:
+            if scopes and Scope.CREDENTIAL in scopes:
+                check_scopes(scopes, (Scope.READ,))
+            return own[head.target]
         return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
 
     async def _list_nodes(self, _body: bytes) -> HttpResponse:

@@ -28,6 +28,7 @@ class OutboundSetting(msgspec.Struct, frozen=True, kw_only=True):
     id: Annotated[str, about(internal=True)]
     is_paused: Annotated[bool, about(internal=True)] = False
     revision: Annotated[str, about(internal=True)] = ""
+    changed_by: Annotated[str | None, about(internal=True)] = None
 
     @property
     def etag(self) -> str:

@@ -21,13 +21,24 @@ ACTOR_PREFIX = "actor:"
 
 
 class Scope(StrEnum):
-    """What a token for the view may do."""
+    """What a token may do."""
 
     READ = "workflows:read"
     READ_VARIABLES = "variables:read"
     WRITE = "workflows:write"
     WORK_TASKS = "tasks:work"
     MANAGE_TASKS = "tasks:manage"
+    # Every token of a cluster's credential has this one, and only such a token has those that follow.
+    CREDENTIAL = "credential"
+    WRITE_MODELS = "models:write"
+    ERASE = "data:erase"
+    WORK_JOBS = "jobs:work"
+    READ_INSTANCES = "instances:read"
+    WRITE_INSTANCES = "instances:write"
+    PUBLISH = "messages:publish"
+    WORK_USER_TASKS = "user_tasks:work"
+    DEPLOY = "models:deploy"
+    DELETE_MODELS = "models:delete"
 
 
 class Refused(Exception):
@@ -57,7 +68,7 @@ class Request:
 
     @property
     def actor_id(self) -> str | None:
-        """The id of the user or API credential for which Flowplane asks."""
+        """The id of the user or API credential for which Flowplane asks, or a cluster credential's client id."""
         return next(
             (it.removeprefix(ACTOR_PREFIX)[:64] for it in self.scopes or () if it.startswith(ACTOR_PREFIX)), None
         )

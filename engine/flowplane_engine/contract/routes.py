@@ -34,6 +34,15 @@ FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models 
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
 FIRST_TASKS: Final = Since("1.7.0", "has no task lists for members")
 
+# What a cluster's credential needs besides a route's scopes. For its own requests, Flowplane checks the permission.
+CREDENTIAL_NEEDS: Final = {
+    **dict.fromkeys(("create_webhook", "try_decision", "store_monitor_model", "delete_monitor_model"), Scope.READ),
+    **dict.fromkeys(("create_monitor", "change_monitor", "delete_monitor"), Scope.READ),
+    **dict.fromkeys(("store_draft", "rename_draft", "delete_draft"), Scope.WRITE_MODELS),
+    **dict.fromkeys(("deploy_models", "delete_resource", "add_sample", "remove_sample"), Scope.WRITE_MODELS),
+    **dict.fromkeys(("set_engine_limits", "change_retention", "start_erasure", "delete_erasure"), Scope.ERASE),
+}
+
 
 @dataclass(frozen=True)
 class Route(Generic[_Request_contra]):
@@ -44,7 +53,7 @@ class Route(Generic[_Request_contra]):
         needs: a scope besides that for reading or for writing.
         own_body: the type of a body that the handler reads itself, or several by the member `kind`.
         checks_etag: the handler honours `If-Match`.
-        proxy_needs: a scope that only Flowplane's API demands.
+        proxy_needs: a scope that only Flowplane's API and a cluster's credential need.
         proxy_status: of a success there. The engine responds with 200.
         max_body_bytes: a higher limit than usual for Flowplane's API, and for a route that a node answers.
     """
@@ -80,6 +89,8 @@ class Route(Generic[_Request_contra]):
         """Check a request, and return the handler's result. Raises `Refused`."""
         for scope in self.scopes:
             request.require(scope)
+        if request.may(Scope.CREDENTIAL) and (further := CREDENTIAL_NEEDS.get(self.handler.__name__, self.proxy_needs)):
+            request.require(further)
         given = {"query": request.read_query(self.types.get("query", Input))}
         if self.method != "GET" and self.own_body is None:
             given["body"] = request.read_body(self.types.get("body", Input))

@@ -14,7 +14,7 @@ WORK_PATH: Final = "/tasks/work"
 
 
 def read_caller(request: Request) -> TaskCaller:
-    """Return the caller. A cluster's credential manages all tasks."""
+    """Return the caller."""
     scopes = request.scopes or ()
     address = next((unquote(it.partition(":")[2]) for it in scopes if it.startswith("address:")), "")
     digests = frozenset(it for it in scopes if it.startswith(("user:", "group:")))

@@ -71,7 +71,15 @@ class Tagged(TypedDict):
     etag: NotRequired[Annotated[str, about("For `If-Match`, from engine 1.7.0 on. Progress does not change it.")]]
 
 
-class Pausable(Tagged):
+class Attributed(TypedDict):
+    """A setting that knows who has created or last changed it."""
+
+    changed_by: NotRequired[
+        Annotated[str | None, about("The id of the user or API credential, or a cluster credential's client id.")]
+    ]
+
+
+class Pausable(Tagged, Attributed):
     """A setting that makes outbound connections."""
 
     is_paused: NotRequired[bool]

@@ -19,7 +19,8 @@ if TYPE_CHECKING:
 def read_request(call: ClientRequest, now: int) -> list[Event]:
     """Return all events of a request, or raise `Refused`."""
     request = Request("", parse_qs(call.target.partition("?")[2], keep_blank_values=True), call.body, call.scopes)
-    request.require(Scope.WRITE)
+    if not request.may(Scope.WRITE):
+        request.require(Scope.PUBLISH if request.may(Scope.CREDENTIAL) else Scope.WRITE)
     if request.parameters:
         request.read_query(Input)
     attributes = {name: _decode_header(name, value) for name, value in call.event_headers or ()}

@@ -43,6 +43,7 @@ def _describe(exporter: Exporter) -> schemas.Export:
         "created_at": to_datetime(export.created_at),
         "is_paused": export.is_paused,
         "etag": export.etag,
+        "changed_by": export.changed_by,
         **exporter.describe(),
     }
     return cast("schemas.Export", described)
@@ -83,7 +84,7 @@ def create_export(request: _Request) -> schemas.CreatedExport:
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     _refuse_repeat(request, export)
     with writing("exports"):
-        exports.add(export)
+        exports.add(export.revise(changed_by=request.actor_id))
     return cast("schemas.CreatedExport", {**_describe(exports.exporters[export.id]), **export.reveal()})
 
 
@@ -120,7 +121,7 @@ def change_export(request: _Request) -> schemas.Export:
     # Even an equal value makes a revision. Otherwise the ETag would confirm a guessed secret.
     if given or is_paused != earlier.is_paused:
         with writing("exports"):
-            request.view.exports.change(export.revise(is_paused=is_paused))
+            request.view.exports.change(export.revise(is_paused=is_paused, changed_by=request.actor_id))
     return _describe(_find_exporter(request))
 
 
@@ -133,7 +134,7 @@ def rotate_export_secret(request: _Request) -> schemas.CreatedExport:
     with refusing_invalid():
         export = _find_for_change(request).rotate_secret()
     with writing("exports"):
-        request.view.exports.change(export)
+        request.view.exports.change(export.revise(changed_by=request.actor_id))
     return cast("schemas.CreatedExport", {**_describe(_find_exporter(request)), **export.reveal()})
 
 

@@ -2,15 +2,20 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from flowplane_engine.contract.requests import Scope
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.gateway.cluster import ClusterCalls
+from flowplane_engine.gateway.deletions import DELETE_HISTORY_FIELD
 from flowplane_engine.gateway.handlers import partition_handlers
+from flowplane_engine.gateway.later_fields import read_number
 from flowplane_engine.gateway.leaders import Leaders
 from flowplane_engine.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, gateway, health, path_of
 from flowplane_engine.gateway.routed_jobs import RoutedJobCalls
 from flowplane_engine.gateway.routing import Router
+from flowplane_engine.gateway.scopes import CALL_SCOPES, Authorize, require_any
 from flowplane_engine.gateway.statuses import with_statuses, with_statuses_in_stream
 from flowplane_engine.gateway.warnings import take_warning_metadata
 from flowplane_engine.rpc import Method, RpcError, RpcStatus
@@ -35,9 +40,7 @@ def node_handlers(node: Node) -> Handlers:
     return {**Router(node, leaders).handlers, "ActivateJobs": jobs.activate, "StreamActivatedJobs": jobs.stream}
 
 
-def methods(
-    handlers: Handlers, topology: Topology, authorize: Callable[[str], None] | None = None
-) -> dict[str, Method]:
+def methods(handlers: Handlers, topology: Topology, authorize: Authorize | None = None) -> dict[str, Method]:
     """Return the methods of the gateway and of the health service, by their paths.
 
     Args:
@@ -54,7 +57,10 @@ def methods(
             request_type=getattr(gateway, method.input_type.name),
             handler=with_statuses_in_stream(handler) if method.server_streaming else with_statuses(handler),
             is_streaming=method.server_streaming,
-            authorize=authorize,
+            authorize=partial(_admit, authorize, CALL_SCOPES.get(method.name, ())) if authorize else None,
+            authorize_request=partial(_admit_deletion, authorize)
+            if authorize and method.name == "DeleteResource"
+            else None,
             take_metadata=take_warning_metadata if method.name.startswith("Deploy") else None,
         )
     check, watch = (path_of(HEALTH_SERVICE.methods_by_name[name]) for name in ("Check", "Watch"))
@@ -62,6 +68,15 @@ def methods(
     by_path[check] = Method(health.HealthCheckRequest, cluster.check_health)
     by_path[watch] = Method(health.HealthCheckRequest, cluster.watch_health, is_streaming=True)
     return by_path
+
+
+def _admit(authorize: Authorize, accepted: tuple[Scope, ...], header: str) -> None:
+    require_any(authorize(header), accepted)
+
+
+def _admit_deletion(authorize: Authorize, header: str, request: Message) -> None:
+    if read_number(request, DELETE_HISTORY_FIELD):
+        _admit(authorize, (Scope.ERASE,), header)
 
 
 def _refuse(name: str) -> Callable[[Any], Awaitable[Message]]:

@@ -90,6 +90,7 @@ def list_connector_secrets(request: _Request) -> schemas.ConnectorSecrets:
             "name": name,
             "is_missing": name not in known,
             "changed_at": to_datetime(stored[name].changed_at) if name in stored else None,
+            "changed_by": stored[name].changed_by if name in stored else None,
             "process_ids": sorted(users.get(name, ())),
         }
         for name in sorted(names[:_MAX_ITEMS])
@@ -108,7 +109,7 @@ def store_connector_secret(request: _Request, body: schemas.SecretValue) -> None
         detail = f"A cluster has at most {MAX_SECRETS} secrets, with {_MAX_TOTAL_BYTES >> 10} kB. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("secrets"):
-        secrets.put(StoredSecret(request.name, body.value, request.view.follower.progress.now))
+        secrets.put(StoredSecret(request.name, body.value, request.view.follower.progress.now, request.actor_id))
 
 
 @route("DELETE", "secrets/{secret_name}")

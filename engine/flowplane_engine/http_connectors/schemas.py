@@ -5,7 +5,7 @@ from typing import Annotated, TypedDict
 
 import msgspec
 
-from flowplane_engine.contract.types import Input, about
+from flowplane_engine.contract.types import Attributed, Input, about
 
 
 class ConnectorsChange(Input):
@@ -39,7 +39,7 @@ class Connectors(TypedDict):
     webhooks: list[InboundWebhook]
 
 
-class ConnectorSecret(TypedDict):
+class ConnectorSecret(Attributed):
     """A secret that the cluster has, or that a model needs."""
 
     name: str

@@ -28,6 +28,7 @@ class StoredSecret(msgspec.Struct, frozen=True):
     id: str
     value: str
     changed_at: int
+    changed_by: str | None = None
 
 
 class ConnectorSettings:

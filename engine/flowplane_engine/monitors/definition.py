@@ -72,6 +72,7 @@ class Monitor(Definition, frozen=True, kw_only=True):
     """A stored definition."""
 
     created_at: int
+    changed_by: str | None = None
 
     @property
     def selection(self) -> str:

@@ -51,6 +51,7 @@ def _describe(request: MonitorRequest, monitor_id: str = "") -> schemas.Monitor:
         **definition,
         "created_at": to_datetime(tracker.monitor.created_at),
         "etag": make_etag(tracker.monitor),
+        "changed_by": tracker.monitor.changed_by,
         **read_totals(tracker, request.now),
     }
 
@@ -109,7 +110,7 @@ def _store(request: MonitorRequest, monitor: Monitor) -> schemas.Monitor:
         detail = "The cluster's disk is too full for a monitor. Nothing was changed. Enlarge the disk."
         raise Refused(detail, HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
     with writing("monitors"):
-        request.view.monitors.put(monitor)
+        request.view.monitors.put(msgspec.structs.replace(monitor, changed_by=request.actor_id))
     return _describe(request, monitor.id)
 
 

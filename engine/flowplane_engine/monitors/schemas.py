@@ -4,7 +4,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Annotated, TypedDict
 
-from flowplane_engine.contract.types import Input, Key, Page, PageQuery, Tagged, about
+from flowplane_engine.contract.types import Attributed, Input, Key, Page, PageQuery, Tagged, about
 from flowplane_engine.monitors.definition import Definition
 
 
@@ -58,7 +58,7 @@ class Totals(TypedDict):
     progress: MonitorProgress
 
 
-class Monitor(Totals, Tagged):
+class Monitor(Totals, Tagged, Attributed):
     """A monitor's definition and figures."""
 
     id: str

@@ -171,7 +171,7 @@ class Intervention(TypedDict):
     """Something that was done to an instance by a repair, a batch operation or another route of the view."""
 
     kind: str
-    actor_id: Annotated[str | None, about("The id of the user or API credential, if the request came from Flowplane.")]
+    actor_id: Annotated[str | None, about("The id of the user or API credential, or a cluster credential's client id.")]
     done_at: datetime
     element_key: str | None
     element_name: str | None

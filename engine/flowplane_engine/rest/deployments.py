@@ -5,11 +5,13 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.contract.requests import Scope
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT, invalid_argument
 from flowplane_engine.gateway.deletions import DELETE_HISTORY_FIELD, read_deletion_batch
 from flowplane_engine.gateway.later_fields import encode_field
 from flowplane_engine.gateway.own_protocol import Found, Lookup
 from flowplane_engine.gateway.protocol import gateway
+from flowplane_engine.gateway.scopes import require_any
 from flowplane_engine.gateway.warnings import take_warnings
 from flowplane_engine.rest.bodies import Body
 from flowplane_engine.rpc.http import HttpResponse
@@ -107,7 +109,9 @@ class _DeletionBody(Body):
 
 async def _delete(request: RestRequest) -> dict[str, Any]:
     deletion = gateway.DeleteResourceRequest(resourceKey=request.key)
-    deletion.MergeFromString(encode_field(DELETE_HISTORY_FIELD, request.read(_DeletionBody).delete_history))
+    if deletes_history := request.read(_DeletionBody).delete_history:
+        require_any(request.scopes, (Scope.ERASE,))
+    deletion.MergeFromString(encode_field(DELETE_HISTORY_FIELD, deletes_history))
     response = await request.call("DeleteResource", deletion)
     return {"resourceKey": str(request.key), "batchOperation": read_deletion_batch(response)}
 

@@ -14,6 +14,7 @@ from flowplane_engine.rpc.http import HttpError
 _HTTP_STATUSES: Final = {
     RpcStatus.INVALID_ARGUMENT: HTTPStatus.BAD_REQUEST,
     RpcStatus.UNAUTHENTICATED: HTTPStatus.UNAUTHORIZED,
+    RpcStatus.PERMISSION_DENIED: HTTPStatus.FORBIDDEN,
     RpcStatus.NOT_FOUND: HTTPStatus.NOT_FOUND,
     RpcStatus.ALREADY_EXISTS: HTTPStatus.CONFLICT,
     RpcStatus.FAILED_PRECONDITION: HTTPStatus.CONFLICT,

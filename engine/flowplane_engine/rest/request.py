@@ -25,11 +25,12 @@ _EARLIER_VIEW: Final = "The view still runs an earlier release, which cannot ans
 
 @dataclass(frozen=True, slots=True)
 class RestRequest:
-    """A request, and the node that answers it. Its token has no scopes: one that has any opens only /view/v1.
+    """A request, and the node that answers it.
 
     Attributes:
         keys, names: the path's `{key}` and `{name}` segments.
         parameters: those of the query (`WithParameters`).
+        scopes: the token's, which have admitted it to the route. None allows everything.
     """
 
     route: str
@@ -42,6 +43,7 @@ class RestRequest:
     topology: Topology
     view: AskView | None
     is_test: bool = False
+    scopes: frozenset[str] | None = None
 
     @property
     def key(self) -> int:

@@ -11,6 +11,8 @@ from urllib.parse import parse_qsl
 
 import msgspec
 
+from flowplane_engine.contract.requests import Scope
+from flowplane_engine.gateway.scopes import Authorize, require_any
 from flowplane_engine.rest import (
     attachments,
     batches,
@@ -29,6 +31,7 @@ from flowplane_engine.rest import (
 from flowplane_engine.rest.problems import describe_error, to_http_error
 from flowplane_engine.rest.request import RestRequest, WithParameters
 from flowplane_engine.rest.router import FoundRoute, RestRouter
+from flowplane_engine.rest.scopes import FILTERING_ROUTES, ROUTE_SCOPES
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.http import FileResponder, HttpError, HttpResponse
 from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
@@ -73,7 +76,7 @@ class RestService:
         self,
         handlers: Handlers,
         topology: Topology,
-        authorize: Callable[[str], None] | None = None,
+        authorize: Authorize | None = None,
         view: AskView | None = None,
         *,
         is_test: bool = False,
@@ -95,13 +98,17 @@ class RestService:
         if not path.startswith(f"{_PREFIX}/"):
             raise HttpError(HTTPStatus.NOT_FOUND, f"This address speaks gRPC, and REST below {_PREFIX}/.")
         path = path.removeprefix(_PREFIX)
-        if path != _PROBE and not path.startswith(attachments.LINK_PATH):
-            check_access(head, self._authorize)
+        is_open = path == _PROBE or path.startswith(attachments.LINK_PATH)
+        scopes = None if is_open else check_access(head, self._authorize)
         if (found := self._router.find("GET" if head.method == "HEAD" else head.method, path)) is None:
             # A 404 would tell the client that the thing that it asks for does not exist.
             detail = f"This engine has no {head.method} {_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
             raise to_http_error(RpcStatus.UNIMPLEMENTED, detail)
-        respond = partial(self._respond, found, _read_parameters(query, ROUTES[found.route]) if query else {}, head)
+        check_scopes(scopes, ROUTE_SCOPES.get(found.route, ()))
+        if found.route in FILTERING_ROUTES:
+            check_scopes(scopes, (Scope.READ_INSTANCES,))
+        parameters = _read_parameters(query, ROUTES[found.route]) if query else {}
+        respond = partial(self._respond, found, parameters, head, scopes)
         if found.route not in attachments.TRANSFERS:
             return respond
         # Anybody can send a GET for a link, so it must not take the room for files with a body.
@@ -112,14 +119,19 @@ class RestService:
             return await respond(content)
 
     async def _respond(
-        self, found: FoundRoute, parameters: dict[str, str], head: HttpHead, content: bytes
+        self,
+        found: FoundRoute,
+        parameters: dict[str, str],
+        head: HttpHead,
+        scopes: frozenset[str] | None,
+        content: bytes,
     ) -> HttpResponse:
         TRACEPARENT.set(head.traceparent)
         IDEMPOTENCY_KEY.set(head.idempotency_key)
         route = found.route
         try:
             request = RestRequest(
-                *found, parameters, head, content, self._handlers, self._topology, self._view, self._is_test
+                *found, parameters, head, content, self._handlers, self._topology, self._view, self._is_test, scopes
             )
             result = await ROUTES[route](request)
             if result is None:
@@ -142,6 +154,14 @@ def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | 
         # Otherwise any web page that a developer opens could deploy to the engine on their laptop.
         raise HttpError(HTTPStatus.FORBIDDEN, "An engine without access tokens takes no requests from web pages.")
     return None
+
+
+def check_scopes(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
+    """Raise `HttpError` unless a token has one of the accepted scopes."""
+    try:
+        require_any(granted, accepted)
+    except RpcError as error:
+        raise to_http_error(error.status, error.message) from None
 
 
 def _read_parameters(query: str, handler: RestHandler) -> dict[str, str]:

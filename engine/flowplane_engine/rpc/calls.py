@@ -185,6 +185,13 @@ class Calls:
             self._end(call, status, message)
             _cancel_handler(call)
 
+    def recheck(self, explain_refusal: Callable[[str], str]) -> None:
+        """See `RpcServer.recheck_calls`."""
+        for call in list(self._open.values()):
+            if reason := explain_refusal((call.head.http or call.head).authorization):
+                self._end(call, RpcStatus.UNAUTHENTICATED, reason)
+                _cancel_handler(call)
+
     def drop_all(self) -> None:
         """Drop all calls of a disconnected client and cancel their handlers."""
         for call in list(self._open.values()):

@@ -147,6 +147,10 @@ class Connection(asyncio.Protocol):
         self._calls.end_all(RpcStatus.UNAVAILABLE, "The server is stopping.")
         self._close()
 
+    def recheck_calls(self, explain_refusal: Callable[[str], str]) -> None:
+        """See `RpcServer`."""
+        self._calls.recheck(explain_refusal)
+
     def abort(self) -> None:
         """Drop the connection without notifying the client."""
         if self._transport is not None:

@@ -32,6 +32,8 @@ async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
         return
     request = parse_request(call.body, call.head.encoding, method.request_type, limit_bytes)
     call.body = b""
+    if method.authorize_request is not None:
+        method.authorize_request(call.head.authorization, request)
     # Each call has a task of its own, so no other one sees this.
     TRACEPARENT.set(call.head.traceparent)
     if call.head.idempotency_key:

@@ -101,6 +101,14 @@ class Http1Connection(asyncio.Protocol):
         if self._task is not None:
             self._task.cancel()
 
+    def recheck_calls(self, explain_refusal: Callable[[str], str]) -> None:
+        """See `RpcServer`."""
+        if reason := explain_refusal(self._head.authorization):
+            headers = (("www-authenticate", "Bearer"),)
+            self._fail(HttpError(HTTPStatus.UNAUTHORIZED, reason, title="UNAUTHENTICATED", headers=headers))
+            if self._task is not None:
+                self._task.cancel()
+
     def _fail(self, error: HttpError) -> None:
         self._is_draining = True
         if self._parser.our_state in (h11.IDLE, h11.SEND_RESPONSE):

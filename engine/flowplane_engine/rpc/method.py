@@ -19,6 +19,7 @@ class Method:
 
     `authorize` gets the value of the call's authorization header ("" without one) before the request is read, and
     raises `RpcError` to refuse the call. `take_metadata` gets a single response, and returns headers for it in ASCII.
+    `authorize_request` is like `authorize`, but runs later and gets the request too.
     """
 
     request_type: type[Message]
@@ -27,3 +28,4 @@ class Method:
     is_streaming: bool = False
     authorize: Callable[[str], None] | None = None
     take_metadata: Callable[[Message], list[tuple[str, str]]] | None = None
+    authorize_request: Callable[[str, Message], None] | None = None

@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import socket
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import cache
 from typing import Final
 
 from flowplane_engine.rpc.certificate import CertificateFiles
@@ -93,6 +94,12 @@ class RpcServer:
         """Have the connected clients use new connections for their next calls. Calls in progress continue."""
         for connection in list(self._connections):
             connection.shut_down()
+
+    def recheck_calls(self, explain_refusal: Callable[[str], str]) -> None:
+        """End each call in progress for whose authorization header the function returns a reason."""
+        explain_once = cache(explain_refusal)
+        for connection in list(self._connections):
+            connection.recheck_calls(explain_once)
 
     async def _wait_until_empty(self, seconds: float) -> bool:
         try:

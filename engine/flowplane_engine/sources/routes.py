@@ -50,6 +50,7 @@ def _describe(reader: Reader) -> schemas.Source:
         "created_at": to_datetime(source.created_at),
         "is_paused": source.is_paused,
         "etag": source.etag,
+        "changed_by": source.changed_by,
         **reader.describe(),
     }
 
@@ -100,7 +101,7 @@ def create_source(request: _Request, body: schemas.NewSource) -> schemas.Source:
     if not view.events.has_room:
         raise Refused("The cluster's disk is nearly full. Free some space first.", HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("sources"):
-        return _describe(view.sources.add(source))
+        return _describe(view.sources.add(source.revise(changed_by=request.actor_id)))
 
 
 @route("GET", "sources/{source_id}", since=FIRST_CHANGES)
@@ -134,7 +135,7 @@ def change_source(request: _Request) -> schemas.Source:
             _refuse_repeat(request, source)
     if given or is_paused != source.is_paused:
         with writing("sources"):
-            request.view.sources.change(source.revise(is_paused=is_paused))
+            request.view.sources.change(source.revise(is_paused=is_paused, changed_by=request.actor_id))
     return _describe(reader)
 
 

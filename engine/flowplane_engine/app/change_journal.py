@@ -1,0 +1,153 @@
+"""Keeps the changes that Flowplane's credentials make through this node, until the audit trail has them (ADR 38).
+
+An entry has no workflow state. It is on disk before its change begins, so a crash leaves it as unconfirmed.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+import uuid
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.app.audited_routes import find_operation, is_dry_run
+from flowplane_engine.contract.requests import Request, Scope
+from flowplane_engine.rest.service import check_access, check_scopes
+from flowplane_engine.rpc.http import FileResponder, HttpError
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.files import sync, write_durably
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from pathlib import Path
+
+    from flowplane_engine.rpc.http import HttpHead, HttpResponse, HttpService, Responder
+
+logger = logging.getLogger(__name__)
+
+MAX_ENTRIES: Final = 5000
+_PAGE: Final = 100
+# Nobody would collect the changes of another issuer's clients.
+_CLIENT_ID: Final = re.compile("fpc_[A-Za-z0-9]{20}")
+_GENERATED_ID: Final = re.compile("(wh|ex|so|er)_[0-9a-f]{16}")
+_WITH_GENERATED_ID: Final = re.compile("webhook|export|_source|erasure")
+_FULL: Final = f"{MAX_ENTRIES:,} changes wait for the audit trail. Try again when Flowplane has collected them."
+
+
+class _Entry(msgspec.Struct):
+    id: str
+    at: int
+    client_id: str
+    operation: str
+    setting_id: str = ""
+    is_confirmed: bool = False
+
+
+class _Created(msgspec.Struct):
+    id: str = ""
+
+
+class ChangeJournal:
+    """Has a file for each entry, outside of all that a backup, a restore or a copy takes."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder / "unaudited"
+        self._ended: dict[str, _Entry] = {}
+        self._running = 0
+        for file in self._folder.glob("*.json"):
+            try:
+                self._ended[file.stem] = msgspec.json.decode(file.read_bytes(), type=_Entry)
+            except (OSError, msgspec.MsgspecError, UnicodeError):
+                logger.error("unaudited_change_unreadable")
+
+    def watch(self, service: HttpService, read_scopes: Callable[[str], frozenset[str]]) -> HttpService:
+        """Return a service that journals the changes of another. `read_scopes` gets the authorization header."""
+
+        def route(head: HttpHead) -> Responder:
+            responder, path = service(head), head.target.partition("?")[0]
+            operation = None if head.method == "GET" else find_operation(head.method, path)
+            if operation is None:
+                return responder
+            caller = Request("", {}, b"", check_access(head, read_scopes))
+            if not caller.may(Scope.CREDENTIAL) or not _CLIENT_ID.fullmatch(client_id := caller.actor_id or ""):
+                return responder
+            # Each operation needs one of these. A client without them must not fill the journal while no view answers.
+            if not caller.may(Scope.ERASE):
+                check_scopes(caller.scopes, (Scope.WRITE,))
+            respond = partial(self._respond, responder, client_id, operation, path)
+            return replace(responder, respond=respond) if isinstance(responder, FileResponder) else respond
+
+        return route
+
+    def count_ended(self) -> int:
+        """Return how many entries can be collected."""
+        return len(self._ended)
+
+    def list_ended(self) -> list[dict[str, Any]]:
+        """Return the oldest of them."""
+        return [msgspec.structs.asdict(it) for it in sorted(self._ended.values(), key=lambda it: it.at)[:_PAGE]]
+
+    def delete(self, ids: Iterable[str]) -> None:
+        """Forget entries. One that comes back after a crash is known by its id."""
+        for entry_id in ids:
+            if self._ended.pop(entry_id, None):
+                with suppress(OSError):
+                    (self._folder / f"{entry_id}.json").unlink()
+
+    async def _respond(
+        self, responder: Responder, client_id: str, operation: str, path: str, body: bytes
+    ) -> HttpResponse:
+        if is_dry_run(operation, path, body):
+            return await responder(body)
+        if len(self._ended) + self._running >= MAX_ENTRIES:
+            return _refuse(_FULL, path)
+        entry = _Entry(uuid.uuid4().hex, read_wall_ms(), client_id, operation)
+        self._running += 1
+        is_refused = False
+        try:
+            try:
+                await asyncio.to_thread(self._write, entry)
+            except OSError as error:
+                is_refused = True
+                return _refuse(f"The change cannot be noted for the audit trail: {error.strerror}.", path)
+            response = await responder(body)
+            if response.status < HTTPStatus.BAD_REQUEST:
+                entry.is_confirmed, entry.setting_id = True, _find_setting(operation, path, response)
+                with suppress(OSError):
+                    await asyncio.to_thread(self._write, entry)
+            else:
+                is_refused = response.status < HTTPStatus.INTERNAL_SERVER_ERROR
+            return response
+        finally:
+            self._running -= 1
+            self._ended[entry.id] = entry
+            if is_refused:
+                self.delete([entry.id])
+
+    def _write(self, entry: _Entry) -> None:
+        if not self._folder.exists():
+            self._folder.mkdir(mode=0o700, exist_ok=True)
+            sync(self._folder.parent)
+        write_durably(self._folder / f"{entry.id}.json", msgspec.json.encode(entry))
+
+
+def _find_setting(operation: str, path: str, response: HttpResponse) -> str:
+    """Return a setting's id if the view has made it. A user's own name for something is workflow state."""
+    if not _WITH_GENERATED_ID.search(operation):
+        return ""
+    names = path.split("/")
+    with suppress(msgspec.MsgspecError):
+        names.append(msgspec.json.decode(response.body, type=_Created).id)
+    return next(filter(_GENERATED_ID.fullmatch, names), "")
+
+
+def _refuse(reason: str, path: str) -> HttpResponse:
+    detail = f"Nothing was changed. {reason}"
+    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE").describe(path)

@@ -1,0 +1,70 @@
+"""The credentials and secrets whose earlier tokens a node refuses. No restore or rollback changes their file.
+
+A revocation's number is its time in milliseconds, and grows within a cluster. A token's claim `rev` is the number of
+its credential's last revocation, so a token from after a revocation passes however close the two are in time.
+"""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.files import write_durably
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+    from pathlib import Path
+
+logger = logging.getLogger(__name__)
+
+MAX_REVOCATIONS: Final = 1000
+
+
+class _Stored(msgspec.Struct):
+    through: int = 0
+    # The number of the last revocation that has made room for others. All tokens up to that time are refused.
+    dropped: int = 0
+    numbers: dict[str, int] = {}
+
+
+class Revocations:
+    """Only grows stricter, whatever it is told."""
+
+    def __init__(self, folder: Path) -> None:
+        self._file = folder / "revocations"
+        self._stored = _Stored()
+        try:
+            self._stored = msgspec.json.decode(self._file.read_bytes(), type=_Stored)
+        except FileNotFoundError:
+            pass
+        except (OSError, msgspec.MsgspecError, UnicodeError):
+            # The control plane sees `through`, and sends them again.
+            logger.error("revocations_unreadable")
+
+    @property
+    def through(self) -> int:
+        """The number up to which the disk has all revocations."""
+        return self._stored.through
+
+    def refuses(self, claims: Mapping[str, Any]) -> bool:
+        """Return whether a token is revoked."""
+        stored = self._stored
+        number = max(stored.numbers.get(str(claims.get(name)), 0) for name in ("sub", "sid"))
+        if number and number > claims.get("rev", 0):
+            return True
+        return bool(stored.dropped and claims.get("iat", 0) * 1000 <= stored.dropped)
+
+    def add(self, numbers: Mapping[str, int], *, after: int, through: int) -> None:
+        """Take the revocations between two numbers, by their subjects. They hold even if this raises `OSError`."""
+        stored = self._stored
+        for subject, number in numbers.items():
+            stored.numbers[subject] = max(number, stored.numbers.get(subject, 0))
+        for subject in sorted(stored.numbers, key=stored.numbers.__getitem__)[:-MAX_REVOCATIONS]:
+            # A number from a clock that was ahead must not refuse the tokens of the future.
+            stored.dropped = max(stored.dropped, min(stored.numbers.pop(subject), read_wall_ms()))
+        written = msgspec.structs.replace(stored, through=through) if after <= stored.through else stored
+        write_durably(self._file, msgspec.json.encode(written))
+        self._stored = written
