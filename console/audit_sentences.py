@@ -88,6 +88,7 @@ SENTENCES: dict[str, str] = {
     "cluster.resize_withdrawn": "Rolled back a failed resize",
     "cluster.upgrade_withdrawn": "Rolled back a failed upgrade",
     "cluster.downgrade_withdrawn": "Rolled back a failed downgrade",
+    "cluster.setting_changed": "Changed a setting at the engine",
     "cluster.repair_started": "Started a batch operation",
     "cluster.repair_stopped": "Stopped a batch operation",
     "cluster.limits_changed": "Changed a cluster’s limits",

@@ -149,6 +149,12 @@ class NoView(ViewUnavailable, Conflict):
     code = "no_view"
 
 
+class ScopesNotSupported(Conflict):
+    """The cluster's release cannot enforce the scopes of a credential."""
+
+    code = "scopes_not_supported"
+
+
 class EngineNotRunning(ViewUnavailable, Conflict):
     """The cluster is suspended, being deleted, or has not started yet."""
 

@@ -39,6 +39,12 @@ def record_once(actor: Actor, *, action: str, target: Model, changes: Changes, w
         event.save(force_insert=True)
 
 
+def record_reported(actor: Actor, *, event_id: UUID, action: str, target: Model, changes: Changes) -> None:
+    """Record an event like `record` for a change that was made elsewhere, unless the trail has its id."""
+    event = _build_event(actor, action, changes, id=event_id, **_identify(actor, target))
+    AuditEvent.objects.bulk_create([event], ignore_conflicts=True)
+
+
 def record_each(actor: Actor, *, action: str, changes: Mapping[Model, Changes]) -> None:
     """Record an event like `record` for each of many targets. One statement."""
     AuditEvent.objects.bulk_create(

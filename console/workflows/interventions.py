@@ -33,7 +33,10 @@ def add_sentences(page: ViewPage, interventions: list[Json]) -> None:
     if others := {it["actor_id"] for it in interventions} - names.keys():
         names.update(selectors.actor_names(page.actor, others).items())
     for it in interventions:
-        who = names.get(it["actor_id"], "an unknown or former member")
+        is_client = str(it["actor_id"]).startswith("fpc_")
+        who = names.get(
+            it["actor_id"], f"{names[None]} ({it['actor_id']})" if is_client else "an unknown or former member"
+        )
         it["sentence"] = f"{_SENTENCES.get(it['kind'], 'Changed')} by {who}"
 
 

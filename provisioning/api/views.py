@@ -35,7 +35,7 @@ from provisioning.services import access
 from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery
-from tenants.api.serializers import CredentialChangeBody, CredentialShape, EmptyBody, NewSecretShape
+from tenants.api.serializers import CredentialShape, EmptyBody, NewSecretShape
 from tenants.api.strict import accepts
 from tenants.roles import Permission
 from tenants.services import NewSecret
@@ -355,13 +355,13 @@ class CredentialView(ActorView):
     @extend_schema(
         operation_id="update_cluster_credential",
         summary="Change a cluster's credential",
-        request=CredentialChangeBody,
+        request=schemas.ClusterCredentialChange,
         responses=CredentialShape,
     )
     @idempotent()
     def patch(self, request: Request, cluster_id: UUID, credential_id: UUID) -> Response:
-        """Rename, disable or enable the credential, or set its expiry."""
-        fields = read_body(CredentialChangeBody, request)
+        """Rename, disable or enable the credential, or set its scopes or expiry."""
+        fields = read_body(schemas.ClusterCredentialChange, request)
         access.update_credential(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id, **fields)
         return Response(CredentialShape(access.credential_of(self.actor, cluster_id, credential_id)).data)
 
@@ -373,7 +373,7 @@ class CredentialView(ActorView):
     )
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID, credential_id: UUID) -> Response:
-        """Stop issuing tokens for the credential. Existing tokens work until they expire or access is revoked."""
+        """Stop issuing tokens for the credential. Engines from 1.7.0 on refuse its tokens within a minute."""
         access.revoke_credential(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id)
         return Response(status=status.HTTP_204_NO_CONTENT)
 
@@ -407,7 +407,7 @@ class SecretView(ActorView):
     )
     @idempotent()
     def delete(self, request: Request, cluster_id: UUID, credential_id: UUID, secret_id: UUID) -> Response:
-        """Stop issuing tokens for the secret."""
+        """Stop issuing tokens for the secret. Engines from 1.7.0 on refuse its tokens within a minute."""
         access.revoke_secret(actor=self.actor, cluster_id=cluster_id, credential_id=credential_id, secret_id=secret_id)
         return Response(status=status.HTTP_204_NO_CONTENT)
 

@@ -10,6 +10,7 @@ from uuid import UUID
 
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.store_access import StoreAccess
 from provisioning.domain.former import FormerEngines
@@ -71,6 +72,9 @@ class ClusterBackend(Protocol):
 
     def read_usage(self, cluster_id: UUID, node_id: int) -> ObservedUsage | None:
         """Ask a node for its cluster's started instances. Return None if it is not running or not ready."""
+
+    def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
+        """Return a client for a node's management interface, whether it runs or not. Makes no request."""
 
     def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
         """Ask a node for its use of memory, CPU and disk. One that does not run has the status `NO_RESPONSE`."""

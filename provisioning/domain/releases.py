@@ -39,6 +39,7 @@ class Feature(Enum):
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
     MOVES = auto()  # it can be sealed and continued elsewhere, and stops when it has been replaced
     CONNECTORS = auto()
+    SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,6 +97,7 @@ TABLE = (
             Feature.GROWTH,
             Feature.MOVES,
             Feature.CONNECTORS,
+            Feature.SCOPES,
         ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),

@@ -248,6 +248,9 @@ class ObservedNode:
     sealed_for: int = 0
     is_sealed: bool = False
     awaits_backup: bool = False
+    # The number of the last revocation that it has; None if it does not respond, or its release takes none.
+    revoked_through: int | None = None
+    unaudited_changes: int = 0
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,7 +32,13 @@ from provisioning.policy.backups import (
     is_backup_use_relevant,
     permission_for_backup,
 )
-from provisioning.policy.changes import Change, change_refusal, is_change_relevant, permission_for_change
+from provisioning.policy.changes import (
+    Change,
+    change_refusal,
+    is_change_relevant,
+    permission_for_change,
+    scopes_refusal,
+)
 from provisioning.policy.operations import (
     ROLLOUT_KINDS,
     Control,
@@ -76,6 +82,7 @@ __all__ = [
     "permission_for_control",
     "release_refusal",
     "rolls_back",
+    "scopes_refusal",
     "second_backup_refusal",
     "time_refusal",
     "view_refusal",

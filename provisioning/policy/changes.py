@@ -8,10 +8,12 @@ from enum import StrEnum, auto
 from common.errors import ControlPlaneError
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.former import FormerHook
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.domain.situation import Deletion, Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import (
     AlreadyDeleting,
+    ScopesNotSupported,
     SuspendedByOperator,
     TemporaryCluster,
     Unmanaged,
@@ -97,6 +99,18 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
         return None
     rules = (*(() if change in _DESPITE_MOVE else (not_moving,)), *_RULES.get(change, ()))
     return next(filter(None, (rule(situation) for rule in rules)), None)
+
+
+def scopes_refusal(situation: Situation) -> ScopesNotSupported | None:
+    """Return why the cluster's credentials cannot have scopes now, or None. A rollback would lock them out."""
+    first, rollout = FIRST_RELEASE_WITH[Feature.SCOPES], situation.rollout
+    if not supports(situation.release, Feature.SCOPES):
+        reason = f"Engine release {situation.release} cannot enforce scopes. Upgrade the cluster to {first} or later."
+    elif rollout and not rollout.is_committed and not supports(rollout.previous_release or first, Feature.SCOPES):
+        reason = f"Scopes can be enforced once the upgrade to {situation.release} has finished."
+    else:
+        return None
+    return ScopesNotSupported(reason, field="scopes")
 
 
 def is_change_relevant(change: Change, situation: Situation) -> bool:

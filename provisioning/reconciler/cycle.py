@@ -35,7 +35,7 @@ from provisioning.planner import (
     StopEngine,
     Wait,
 )
-from provisioning.reconciler import delays, metering, moving, observing, results
+from provisioning.reconciler import delays, engine_access, metering, moving, observing, results
 from provisioning.services import ReconcileResult
 from provisioning.services.resizes import begin_growth
 from provisioning.services.store_imports import provide_backup
@@ -112,6 +112,7 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> Reconcil
     try:
         backend = executor.backend_of(inputs.row.region_id, inputs.row.region.backend)
         observed = observing.observe(inputs, backend)
+        engine_access.sync_nodes(inputs.row, backend, observed)
         metering.read_if_due(inputs, backend, observed)
         action = observing.next_action(inputs, observed)
         if action is None:

@@ -5,6 +5,7 @@ The `tenants` package owns credentials and tokens, and knows nothing of clusters
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from datetime import datetime
 from typing import Any
@@ -40,7 +41,9 @@ def credential_of(actor: Actor, cluster_id: UUID, credential_id: UUID) -> Creden
     return tenancy_read.credential(actor, credential_id, row.audience_id)
 
 
-def create_credential(*, actor: Actor, cluster_id: UUID, name: str, expires_at: datetime | None = None) -> NewSecret:
+def create_credential(
+    *, actor: Actor, cluster_id: UUID, name: str, expires_at: datetime | None = None, scopes: Sequence[str] = ()
+) -> NewSecret:
     """Create a credential for one cluster. Its first secret is returned only this once.
 
     Raises:
@@ -48,34 +51,35 @@ def create_credential(*, actor: Actor, cluster_id: UUID, name: str, expires_at: 
         InvalidName: the name is not allowed.
         AlreadyDeleting: the cluster is being deleted.
         EntitlementExceeded: the plan's limit of credentials per cluster is reached.
+        ScopesNotSupported, NotPermitted: the release cannot enforce the scopes, or the actor may not grant them.
     """
-    row = _get_accessible_cluster(actor, cluster_id)
+    target = _describe_audience(_get_accessible_cluster(actor, cluster_id), scopes)
     limit = entitlements.plan_of(actor.organization).max_credentials_per_cluster
     return tenancy.create_credential(
-        actor=actor, name=name, audience_id=row.audience_id, expires_at=expires_at, limit=limit
+        actor=actor, name=name, scopes=scopes, expires_at=expires_at, limit=limit, **target
     )
 
 
 def add_secret(*, actor: Actor, cluster_id: UUID, credential_id: UUID) -> NewSecret:
     """Add a second active secret, so that the first can be rotated without downtime."""
-    row = _get_accessible_cluster(actor, cluster_id)
-    return tenancy.add_secret(actor=actor, credential_id=credential_id, audience_id=row.audience_id)
+    target = _describe_audience(_get_accessible_cluster(actor, cluster_id))
+    return tenancy.add_secret(actor=actor, credential_id=credential_id, **target)
 
 
 def revoke_secret(*, actor: Actor, cluster_id: UUID, credential_id: UUID, secret_id: UUID) -> None:
-    """Revoke one secret of a credential, so that it gets no new tokens."""
+    """Revoke one secret of a credential, with its tokens."""
     row = selectors.cluster(actor, cluster_id).row
     tenancy.revoke_secret(actor=actor, credential_id=credential_id, secret_id=secret_id, audience_id=row.audience_id)
 
 
 def update_credential(*, actor: Actor, cluster_id: UUID, credential_id: UUID, **changes: Any) -> Credential:
-    """Rename, disable or enable a credential, or change its expiry; see `tenants.services.update_credential`."""
-    row = selectors.cluster(actor, cluster_id).row
-    return tenancy.update_credential(actor=actor, credential_id=credential_id, audience_id=row.audience_id, **changes)
+    """Change a credential; see `tenants.services.update_credential`."""
+    target = _describe_audience(selectors.cluster(actor, cluster_id), changes.get("scopes", ()))
+    return tenancy.update_credential(actor=actor, credential_id=credential_id, **target, **changes)
 
 
 def revoke_credential(*, actor: Actor, cluster_id: UUID, credential_id: UUID) -> None:
-    """Revoke a credential permanently, so that it gets no new tokens."""
+    """Revoke a credential permanently, with its tokens."""
     row = selectors.cluster(actor, cluster_id).row
     tenancy.revoke_credential(actor=actor, credential_id=credential_id, audience_id=row.audience_id)
 
@@ -130,7 +134,14 @@ def _temporary_paths(names: envfile.TrustPaths, authority: str) -> envfile.Trust
     return replace(paths, authority=str(settings.CA_CERT_FILE))
 
 
-def _get_accessible_cluster(actor: Actor, cluster_id: UUID) -> Cluster:
+def _describe_audience(cluster: selectors.ClusterDetail, scopes: Sequence[str] = ()) -> dict[str, Any]:
+    """Return what the services of `tenants` must know of a cluster. Raises `ScopesNotSupported`."""
+    refusal = policy.scopes_refusal(cluster.situation)
+    policy.enforce(refusal if scopes else None)
+    return {"audience_id": cluster.row.audience_id, "enforces_scopes": refusal is None}
+
+
+def _get_accessible_cluster(actor: Actor, cluster_id: UUID) -> selectors.ClusterDetail:
     detail = selectors.cluster(actor, cluster_id)
     policy.enforce(policy.change_refusal(policy.Change.GRANT_ACCESS, detail.situation))
-    return detail.row
+    return detail

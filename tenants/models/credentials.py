@@ -27,6 +27,9 @@ class Audience(OwnedByOrganization):
     # By an operator. The engine may still run, because its stop can wait for its region.
     is_suspended = models.BooleanField(default=False, db_default=False, editable=False)
     closed_at = models.DateTimeField(null=True, blank=True)
+    # The last of `services.revocations`, and when to send it to the engine.
+    revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
+    delivery_due_at = models.DateTimeField(null=True, editable=False)
 
     def __str__(self) -> str:
         return f"Cluster {self.id}"
@@ -55,6 +58,7 @@ class Credential(OwnedByOrganization):
     revoked_at = models.DateTimeField(null=True, blank=True)
     last_used_at = models.DateTimeField(null=True, blank=True)
     last_used_address = models.CharField(max_length=45, blank=True)
+    revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
 
     class Meta:
         constraints = [
@@ -76,7 +80,10 @@ class CredentialSecret(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     credential = models.ForeignKey(Credential, on_delete=models.CASCADE, related_name="secrets")
     prefix = models.CharField(max_length=12)
+    # In capitals for a cluster's credential with scopes. Release 0.2.0 would give it unrestricted tokens after a
+    # rollback, and this way finds no match.
     digest = models.CharField(max_length=64)
+    revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     revoked_at = models.DateTimeField(null=True, blank=True)
     last_used_at = models.DateTimeField(null=True, blank=True)

@@ -1,7 +1,7 @@
 """Credentials for the REST API and for clusters.
 
 `audience_id` is None for the REST API, or a cluster's audience. A caller that passes it finds only the credentials of
-that audience.
+that audience. `enforces_scopes` says whether the cluster's release does.
 """
 
 from __future__ import annotations
@@ -13,10 +13,10 @@ from uuid import UUID, uuid4
 
 from django.db import transaction
 from django.db.models import F, Q
-from django.db.models.functions import Now
+from django.db.models.functions import Now, Upper
 
 from common.errors import EntitlementExceeded, InvalidRequest, NotFound
-from tenants import audit, tokens
+from tenants import audit, cluster_scopes, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.audit import Changes
 from tenants.db_time import database_now
@@ -30,6 +30,7 @@ from tenants.selectors import UNSET, Unset
 from tenants.services import delegation
 from tenants.services.limits import save_limits
 from tenants.services.organizations import lock_organization
+from tenants.services.revocations import revoke_tokens
 
 # Rotation needs exactly two secrets: the old and the new.
 MAX_ACTIVE_SECRETS = 2
@@ -54,12 +55,13 @@ def create_credential(
     scopes: Iterable[str] = (),
     expires_at: datetime | None = None,
     limit: int | None = None,
+    enforces_scopes: bool = True,
     limits: Limits | None = None,
 ) -> NewSecret:
     """Create a credential with its first secret.
 
     Args:
-        scopes: for the REST API only: permissions that the actor has itself.
+        scopes: for the REST API, permissions that the actor has itself. For a cluster, see `cluster_scopes`.
         limit: how many active credentials the plan allows for a cluster; None means `MAX_API_CREDENTIALS` for the
             REST API, and no limit for a cluster.
 
@@ -72,7 +74,10 @@ def create_credential(
     """
     _require_writer(actor, audience_id)
     cleaned = clean_name(name)
-    granted = _clean_scopes(actor, audience_id, scopes)
+    if audience_id is None:
+        granted = _clean_api_scopes(actor, scopes)
+    else:
+        granted = cluster_scopes.choose_scopes(actor, list(scopes), enforces_scopes=enforces_scopes)
     _require_future(expires_at)
     creator = delegation.lock_acting_credential(actor) if audience_id is None else None
     delegation.require_expiry_within(creator, expires_at)
@@ -100,7 +105,9 @@ def create_credential(
 
 
 @transaction.atomic
-def add_secret(*, actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> NewSecret:
+def add_secret(
+    *, actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET, enforces_scopes: bool = True
+) -> NewSecret:
     """Add a second secret, so that clients can switch to it before the first is revoked.
 
     Raises:
@@ -108,6 +115,7 @@ def add_secret(*, actor: Actor, credential_id: UUID, audience_id: UUID | Unset |
         NotFound, NotPermitted.
     """
     credential = _lock_live(actor, credential_id, audience_id)
+    require_rights_of(actor, credential, enforces_scopes=enforces_scopes)
     if credential.secrets.filter(revoked_at=None).count() >= MAX_ACTIVE_SECRETS:
         raise CredentialLimit(
             f"This credential already has the maximum of {MAX_ACTIVE_SECRETS} active secrets. Revoke the older one "
@@ -135,6 +143,7 @@ def revoke_secret(
         raise NotFound("This credential has no such secret.")
     if secret.revoked_at is None:
         credential.secrets.filter(pk=secret_id).update(revoked_at=Now())
+        revoke_tokens(credential, secret_id)
         audit.record(
             actor,
             action="credential.secret_revoked",
@@ -153,14 +162,26 @@ def update_credential(
     is_disabled: bool | None = None,
     expires_at: datetime | Unset | None = UNSET,
     limits: Limits | Unset | None = UNSET,
+    scopes: Iterable[str] | None = None,
+    enforces_scopes: bool = True,
 ) -> Credential:
     """Rename, disable or enable a credential, or change its limits or its expiry (None: never).
+
+    A cluster's credential can get other `scopes`. Losing one revokes its tokens, as disabling does.
 
     Raises:
         InvalidName, InvalidRequest, NameTaken, NotFound, NotPermitted.
     """
     credential = _lock_live(actor, credential_id, audience_id)
     changes: dict[str, tuple[object, object]] = {}
+    grants_more = False
+    if (
+        scopes is not None
+        and credential.audience_id
+        and (names := cluster_scopes.clean_names(scopes)) != credential.scopes
+    ):
+        changes["scopes"] = (credential.scopes, names)
+        grants_more = _change_cluster_scopes(credential, names)
     if name is not None and (cleaned := clean_name(name)) != credential.name:
         _lock_parent(actor, credential.audience_id)
         _require_unique_name(actor, credential.audience_id, cleaned)
@@ -168,13 +189,19 @@ def update_credential(
     if is_disabled is not None and is_disabled != (credential.disabled_at is not None):
         changes["is_disabled"] = (not is_disabled, is_disabled)
         credential.disabled_at = database_now() if is_disabled else None
+        grants_more |= not is_disabled
+        if is_disabled:
+            revoke_tokens(credential)
     if not isinstance(expires_at, Unset) and expires_at != credential.expires_at:
         _require_future(expires_at)
+        grants_more |= expires_at is None or expires_at > (credential.expires_at or expires_at)
         changes["expires_at"], credential.expires_at = (credential.expires_at, expires_at), expires_at
     if not isinstance(limits, Unset):
         changes |= save_limits(credential, limits)
     if "expires_at" in changes and credential.audience_id is None:
         delegation.require_expiry_within(delegation.lock_acting_credential(actor), credential.expires_at)
+    if grants_more:
+        require_rights_of(actor, credential, enforces_scopes=enforces_scopes)
     _save_changes(actor, credential, changes)
     for child in _lock_children(credential):
         if is_disabled:
@@ -188,13 +215,13 @@ def update_credential(
 def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None = UNSET) -> None:
     """Permanently revoke a credential, so that it gets no new tokens. Raises `NotFound`, `NotPermitted`.
 
-    Its REST API tokens stop working immediately. An engine accepts existing tokens until they expire or access to the
-    cluster is revoked.
+    Its REST API tokens stop working immediately, and those for an engine once that has got the revocation.
     """
     credential = _lock_live(actor.for_revoking(), credential_id, audience_id)
     credential.secrets.filter(revoked_at=None).update(revoked_at=Now())
     credential.revoked_at = database_now()
     credential.save(update_fields=["revoked_at"])
+    revoke_tokens(credential)
     audit.record(actor, action="credential.revoked", target=credential, changes={"name": (credential.name, None)})
     for child in _lock_children(credential):
         revoke_credential(actor=actor, credential_id=child.pk)
@@ -260,12 +287,24 @@ def _require_writer(actor: Actor, audience_id: UUID | None) -> None:
     actor.require(Permission.API_CREDENTIALS_WRITE if audience_id is None else Permission.CREDENTIALS_WRITE)
 
 
-def _clean_scopes(actor: Actor, audience_id: UUID | None, scopes: Iterable[str]) -> list[str]:
+def require_rights_of(actor: Actor, credential: Credential, *, enforces_scopes: bool) -> None:
+    """Raise `NotPermitted` unless the actor could have created a cluster's credential, whose use it now extends."""
+    if credential.audience_id is not None:
+        cluster_scopes.require_grantable(actor, credential.scopes, enforces_scopes=enforces_scopes)
+
+
+def _change_cluster_scopes(credential: Credential, scopes: list[str]) -> bool:
+    """Return whether the credential has gained a scope."""
+    before, credential.scopes = set(credential.scopes), scopes
+    credential.save(update_fields=["scopes"])
+    credential.secrets.update(digest=Upper("digest"))
+    if not before or before - set(scopes):
+        revoke_tokens(credential)
+    return bool(before and set(scopes) - before)
+
+
+def _clean_api_scopes(actor: Actor, scopes: Iterable[str]) -> list[str]:
     requested = sorted(set(scopes))
-    if audience_id is not None:
-        if requested:
-            raise InvalidRequest("A cluster credential has no scopes. Omit them.", field="scopes")
-        return []
     available = sorted(API_SCOPES & actor.permissions)
     if actor.kind is PrincipalKind.CREDENTIAL:
         available.remove(Permission.API_CREDENTIALS_WRITE)
@@ -339,12 +378,13 @@ def _lock_live(actor: Actor, credential_id: UUID, audience_id: UUID | Unset | No
 
 def _create_secret(credential: Credential) -> NewSecret:
     secret = tokens.new_secret()
+    digest = tokens.digest(secret)
     row = CredentialSecret.objects.create(
         id=uuid4(),
         organization_id=credential.organization_id,
         credential=credential,
         prefix=secret[: tokens.SECRET_PREFIX_LENGTH],
-        digest=tokens.digest(secret),
+        digest=digest.upper() if credential.audience_id and credential.scopes else digest,
     )
     return NewSecret(credential, secret, row)
 

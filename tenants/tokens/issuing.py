@@ -16,6 +16,7 @@ from django.db.models.functions import Now
 
 from common.errors import NotFound, Temporary
 from tenants.actor import Actor
+from tenants.cluster_scopes import CLUSTER_SCOPES
 from tenants.errors import InvalidClient, InvalidScope, InvalidTarget
 from tenants.models import Audience, Credential, CredentialSecret
 from tenants.roles import VIEW_SCOPES, Permission
@@ -84,7 +85,7 @@ def _authenticate(client_id: str, client_secret: str) -> CredentialSecret:
     presented = digest(client_secret)
     found = None
     for candidate in _active_secrets(client_id):
-        if hmac.compare_digest(candidate.digest, presented):
+        if hmac.compare_digest(candidate.digest.lower(), presented):
             found = candidate
     if found is None:
         hmac.compare_digest(presented, digest(client_id))
@@ -107,20 +108,20 @@ def _target(credential: Credential, audience: str) -> str:
             return str(settings.API_AUDIENCE)
     elif audience in ("", str(credential.audience_id)):
         if value := _open_audience_value(credential.audience_id):
-            return value
+            # An engine that would ignore the scopes refuses this audience.
+            return f"{value}/scoped" if credential.scopes else value
         raise InvalidTarget("This client's cluster has been deleted.")
     raise InvalidTarget("This client cannot get tokens for that audience. Omit the audience, or use the client's own.")
 
 
 def _granted_scope(credential: Credential, scopes: Collection[str]) -> str:
-    """Return the token's `scope` claim, or "" for an engine, which has no scopes."""
+    """Return the token's `scope` claim, or "" for a cluster's unrestricted credential."""
     requested = {name for name in scopes if not _NEUTRAL_SCOPE.fullmatch(name)}
     if credential.audience_id is not None:
-        if requested & set(Permission):
-            raise InvalidScope(
-                "A cluster token gives full access to its engine and cannot be narrowed. Omit the scope."
-            )
-        return ""
+        # Clients of engines send the scopes of other token issuers.
+        requested &= {*Permission, *CLUSTER_SCOPES}
+        if requested and not credential.scopes:
+            raise InvalidScope("This credential has full access to its engine and cannot be narrowed. Omit the scope.")
     if missing := sorted(requested - set(credential.scopes)):
         raise InvalidScope(
             f"This credential lacks the scope '{missing[0]}'. "
@@ -175,6 +176,8 @@ def _sign(credential: Credential, target: str, secret: CredentialSecret, granted
     if credential.audience_id is None:
         # The REST API uses this to scope its queries. Engines do not need it.
         claims["org"] = str(credential.organization_id)
+    if credential.revocation_number:
+        claims["rev"] = credential.revocation_number
     if granted:
         claims["scope"] = granted
     return IssuedToken(access_token=encode(kid, claims), expires_in=lifetime_seconds, scope=granted)

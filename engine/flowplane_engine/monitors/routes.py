@@ -51,7 +51,6 @@ def _describe(request: MonitorRequest, monitor_id: str = "") -> schemas.Monitor:
         **definition,
         "created_at": to_datetime(tracker.monitor.created_at),
         "etag": make_etag(tracker.monitor),
-        "changed_by": tracker.monitor.changed_by,
         **read_totals(tracker, request.now),
     }
 

@@ -14,7 +14,9 @@ from provisioning.policy import DEFAULT_ARCHIVE_DAYS
 from provisioning.services.validation import SCHEDULE_BOUNDS
 from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
+from tenants.api.serializers import CredentialChangeBody
 from tenants.api.times import InstantField
+from tenants.cluster_scopes import CLUSTER_SCOPES
 from tenants.tags import (
     MAX_KEY_LENGTH,
     MAX_TAGS,
@@ -177,8 +179,29 @@ class TimeRestore(StrictSerializer):
     as_of = InstantField("The time whose data the cluster gets.")
 
 
+def _scopes_field(help_text: str) -> Any:
+    meanings = " ".join(f"`{name}`: {scope.label}." for name, scope in CLUSTER_SCOPES.items())
+    kind = documented(
+        serializers.ListField, type="array", minItems=1, items={"type": "string", "enum": sorted(CLUSTER_SCOPES)}
+    )
+    return kind(
+        child=serializers.CharField(max_length=40),
+        max_length=40,
+        allow_empty=False,
+        required=False,
+        help_text=f"From engine 1.7.0 on. {help_text} The first six are a worker's. {meanings}",
+    )
+
+
+class ClusterCredentialChange(CredentialChangeBody):
+    """Changes to a cluster's credential. Omitted fields are unchanged. A null `expires_at` means no expiry."""
+
+    scopes = _scopes_field("Taking a scope away revokes the credential's tokens.")
+
+
 class CredentialCreation(StrictSerializer):
     """A credential for one cluster."""
 
     name = NameField(allow_blank=False)
+    scopes = _scopes_field("By default all that you may grant. If that is everything, the response has an empty list.")
     expires_at = ExpiryField()

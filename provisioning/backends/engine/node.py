@@ -154,9 +154,12 @@ class NodeReport:
     has_caught_up: bool = False
     sealed_for: int = 0
     is_sealed: bool = False
+    revoked_through: int | None = None
+    unaudited_changes: int = 0
 
-    def add_move(self, node: ObservedNode) -> ObservedNode:
-        """Return an observed node with its part in a move."""
+    def add_to(self, node: ObservedNode) -> ObservedNode:
+        """Return an observed node with its part in a move, its revocations and its changes."""
+        node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
         return replace(node, sealed_for=self.sealed_for, is_sealed=self.is_sealed, awaits_backup=awaits_backup)
 
@@ -203,6 +206,8 @@ class Node:
                 has_caught_up=body["state"] == NodeStatus.SERVING,
                 sealed_for=int(body.get("sealed_for", 0)),
                 is_sealed=body.get("is_sealed") is True,
+                revoked_through=int(body["revoked_through"]) if "revoked_through" in body else None,
+                unaudited_changes=int(body.get("unaudited_changes", 0)),
             )
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)

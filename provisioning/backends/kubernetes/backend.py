@@ -13,6 +13,7 @@ from common.errors import Permanent, Temporary
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.log_excerpt import build_excerpt
@@ -120,9 +121,13 @@ class KubernetesBackend:
         self._settings.require_image()
         return list(check_region(self._api, self._charts, self._settings))
 
+    def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
+        """See `ClusterBackend`."""
+        return PodProxyClient(self._api, namespace_of(cluster_id), node_id)
+
     def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
         """See `ClusterBackend`. Takes one request."""
-        return read_figures(PodProxyClient(self._api, namespace_of(cluster_id), node_id))
+        return read_figures(self.reach_node(cluster_id, node_id))
 
     def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:
         """See `ClusterBackend`. Takes two requests. A log goes with its pod."""

@@ -205,7 +205,7 @@ class Observation:
         if pod is None:
             return replace(node, running=node_id in self._coming_nodes)
         return replace(
-            self._state(node_id).report.add_move(node),
+            self._state(node_id).report.add_to(node),
             running=True,
             stopping=pod.is_stopping,
             stopping_seconds=pod.stopping_seconds(self._objects.now),

@@ -12,6 +12,7 @@ from common.errors import Temporary
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.endpoint import find_client_failure
 from provisioning.backends.engine.figures import NodeFigures, read_figures
@@ -79,9 +80,13 @@ class LocalBackend:
         return read_usage(node_of(folder).client, lambda: record.timeline if (record := find_running(folder)) else None)
 
     @translate_os_errors()
+    def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
+        """See `ClusterBackend`."""
+        return node_of(self._region.cluster(cluster_id).node(node_id)).client
+
     def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
         """See `ClusterBackend`."""
-        return read_figures(node_of(self._region.cluster(cluster_id).node(node_id)).client)
+        return read_figures(self.reach_node(cluster_id, node_id))
 
     @translate_os_errors()
     def read_log(self, cluster_id: UUID, node_id: int) -> Sequence[str]:

@@ -161,7 +161,7 @@ def _observe_running(
     # A node reports leaders even while it rejects commands itself. One that is only short of resources still forwards.
     takes_clients = is_healthy or (desired.size.replication_factor > 1 and report.status in _SHORTAGES)
     responds = report.status not in {NodeStatus.NO_RESPONSE, NodeStatus.STOPPING}
-    node = replace(report.add_move(node), lacks_memory=report.status.lacks_memory, has_caught_up=report.has_caught_up)
+    node = replace(report.add_to(node), lacks_memory=report.status.lacks_memory, has_caught_up=report.has_caught_up)
     return _NodeState(
         replace(node, running=True, responds=responds, healthy=is_healthy),
         available=takes_clients and report.has_all_leaders(desired.size.partitions),

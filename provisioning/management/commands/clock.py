@@ -17,6 +17,7 @@ from billing.services import arrears, backup_storage, collection, invoice_mails,
 from common import pulse
 from provisioning.monitoring import readings, revenue, stores, survey
 from provisioning.monitoring.status import recording, static_copy
+from provisioning.reconciler import engine_access
 from provisioning.reconciler.periodic import (
     DuePoller,
     clean_up_regions,
@@ -54,6 +55,7 @@ logger = logging.getLogger(__name__)
 TICK_SECONDS = 1.0
 MAIL_EVERY_SECONDS = 5.0
 MOVES_EVERY_SECONDS = 5.0
+REVOCATIONS_EVERY_SECONDS = 3.0
 KEYS_EVERY_SECONDS = 10.0
 REGION_RECORD_EVERY_SECONDS = 10.0
 CLEANUP_EVERY_SECONDS = 10.0
@@ -100,6 +102,7 @@ class Command(BaseCommand):
             (MAIL_EVERY_SECONDS, tenancy.send_overdue_mail),
             (MAIL_EVERY_SECONDS, BackgroundTask(notice_mails.queue_due_mails, is_due=notice_mails.has_due)),
             (MAIL_EVERY_SECONDS, BackgroundTask(mail.deliver_bulk, is_due=mail.has_due_bulk)),
+            (REVOCATIONS_EVERY_SECONDS, BackgroundTask(engine_access.deliver_due, is_due=engine_access.has_due)),
             (KEYS_EVERY_SECONDS, publish_keys),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (MOVES_EVERY_SECONDS, BackgroundTask(lost_regions.recover_due, is_due=lost_regions.has_due)),

@@ -19,7 +19,7 @@ from tenants.models import Credential, Organization
 
 
 def revoke_one(run: ActionRun, row: Credential) -> None:
-    """Revoke a credential. An engine cannot reject single tokens, so its other clients need new ones too."""
+    """Revoke a credential. Engines before 1.7.0 cannot reject single tokens, so all clients get new ones."""
     if row.revoked_at and row.audience_id is None:
         raise Conflict("This credential is already revoked.")
     _revoke(run, Credential.objects.filter(pk=row.pk), Cluster.objects.filter(audience__credentials=row))

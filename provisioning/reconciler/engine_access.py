@@ -1,0 +1,125 @@
+"""Brings revocations to engines, and their changes into the audit trail (ADR 38).
+
+The clock process delivers a new revocation, whatever the queue holds. A reconciliation serves each node whose status
+shows that it lacks one, or has changes. Neither a pause nor maintenance holds this up, and it holds up nothing.
+"""
+
+from __future__ import annotations
+
+import logging
+import time
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
+from uuid import uuid5
+
+from django.db.models import Q, QuerySet
+from django.db.models.functions import Now
+
+from common.errors import Permanent, Temporary
+from provisioning import executor
+from provisioning.backends.base import ClusterBackend
+from provisioning.backends.engine.access import EngineChange, delete_changes, read_changes, send_revocations
+from provisioning.backends.engine.client import NodeClient
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import Lifecycle, ObservedCluster
+from provisioning.models import Cluster
+from provisioning.workflows.audit_rules import RULES
+from tenants import audit
+from tenants.actor import Actor, PrincipalKind
+from tenants.db_time import database_now
+from tenants.models import Audience, Credential
+from tenants.services.revocations import list_revocations
+
+logger = logging.getLogger(__package__)
+
+BATCH = 16
+RETRY_AFTER = timedelta(seconds=10)
+# A node that is away for longer is left to the reconciliation that sees it again.
+RETRY_FOR_SECONDS = 3600
+# No further request begins after this, because the lease must last.
+SYNC_SECONDS = 3.0
+_SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure"}
+
+
+def _due() -> QuerySet[Cluster]:
+    # A later time than a retry's means that the clock has gone back.
+    is_due = Q(audience__delivery_due_at__lte=Now()) | Q(audience__delivery_due_at__gt=Now() + RETRY_AFTER)
+    return Cluster.objects.filter(is_due)
+
+
+def has_due() -> bool:
+    """Return whether a revocation waits for its delivery."""
+    return _due().exists()
+
+
+def deliver_due() -> None:
+    """Send the waiting revocations to all their nodes, the newest first. Safe to run concurrently."""
+    due = _due().select_related("audience", "region", "size").order_by("-audience__revocation_number")
+    while rows := list(due[:BATCH]):
+        with ThreadPoolExecutor(BATCH, thread_name_prefix="revocations") as pool:
+            sent = []
+            for row in rows:
+                revocations = list_revocations(row.audience_id)
+                nodes = row.size.nodes if supports(row.release_id, Feature.SCOPES) and not row.deleted_at else 0
+                sent.append([pool.submit(_deliver, row, node_id, revocations) for node_id in range(nodes)])
+        now = database_now()
+        for row, outcomes in zip(rows, sent, strict=True):
+            number = row.audience.revocation_number
+            is_awaited = row.lifecycle == Lifecycle.RUNNING and now.timestamp() - number / 1000 < RETRY_FOR_SECONDS
+            due_at = now + RETRY_AFTER if is_awaited and any(it.exception() for it in outcomes) else None
+            if due_at:
+                logger.warning("a revocation has not reached every node yet", extra={"cluster_id": row.pk})
+            Audience.objects.filter(pk=row.audience_id, revocation_number=number).update(delivery_due_at=due_at)
+
+
+def _deliver(row: Cluster, node_id: int, revocations: Sequence[tuple[str, int]]) -> None:
+    send_revocations(executor.backend_of(row.region_id, row.region.backend).reach_node(row.pk, node_id), revocations)
+
+
+def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
+    """Serve the nodes that need it. Otherwise this takes neither a statement nor a request."""
+    deadline, number = time.monotonic() + SYNC_SECONDS, row.audience.revocation_number
+    behind = [it.node_id for it in observed.nodes if number and it.revoked_through not in (None, number)]
+    try:
+        while behind and time.monotonic() < deadline:
+            send_revocations(backend.reach_node(row.pk, behind[-1]), list_revocations(row.audience_id))
+            behind.pop()
+    except (Temporary, Permanent) as error:
+        logger.warning("sending revocations failed: %s", error.message, extra={"cluster_id": row.pk})
+    if behind:
+        Audience.objects.filter(pk=row.audience_id, delivery_due_at=None).update(delivery_due_at=Now())
+    for node in observed.nodes:
+        if node.unaudited_changes:
+            _collect_changes(row, backend.reach_node(row.pk, node.node_id), deadline)
+
+
+def _collect_changes(row: Cluster, client: NodeClient, deadline: float) -> None:
+    """Outside of a transaction, so that a node forgets only what is committed."""
+    try:
+        while time.monotonic() < deadline and (changes := read_changes(client)):
+            found = Credential.objects.filter(audience=row.audience_id, client_id__in={it.client_id for it in changes})
+            credentials = {it.client_id: it for it in found}
+            for change in changes:
+                _record(row, change, credentials.get(change.client_id))
+            delete_changes(client, changes)
+    except (Temporary, Permanent) as error:
+        logger.warning("collecting changes failed: %s", error.message, extra={"cluster_id": row.pk})
+
+
+def _record(row: Cluster, change: EngineChange, credential: Credential | None) -> None:
+    """The event has the time of its arrival, so that a reader who follows the trail misses none."""
+    names = (str(credential.pk), credential.name) if credential else ("", change.client_id)
+    details: dict[str, object] = {"made_at": change.at}
+    if change.setting_id:
+        details[_SETTINGS[change.setting_id[:2]]] = change.setting_id
+    if not change.is_confirmed:
+        details["confirmed"] = False
+    audit.record_reported(
+        Actor(PrincipalKind.CREDENTIAL, *names),
+        event_id=uuid5(row.pk, change.id.hex),
+        # A later release may have further operations.
+        action=RULES[change.operation].action if change.operation in RULES else "cluster.setting_changed",
+        target=row,
+        changes={name: (None, value) for name, value in details.items()},
+    )
