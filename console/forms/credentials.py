@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
@@ -12,6 +12,7 @@ from console.forms.names import name_field
 from console.labels import (
     label_for,
 )
+from tenants.cluster_scopes import CLUSTER_SCOPES, WORKER_SCOPES
 from tenants.roles import Permission
 
 _LIFETIMES = [("", "Never"), ("30", "In 30 days"), ("90", "In 90 days"), ("365", "In a year")]
@@ -27,6 +28,35 @@ class CredentialForm(forms.Form):
         """Return the expiry time, counted from now."""
         days = self.cleaned_data["lifetime_days"]
         return datetime.now(UTC) + timedelta(days=int(days)) if days else None
+
+
+class ClusterScopesForm(forms.Form):
+    """The scopes of a cluster's credential."""
+
+    def __init__(self, *args: Any, offered: Collection[str], **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self.fields["scopes"] = forms.MultipleChoiceField(
+            label="Scopes",
+            choices=[(name, scope.label) for name, scope in CLUSTER_SCOPES.items() if name in offered],
+            widget=forms.CheckboxSelectMultiple,
+            help_text="Taking a scope away revokes the current tokens.",
+            error_messages={"required": "Select at least one scope."},
+        )
+
+
+class ScopedCredentialForm(ClusterScopesForm, CredentialForm):
+    """A credential for a cluster whose release enforces scopes."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, initial={"scopes": WORKER_SCOPES}, **kwargs)
+        self.fields["scopes"].required = False
+        self.fields[
+            "scopes"
+        ].help_text = "The first six are a worker’s. They suit most applications, and apply if you select none."
+
+    def clean_scopes(self) -> list[str]:
+        """An empty list would make the credential unrestricted."""
+        return list(self.cleaned_data["scopes"] or WORKER_SCOPES)
 
 
 class ApiCredentialForm(CredentialForm):

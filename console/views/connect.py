@@ -19,6 +19,7 @@ from provisioning.selectors import OperationDetail, operations_of
 from provisioning.services import access
 from tenants import selectors
 from tenants.actor import Actor
+from tenants.cluster_scopes import WORKER_SCOPES
 from tenants.paging import Page
 from tenants.roles import Permission
 from tenants.services import NewSecret
@@ -48,7 +49,7 @@ def connect(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpRespons
     if _is_new(request, scope):
         del request.session[_NEW_CLUSTER_KEY]
     try:
-        return show_secret_once(request, scope, partial(_create, actor, cluster_id), partial(_page, request, scope))
+        return show_secret_once(request, scope, partial(_create, scope, cluster_id), partial(_page, request, scope))
     except (NotFound, NotPermitted):
         raise
     except ControlPlaneError as error:
@@ -70,10 +71,11 @@ def _is_new(request: HttpRequest, scope: CredentialScope) -> bool:
     return bool(request.session.get(_NEW_CLUSTER_KEY) == str(scope.cluster_id))
 
 
-def _create(actor: Actor, cluster_id: UUID) -> NewSecret:
+def _create(scope: CredentialScope, cluster_id: UUID) -> NewSecret:
     # This raises without an endpoint, before a secret is spent on a page that has no env file for it.
-    access.connection(actor, cluster_id)
-    return access.create_credential(actor=actor, cluster_id=cluster_id, name=FIRST_CREDENTIAL_NAME)
+    access.connection(scope.actor, cluster_id)
+    scopes = () if scope.scopes_refusal else WORKER_SCOPES
+    return access.create_credential(actor=scope.actor, cluster_id=cluster_id, name=FIRST_CREDENTIAL_NAME, scopes=scopes)
 
 
 def _progress(scope: CredentialScope) -> dict[str, Any]:

@@ -22,6 +22,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, NotFound
 from console.forms import ApiCredentialForm, CredentialForm, ExpiryForm
+from console.forms.credentials import ClusterScopesForm, ScopedCredentialForm
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
 from provisioning import policy, trust
 from provisioning import selectors as clusters
@@ -31,6 +32,7 @@ from provisioning.services import access
 from tenants import idempotency, selectors
 from tenants import services as tenancy
 from tenants.actor import Actor
+from tenants.cluster_scopes import CLUSTER_SCOPES, list_grantable
 from tenants.roles import API_SCOPES, Permission
 from tenants.services import NewSecret
 
@@ -67,6 +69,12 @@ class CredentialScope:
         return refusal.message if refusal else ""
 
     @property
+    def scopes_refusal(self) -> str:
+        """Why the cluster's engine enforces neither scopes nor revocations; "" if it does."""
+        refusal = policy.scopes_refusal(self.cluster.situation) if self.cluster else None
+        return refusal.message if refusal else ""
+
+    @property
     def url(self) -> str:
         """The URL of the list, which is also the prefix of each credential's URLs."""
         if self.cluster_id:
@@ -100,12 +108,21 @@ def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None 
 @no_store
 @organization_page
 def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_id: UUID | None = None) -> HttpResponse:
-    """Show a credential and its secrets. On POST, change its expiry."""
+    """Show a credential and its secrets. On POST, change its expiry, or its scopes in a cluster."""
     scope = load_scope(actor, cluster_id)
     row = selectors.credential(actor, credential_id, cluster_id)
     # The form names the last valid day, and an expiry at midnight belongs to the day before.
     last_day = row.expires_at and row.expires_at - timedelta(microseconds=1)
-    form = ExpiryForm(request.POST or None, initial={"expires_on": last_day})
+    scopes_form, is_about_scopes = None, "saves_scopes" in request.POST
+    if cluster_id and (is_about_scopes or (scope.may_write and not scope.scopes_refusal)):
+        held = row.scopes or list(CLUSTER_SCOPES)
+        data = request.POST if is_about_scopes else None
+        scopes_form = ClusterScopesForm(data, offered={*held, *list_grantable(actor)}, initial={"scopes": held})
+        save = partial(access.update_credential, actor=actor, cluster_id=cluster_id, credential_id=credential_id)
+        if scopes_form.is_valid() and call_service(scopes_form, partial(save, **scopes_form.cleaned_data)):
+            messages.success(request, "Scopes saved. They apply to new tokens.")
+            return redirect(f"{scope.url}/{credential_id}")
+    form = ExpiryForm(None if is_about_scopes else request.POST or None, initial={"expires_on": last_day})
     if form.is_valid():
         change = scope.bind(
             access.update_credential,
@@ -121,8 +138,11 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
         "credential": row,
         "submission": uuid4(),
         "form": form if scope.may_write else None,
+        "scopes_form": scopes_form,
+        "cluster_scopes": {name: it.label for name, it in CLUSTER_SCOPES.items() if name in row.scopes},
     }
-    return render(request, "console/credential.html", context, status=status_of(form))
+    submitted = scopes_form if scopes_form and is_about_scopes else form
+    return render(request, "console/credential.html", context, status=status_of(submitted))
 
 
 @require_POST
@@ -189,8 +209,11 @@ def load_scope(actor: Actor, cluster_id: UUID | None) -> CredentialScope:
 
 
 def _creation_form(request: HttpRequest, scope: CredentialScope) -> CredentialForm:
-    if scope.cluster_id:
+    # Scopes from a page that was opened before a rollback must be refused, not dropped.
+    if scope.scopes_refusal and "scopes" not in request.POST:
         return CredentialForm(request.POST or None)
+    if scope.cluster_id:
+        return ScopedCredentialForm(request.POST or None, offered=list_grantable(scope.actor))
     return ApiCredentialForm(request.POST or None, scopes=sorted(API_SCOPES & scope.actor.permissions))
 
 

@@ -79,11 +79,11 @@ class LocalBackend:
         folder = self._region.cluster(cluster_id).node(node_id)
         return read_usage(node_of(folder).client, lambda: record.timeline if (record := find_running(folder)) else None)
 
-    @translate_os_errors()
     def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
         """See `ClusterBackend`."""
         return node_of(self._region.cluster(cluster_id).node(node_id)).client
 
+    @translate_os_errors()
     def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
         """See `ClusterBackend`."""
         return read_figures(self.reach_node(cluster_id, node_id))
