@@ -267,7 +267,7 @@ def _make_readable(changes: Mapping[str, Sequence[Any]], names: _Names | None) -
     """Replace slugs by names, and counters by what their change means."""
     known: _Names = {"stage": STAGE_LABELS, "role": {it.value: label_for(it).text for it in Role}, **(names or {})}
     readable = {key: [known.get(key, {}).get(str(it), it) for it in pair] for key, pair in changes.items()}
-    for key in changes.keys() & {"as_of", "delete_after"}:
+    for key in changes.keys() & {"as_of", "delete_after", "made_at"}:
         readable[key] = [text and format_time(datetime.fromisoformat(text)) for text in changes[key]]
     if "access_epoch" in changes:
         readable["access_epoch"] = [None, "revoked"]

@@ -180,7 +180,9 @@ def _sign(credential: Credential, target: str, secret: CredentialSecret, granted
         claims["rev"] = credential.revocation_number
     if granted:
         claims["scope"] = granted
-    return IssuedToken(access_token=encode(kid, claims), expires_in=lifetime_seconds, scope=granted)
+    # Clients of engines fail if the response has another scope than their request.
+    shown = "" if credential.audience_id else granted
+    return IssuedToken(access_token=encode(kid, claims), expires_in=lifetime_seconds, scope=shown)
 
 
 def issue_view_token(actor: Actor, audience_id: UUID, identity: Collection[str] = ()) -> str:

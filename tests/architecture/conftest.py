@@ -69,7 +69,9 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     request = cluster_request(name=unique("orders"))
     operation = services.create_cluster(actor=owner.actor, request=request, archive_days=7)
     Cluster.objects.filter(pk=operation.cluster_id).update(endpoint_grpc=f"localhost:{free_port()}")
-    worker = access.create_credential(actor=owner.actor, cluster_id=operation.cluster_id, name=unique("worker"))
+    worker = access.create_credential(
+        actor=owner.actor, cluster_id=operation.cluster_id, name=unique("worker"), scopes=["jobs:work"]
+    )
     rest = make_credential(owner, scopes=("clusters:read",))
     invitation, _ = make_invitation(owner.organization)
     backup = make_backup(operation.cluster)

@@ -14,6 +14,7 @@ from django.utils import timezone
 from provisioning.models import Cluster
 from provisioning.selectors import ClusterDetail
 from provisioning.services import access
+from tenants.cluster_scopes import WORKER_SCOPES
 from tenants.models import Credential, CredentialSecret
 from tenants.roles import Role
 from tests.conftest import WebClient
@@ -49,6 +50,21 @@ def test_a_new_secret_is_shown_once_with_the_env_file(browser: Browser, alice: P
     assert timedelta(days=29) < created.expires_at - timezone.now() < timedelta(days=31)
     for other_url in (url, f"{url}/{created.pk}", page("cluster_connect", orders.row.pk)):
         assert secret not in session.get(other_url).content.decode()
+
+
+def test_a_credential_is_a_workers_by_default(browser: Browser, alice: Person, orders: ClusterDetail) -> None:
+    session, url = browser(alice), page("credentials", orders.row.pk)
+    assert sorted(re.findall(r'name="scopes" value="([^"]+)"[^>]* checked', session.get(url).text)) == [*WORKER_SCOPES]
+    created = session.post(url, {"name": "workers", "lifetime_days": "30"}).context["credential"]
+    assert created.scopes == [*WORKER_SCOPES]
+    assert "Select at least one scope" in session.post(f"{url}/{created.pk}", {"saves_scopes": "true"}).text
+    session.post(f"{url}/{created.pk}", {"saves_scopes": "true", "scopes": ["jobs:work"]})
+    assert Credential.objects.get(expires_at=created.expires_at).scopes == ["jobs:work"]
+
+    Cluster.objects.filter(pk=orders.row.pk).update(release="1.6.0")
+    assert "Upgrade the cluster to 1.7.0" in session.get(url).text
+    session.post(url, {"name": "stale page", "scopes": ["jobs:work"]})
+    assert not Credential.objects.filter(name="stale page").exists()
 
 
 def test_pages_report_a_missing_endpoint(browser: Browser, alice: Person, orders: ClusterDetail) -> None:

@@ -14,6 +14,8 @@ from embedded.http_client import wait_for
 from embedded.processes import run
 from embedded.setup import CHECKOUT, VENV
 from engine.tests.npm_tools import provide_zbctl
+from tenants.cluster_scopes import WORKER_SCOPES
+from tests.e2e.credential_steps import ask_engine, await_events, check_open_calls_end
 from tests.e2e.engine import REST_CLIENT, is_accepted, is_refused, wait_until_accepted
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -73,6 +75,40 @@ def test_the_python_sdk_runs_a_process_over_rest_with_only_the_env_file(customer
     created = customer.api("POST", f"{path}/credentials", {"name": f"rest-{file_format}"})
     script = created["env_files"][file_format] + 'python -P "$PROGRAM" order'
     assert run_script(script, tmp_path, PROGRAM=REST_CLIENT) == "completed\n"
+
+
+def test_a_revocation_ends_a_workers_open_calls_and_no_others(stack, customer, variables):
+    path, other = f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}/credentials", stack.access_token(variables)
+    worker = customer.api("POST", path, {"name": "worker", "scopes": WORKER_SCOPES})
+    path, first = f"{path}/{worker['id']}", stack.access_token(worker["env"])
+    assert ask_engine(variables, first, "POST", "view/v1/exports", {}).status_code == 403
+    rotated = customer.api("POST", f"{path}/secrets", {})["env"]
+    second, secret = stack.access_token(rotated), worker["secrets"][0]["id"]
+
+    check_open_calls_end(variables, first, lambda: customer.request("DELETE", f"{path}/secrets/{secret}"))
+    check_open_calls_end(variables, second, lambda: customer.api("PATCH", path, {"is_disabled": True}))
+    customer.api("PATCH", path, {"is_disabled": False})
+    assert is_refused(variables, second)
+    check_open_calls_end(variables, stack.access_token(rotated), lambda: customer.request("DELETE", path))
+    assert is_accepted(variables, other)
+
+
+def test_settings_changed_at_the_engine_reach_the_audit_trail_after_an_outage(stack, customer, variables):
+    path = f"/clusters/{variables['CAMUNDA_CLUSTER_ID']}"
+    admin = customer.api("POST", f"{path}/credentials", {"name": "settings as code"})
+    token, monitor = stack.access_token(admin["env"]), {"name": "canary", "event_types": ["*"]}
+    wait_for(lambda: ask_engine(variables, token, "GET", "view/v1/monitors").ok or None, seconds=120, what="The view")
+    with stack.without("worker", "clock"):
+        created = ask_engine(variables, token, "POST", "view/v1/monitors", monitor).json()
+        assert ask_engine(variables, token, "POST", "view/v1/monitors", monitor).status_code == 409
+        assert ask_engine(variables, token, "PATCH", "view/v1/limits", {"chain_steps": 5_000_000}).ok
+    assert (
+        customer.api("GET", f"{path}/view/monitors/canary")["changed_by"] == created["changed_by"] == admin["client_id"]
+    )
+
+    events = await_events(customer, admin["name"], 2)
+    assert [it["action"] for it in events] == ["cluster.limits_changed", "cluster.monitor_created"]
+    assert "canary" not in str(events) + customer.page("/audit")
 
 
 def test_the_api_examples_of_console_and_manual_run(customer, tmp_path):

@@ -38,6 +38,7 @@ from tests.e2e.canaries import (
     segments,
 )
 from tests.e2e.clusters import mark_time
+from tests.e2e.credential_steps import ask_engine
 from tests.e2e.decision_requests import try_decision
 from tests.e2e.engine import REST_CLIENT, retry_rpc
 from tests.e2e.form_requests import fill_in_marked_forms
@@ -199,6 +200,8 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         operator = stack.operator()
         view.ask_as_support(operator)
         call_webhook(variables, canaries["request text"])
+        secret = f"view/v1/secrets/{canaries['request text']}"
+        assert ask_engine(variables, token, "PUT", secret, {"value": canaries["request text"]}).ok
         fill_in_marked_forms(view, customer, cluster_id, canaries["request text"])
         work_on_task(view, customer, cluster_id, SampleShop(variables), canaries["request text"])
         try_decision(view, customer, cluster_id, canaries)

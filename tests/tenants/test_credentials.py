@@ -134,7 +134,7 @@ def test_unsupported_scopes_are_rejected(alice: Person, scopes: tuple[str, ...])
     assert raised.value.details["field"] == "scopes"
 
 
-def test_a_clusters_credential_takes_no_scopes(alice: Person, audience: Audience) -> None:
+def test_a_clusters_credential_takes_no_scopes_of_the_api(alice: Person, audience: Audience) -> None:
     with pytest.raises(InvalidRequest):
         make_credential(alice, audience_id=audience.pk, scopes=("clusters:read",))
 

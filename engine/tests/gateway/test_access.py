@@ -6,7 +6,7 @@ import json
 import logging
 
 import pytest
-from flowplane_engine.contract.requests import ACTOR_PREFIX
+from flowplane_engine.contract.requests import ACTOR_PREFIX, Scope
 from flowplane_engine.gateway import access
 from flowplane_engine.gateway.access import TokenVerifier
 from flowplane_engine.gateway.token_keys import InvalidKeyFile
@@ -204,6 +204,6 @@ def test_tokens_of_earlier_audiences_open_what_they_did(issuer):
         verifier.read_scopes(f"Bearer {issuer.token(aud=it, scope='x', sub='a')}") for it in (AUDIENCE, "b", "a/view")
     ]
 
-    assert scopes == [None, None, {"x", f"{ACTOR_PREFIX}a"}]
+    assert scopes == [{*granted, f"{ACTOR_PREFIX}a"} for granted in (Scope, Scope, ["x"])]
     with pytest.raises(RpcError, match="another engine"):
         verifier.authorize(f"Bearer {issuer.token(aud='c')}")

@@ -134,6 +134,16 @@ def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
         nodes = client.request("GET", "nodes", token=issuer.token(aud=[f"{AUDIENCE}/view"]))
         assert nodes.json() == {"items": [{"id": 0, "leads": [1]}]}
 
+        sender, worker = (issuer.token(aud=f"{AUDIENCE}/scoped", scope=it) for it in ("messages:publish", "jobs:work"))
+        assert send(client, event(2), {"authorization": f"Bearer {sender}"}) == (1, 0)
+        for method, path in (("POST", "events"), ("GET", "nodes"), ("GET", "archive"), ("GET", "exports")):
+            assert_refused(client.request(method, path, token=worker), 403, "lacks the scope")
+        assert node.request("/revocations?after=0&through=1&items=fpc_client", "POST")[0] == 400
+        assert node.request("/revocations?after=0&through=1&items=fpc_client:1", "POST")[0] == 200
+        node.kill()
+        node.start()
+        assert_refused(client.request("GET", "nodes", token=sender), 401, "was revoked")
+
 
 def test_an_engine_without_a_view_says_so(tmp_path):
     with NodeProcess(tmp_path / "data") as node, ViewClient(node.port) as client:

@@ -15,6 +15,7 @@ import pytest
 
 from embedded.http_client import wait_for
 from provisioning.backends.base import FoundCluster
+from provisioning.backends.engine.access import read_changes, send_revocations
 from provisioning.backends.engine.archive import RestorePoint
 from provisioning.backends.engine.cleanup import StoreFolder
 from provisioning.backends.engine.log_excerpt import RESTARTED
@@ -177,6 +178,19 @@ def test_only_the_clusters_own_tokens_are_accepted(harness: Harness, shared: Des
     with client(harness, shared) as engine:
         statuses = {name: engine.probe(token) for name, token in harness.issuer.bad_tokens(shared.audience).items()}
     assert statuses == dict.fromkeys(statuses, "UNAUTHENTICATED")
+
+    token, node = (
+        harness.issuer.token(shared.audience, sub="fpc_revoked"),
+        harness.backend.reach_node(shared.cluster_id, 0),
+    )
+    # More than one request holds.
+    revocations = [(f"{number:036}", 10**12 + number) for number in range(150)] + [("fpc_revoked", 2 * 10**12)]
+    with client(harness, shared) as engine:
+        assert engine.probe(token) == "OK"
+        with_retries(send_revocations, node, revocations)
+        assert (engine.probe(token), engine.list_waiting()) == ("UNAUTHENTICATED", {1, 2})
+    await_observed(harness.backend, shared, lambda observed: observed.node(0).revoked_through == 2 * 10**12)
+    assert with_retries(read_changes, node) == []
 
 
 def test_a_running_engine_accepts_both_new_and_old_keys(harness: Harness, shared: DesiredCluster) -> None:
