@@ -143,7 +143,6 @@ def test_a_change_keeps_the_patterns_and_a_deletion_the_events(user, view, monit
         ({"name": " ", "type_patterns": "*"}, "Enter a name"),
         ({"name": "More", "type_patterns": ","}, "Choose the events or the processes"),
         ({"name": "orders", "type_patterns": "*"}, "exists"),
-        ({"name": "注文", "type_patterns": "*"}, "Give the monitor an id"),
     ],
 )
 def test_a_mistake_in_the_form_is_explained(user, view, monitor, fields, sentence):

@@ -18,7 +18,7 @@ from flowplane_engine.contract.changes import (
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Json, Page
-from flowplane_engine.outbound.addresses import check_url, parse_url
+from flowplane_engine.outbound.addresses import check_url, parse_url, warn_of_host
 from flowplane_engine.outbound.signatures import make_secret
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.rows import read_rows
@@ -151,7 +151,10 @@ def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.Creat
     _refuse_repeat(request, webhook)
     with writing("webhooks"):
         alerts.add_webhook(webhook)
-    return {**_describe_webhook(request, webhook), "secret": webhook.secret}
+    created: schemas.CreatedWebhook = {**_describe_webhook(request, webhook), "secret": webhook.secret}
+    if warnings := warn_of_host(body.url, request.view.settings.networks):
+        created["warnings"] = warnings
+    return created
 
 
 @route("GET", "webhooks/{webhook_id}", since=FIRST_CHANGES)

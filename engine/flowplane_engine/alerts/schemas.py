@@ -64,6 +64,7 @@ class CreatedWebhook(Webhook):
     """A new webhook, with the secret that signs its messages."""
 
     secret: str
+    warnings: NotRequired[Annotated[list[str], about("Only from a creation: why nothing may arrive.")]]
 
 
 class Webhooks(TypedDict):

@@ -15,6 +15,7 @@ from flowplane_engine.contract.changes import (
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router, Since
 from flowplane_engine.exports import schemas
+from flowplane_engine.outbound.addresses import warn_of_host
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.support.times import to_datetime
 
@@ -85,7 +86,10 @@ def create_export(request: _Request) -> schemas.CreatedExport:
     _refuse_repeat(request, export)
     with writing("exports"):
         exports.add(export.revise(changed_by=request.actor_id))
-    return cast("schemas.CreatedExport", {**_describe(exports.exporters[export.id]), **export.reveal()})
+    created: dict[str, Any] = {**_describe(exports.exporters[export.id]), **export.reveal()}
+    if warnings := warn_of_host(created["destination"].get("origin", ""), request.view.settings.networks):
+        created["warnings"] = warnings
+    return cast("schemas.CreatedExport", created)
 
 
 @route("GET", "exports/{export_id}", since=FIRST_CHANGES)

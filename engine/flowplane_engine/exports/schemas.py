@@ -1,14 +1,14 @@
 """The responses about exports. The request for a kind of export is its subclass of `Export`."""
 
 from datetime import datetime
-from typing import TYPE_CHECKING, Any, TypedDict, get_type_hints
+from typing import TYPE_CHECKING, Annotated, Any, NotRequired, TypedDict, get_type_hints
 
 from flowplane_engine.connectors.base import export
 from flowplane_engine.connectors.registry import EXPORTS
 from flowplane_engine.contract.changes import (
     make_change,
 )
-from flowplane_engine.contract.types import Pausable
+from flowplane_engine.contract.types import Pausable, about
 
 
 def _merge(method: str) -> Any:
@@ -64,6 +64,8 @@ class Export(_Options, ExportProgress, Pausable):
 
 class CreatedExport(Export, _Secrets):
     """A new export."""
+
+    warnings: NotRequired[Annotated[list[str], about("Only from a creation: why nothing may arrive.")]]
 
 
 class Exports(TypedDict):

@@ -8,6 +8,7 @@ import msgspec
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from flowplane_engine.rpc import RpcError, RpcStatus
+from flowplane_engine.support.nesting import MAX_VARIABLE_DEPTH, TOO_DEEP, is_too_deep
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -17,8 +18,6 @@ if TYPE_CHECKING:
 # The protocol has tenants, an engine belongs to one organization. This is the id that clients know for "no tenants".
 DEFAULT_TENANT = "<default>"
 NO_VARIABLES = b"{}"
-# Documents are decoded in places where Python's stack is already deep.
-MAX_VARIABLE_DEPTH = 200
 # About 3,000 years, which still gives a valid time when added to the current one.
 MAX_DURATION_MS = 10**14
 
@@ -45,7 +44,7 @@ def read_variables(text: str) -> bytes:
     except msgspec.DecodeError as error:
         raise invalid_argument(f"The variables are not valid JSON: {_explain(error, text)}.") from None
     # This also counts brackets inside strings, so the check below decides.
-    if document.count(b"{") + document.count(b"[") > MAX_VARIABLE_DEPTH and _is_too_deep(values):
+    if document.count(b"{") + document.count(b"[") > MAX_VARIABLE_DEPTH and is_too_deep(values):
         raise _too_deep()
     return document
 
@@ -58,22 +57,8 @@ def _explain(error: msgspec.DecodeError, text: str) -> str:
     return "they end too early, or half of a character is missing" if "\\u" in text else "they end too early"
 
 
-def _is_too_deep(values: dict[str, Any]) -> bool:
-    level: list[Any] = [values]
-    for _ in range(MAX_VARIABLE_DEPTH):
-        level = [
-            child
-            for parent in level
-            for child in (parent.values() if isinstance(parent, dict) else parent)
-            if isinstance(child, (dict, list))
-        ]
-        if not level:
-            return False
-    return True
-
-
 def _too_deep() -> RpcError:
-    return invalid_argument(f"The variables are nested more than {MAX_VARIABLE_DEPTH} levels deep.")
+    return invalid_argument(TOO_DEEP)
 
 
 def check_tenant(tenant_id: str, status: RpcStatus = RpcStatus.INVALID_ARGUMENT) -> None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import unicodedata
+import zlib
 from typing import TYPE_CHECKING, Annotated, Final, Self, TypeAlias
 
 import msgspec
@@ -94,7 +95,9 @@ def _check(definition: Definition) -> None:
 
 def _derive_id(name: str) -> str:
     letters = "".join(it for it in unicodedata.normalize("NFKD", name.casefold()) if not unicodedata.combining(it))
-    return "-".join(re.findall("[a-z0-9]+", letters))[:_MAX_ID_LENGTH].rstrip("-")
+    readable = "-".join(re.findall("[a-z0-9]+", letters))[:_MAX_ID_LENGTH].rstrip("-")
+    # Not random, so that a repeated request creates no second monitor.
+    return readable or f"monitor-{zlib.crc32(unicodedata.normalize('NFC', name.strip()).encode()):08x}"
 
 
 def _clean_list(texts: Iterable[str]) -> tuple[str, ...]:

@@ -98,6 +98,19 @@ def check_url(url: str, networks: Sequence[str], *, allows_http: bool = False) -
     return target
 
 
+def warn_of_host(origin: str, networks: Sequence[str]) -> list[str]:
+    """Return a warning if the name alone shows that no request will be sent. A lookup would reveal private names."""
+    host = (urlsplit(origin).hostname or "").rstrip(".")
+    if host.rpartition(".")[2] == "localhost":
+        is_refused = not is_allowed("127.0.0.1", networks)
+    else:
+        is_refused = not networks and bool(re.fullmatch(r"[^.:]+|.+\.(local|internal|svc|home\.arpa)", host))
+    warning = (
+        "The URL's host is not public, so nothing will arrive. Change it, or ask an operator to allow its network."
+    )
+    return [warning] if is_refused else []
+
+
 def resolve_allowed(host: str, port: int, networks: Sequence[str], *, is_encrypted: bool) -> list[str]:
     """Return a host's addresses, or none if it is unknown or any of them is not allowed. This blocks.
 

@@ -18,10 +18,11 @@ from flowplane_engine.queries.interventions import record_repair
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found
 from flowplane_engine.repairs import schemas
-from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry, StoredAction
+from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry, SetVariables, StoredAction
 from flowplane_engine.repairs.dry_runs import describe_preview
 from flowplane_engine.repairs.runner import UNFINISHED
 from flowplane_engine.repairs.schemas import MAX_INSTANCES
+from flowplane_engine.support.nesting import TOO_DEEP, is_too_deep
 
 if TYPE_CHECKING:
     from flowplane_engine.repairs.previews import Previews
@@ -64,6 +65,7 @@ def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Rep
     """
     if (body.instances is None) == (body.filter is None):
         raise Refused("Give either the keys of the instances, or a filter.")
+    _check_variables(body.action)
     _check_lag(request.view.follower.state, body)
     instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
     if body.preview_id is not None:
@@ -90,6 +92,20 @@ def add_repair(request: RepairRequest, action: StoredAction, instances: list[int
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     record_repair(request, repair := request.view.repairs.add(action, instances, requested_by))
     return repair
+
+
+def _check_variables(action: AnyAction) -> None:
+    """Refuse at once, also in a dry run, what the engine would refuse for each instance."""
+    if not isinstance(action, Retry | SetVariables):
+        return
+    try:
+        values = {name: msgspec.json.decode(value) for name, value in action.variables.items()}
+    except RecursionError:
+        raise Refused(TOO_DEEP) from None
+    except (msgspec.DecodeError, UnicodeError) as error:
+        raise Refused(f"The variables hold a value that cannot be stored: {error}.") from None
+    if is_too_deep(values):
+        raise Refused(TOO_DEEP)
 
 
 def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:

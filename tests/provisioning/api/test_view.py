@@ -1,5 +1,6 @@
 """The REST routes of a cluster's view, with a real engine behind them."""
 
+import json
 import re
 
 import jsonschema
@@ -281,3 +282,21 @@ def test_an_engine_that_still_has_the_earlier_audience_is_unreachable(client, cl
     response = client.get(f"{view}/stalls")
     assert problem(response) == (503, "view_unreachable")
     assert "being revoked" in response.json()["detail"]
+
+
+def test_the_first_answer_names_what_will_not_work(api, alice, view, view_engine):
+    def post(path, **body):
+        return api(alice).post(f"{view}/{path}", body, format="json")
+
+    assert [post("monitors", name=it, event_types=["*"]).status_code for it in ("注文", "配送", "注文")] == [
+        201,
+        201,
+        409,
+    ]
+    url = f"{view_engine.webhook_url}/warned"
+    for created in (post("webhooks", url=url), post("exports", kind="events", destination={"url": url})):
+        assert "not public" in created.json()["warnings"][0]
+    for depth, status in ((199, 200), (200, 400)):
+        action = {"type": "set_variables", "variables": {"deep": json.loads("[" * depth + "]" * depth)}}
+        view_engine.wait_for_view()
+        assert post("repairs?dry_run=true", action=action, instances=["1"]).status_code == status

@@ -37,7 +37,7 @@ def test_a_definition_is_taken_as_people_type_it(scenario):
     ("members", "status", "words"),
     [
         ({"name": " "}, 400, "needs a name"),
-        ({"name": "注文"}, 400, "Give the monitor an id"),
+        ({"id": "注文"}, 400, "Give the monitor an id"),
         ({"id": "a/b"}, 400, "Give the monitor an id"),
         ({"event_types": [" "]}, 400, "needs event types"),
         ({"processes": ["p"]}, 400, "Name the variable"),
