@@ -83,3 +83,10 @@ class Permanent(ControlPlaneError):
 
     code = "stalled"
     http_status = 500
+
+
+class StaleGeneration(Conflict):
+    """The object has changed since the caller read it."""
+
+    code = "stale_generation"
+    http_status = 412

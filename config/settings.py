@@ -227,7 +227,7 @@ REST_FRAMEWORK = {
     "DEFAULT_PERMISSION_CLASSES": ["tenants.auth.IsAuthenticatedActor"],
     "DEFAULT_THROTTLE_CLASSES": ["tenants.api.throttling.ReadThrottle", "tenants.api.throttling.WriteThrottle"],
     "DEFAULT_RENDERER_CLASSES": ["rest_framework.renderers.JSONRenderer"],
-    "DEFAULT_PARSER_CLASSES": ["config.web.parsers.BoundedJSONParser"],
+    "DEFAULT_PARSER_CLASSES": ["config.web.parsers.BoundedJSONParser", "config.web.parsers.MergePatchParser"],
     "DEFAULT_SCHEMA_CLASS": "drf_spectacular.openapi.AutoSchema",
     "EXCEPTION_HANDLER": "config.web.problems.handle",
     "UNAUTHENTICATED_USER": None,
@@ -239,6 +239,8 @@ SPECTACULAR_SETTINGS = {
         "A change to the engine of a cluster whose `is_managed` is false gets 409 with the code `unmanaged`."
     ),
     "VERSION": "1",
+    # With a second media type, generators would change the signatures of their clients.
+    "PARSER_WHITELIST": ["config.web.parsers.BoundedJSONParser"],
     "SERVE_INCLUDE_SCHEMA": False,
     "SCHEMA_PATH_PREFIX": "/api/v1",
     "SERVE_PERMISSIONS": ["rest_framework.permissions.AllowAny"],

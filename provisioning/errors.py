@@ -11,13 +11,6 @@ class InvalidSpec(InvalidRequest):
     code = "invalid_spec"
 
 
-class StaleGeneration(Conflict):
-    """The desired state changed since the caller read it."""
-
-    code = "stale_generation"
-    http_status = 412
-
-
 class DeletionProtected(Conflict):
     """The cluster is protected against deletion."""
 

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import base64
 import binascii
-from collections.abc import Iterator, Mapping, Sequence
+import re
+import zlib
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Any, Generic, TypeVar
@@ -16,6 +18,8 @@ from common.errors import InvalidRequest
 
 DEFAULT_LIMIT = 50
 MAX_LIMIT = 100
+LIST_CURSOR = "^([0-9]{1,9}_[0-9]{1,10})?$"
+_INVALID_CURSOR = "This cursor is not valid. Start again without it."
 
 _Row = TypeVar("_Row", bound=Model)
 _Item = TypeVar("_Item")
@@ -84,6 +88,26 @@ def slice_of(rows: Sequence[_Row], page: Page, *, time_field: str = "created_at"
     return Slice(items, _encode(items[-1], time_field) if len(rows) > page.limit else "")
 
 
+def slice_list(items: Sequence[_Item], page: Page, identify: Callable[[_Item], object] = repr) -> Slice[_Item]:
+    """Return one page of a short list in memory. Raises `InvalidRequest`.
+
+    The cursor has the next item's position and checksum, so deleting or adding earlier items skips and repeats none.
+    """
+
+    def checksum(index: int) -> int:
+        return zlib.crc32(ascii(identify(items[index])).encode())
+
+    if not re.fullmatch(LIST_CURSOR, page.cursor):
+        raise InvalidRequest(_INVALID_CURSOR, field="cursor")
+    start = 0
+    if page.cursor:
+        position, wanted = map(int, page.cursor.split("_"))
+        matches = (index for index in range(len(items)) if checksum(index) == wanted)
+        start = min(matches, key=lambda index: abs(index - position), default=position)
+    end = start + page.limit
+    return Slice(items[start:end], f"{end}_{checksum(end)}" if end < len(items) else "")
+
+
 def _encode(row: Any, time_field: str) -> str:
     text = f"{getattr(row, time_field).isoformat()} {row.pk}"
     return base64.urlsafe_b64encode(text.encode()).decode().rstrip("=")
@@ -98,4 +122,4 @@ def _decode(cursor: str) -> tuple[datetime, UUID]:
             raise ValueError
         return moment, UUID(pk)
     except (ValueError, binascii.Error) as error:
-        raise InvalidRequest("This cursor is not valid. Start again without it.", field="cursor") from error
+        raise InvalidRequest(_INVALID_CURSOR, field="cursor") from error

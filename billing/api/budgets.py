@@ -78,6 +78,8 @@ class BudgetShape(serializers.Serializer[Any]):
 class BudgetView(StrictView):
     """The organization's budget."""
 
+    volatile = ("spent", "forecast", "forecast_low", "forecast_high", "fired_at", "has_question")
+
     @extend_schema(operation_id="get_budget", responses=BudgetShape)
     def get(self, request: Request) -> Response:
         """Get the budget, with what is spent and forecast this month. Without a budget, the status is 404."""

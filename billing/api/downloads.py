@@ -18,14 +18,18 @@ from billing.documents.spreadsheet import write_spreadsheet
 from billing.selectors.exports import export_month
 from billing.selectors.invoices import get_invoice
 from tenants.api.base import actor_in
+from tenants.api.fields import documented
 from tenants.api.queries import Flag, Query
 from tenants.api.strict import AnyMediaType, StrictView, accepts
+
+_Month = documented(serializers.CharField, type="string", pattern="^[0-9]{4}-(0[1-9]|1[0-2])$")
 
 
 class MonthQuery(Query):
     """Chooses a month."""
 
-    month = serializers.CharField(default="", help_text="Such as 2026-11. The default is the running month.")
+    # The schema omits a default that is a function. Generated clients would send the empty text, which is refused.
+    month = _Month(default=str, help_text="Such as 2026-11. The default is the running month.")
 
 
 class ExportQuery(MonthQuery):

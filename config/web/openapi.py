@@ -12,6 +12,8 @@ from rest_framework.serializers import CharField
 
 from config.web.problems import CONTENT_TYPE
 from config.web.view_paths import cluster_of
+from tenants.api.etags import is_guarded
+from tenants.auth import ORGANIZATION_HEADER
 from tenants.roles import SCOPE_DESCRIPTIONS
 
 OPERATOR_API = "/api/v1/operator/"
@@ -54,11 +56,13 @@ _IDEMPOTENCY_PARAMETER = {
 }
 
 _RETRY_AFTER = {"schema": {"type": "integer"}, "description": "Seconds to wait before the next request."}
+_ETAG = {"schema": {"type": "string"}, "description": "For `If-Match` and `If-None-Match`."}
 
 _ALWAYS = {"400": "The request is invalid.", "401": "Not signed in.", "403": "Not allowed."}
-_WITH_ID = {"404": "No object has this id."}
+_MISSING = {"404": "The object or the organization does not exist."}
 _ON_WRITES = {
     "409": "The object's current state does not allow this.",
+    "413": "The body is too large.",
     "415": "The body is not JSON.",
     "422": "The idempotency key was used for another request.",
 }
@@ -144,14 +148,15 @@ def only_our_api(endpoints: list[tuple[Any, ...]], **_: Any) -> list[tuple[Any, 
     return [endpoint for endpoint in ours if not endpoint[0].startswith(OPERATOR_API)] or ours
 
 
-def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:
+def describe_problems(result: dict[str, Any], generator: Any, **_: Any) -> dict[str, Any]:
     """Add what operations have in common: problem responses, headers, and the OAuth flow."""
     result.setdefault("components", {}).setdefault("schemas", {})["Problem"] = _PROBLEM_SCHEMA
     result["components"]["securitySchemes"]["oauth2"] = _oauth_scheme()
+    views = {path: callback.cls for path, _regex, _method, callback in generator.endpoints}
     for path, operations in result["paths"].items():
         for method, operation in operations.items():
             is_write = method in _WRITES
-            errors = _ALWAYS | (_WITH_ID if "{" in path else {}) | (_ON_WRITES if is_write else {}) | _RETRYABLE
+            errors = _ALWAYS | _MISSING | (_ON_WRITES if is_write else {}) | _RETRYABLE
             if any(parameter["name"] == "as_of" for parameter in operation.get("parameters", ())):
                 errors |= {"409": "This time cannot be restored."}
             is_of_view = cluster_of(path) is not None
@@ -161,8 +166,28 @@ def describe_problems(result: dict[str, Any], **_: Any) -> dict[str, Any]:
                 operation["responses"].setdefault(status, _response(description))
             if is_write and not is_of_view:
                 operation.setdefault("parameters", []).append(_IDEMPOTENCY_PARAMETER)
+            if not path.startswith(OPERATOR_API):
+                _add_header(operation, ORGANIZATION_HEADER, "An organization's id. A token accepts only its own.")
+            _describe_etags(operation, method, views[path])
             _complete(operation, result["components"]["schemas"])
     return result
+
+
+def _add_header(operation: dict[str, Any], name: str, description: str) -> None:
+    header = {"name": name, "in": "header", "schema": {"type": "string"}, "description": description}
+    operation.setdefault("parameters", []).append(header)
+
+
+def _describe_etags(operation: dict[str, Any], method: str, view: type) -> None:
+    responses = operation["responses"]
+    if method == "get" and "application/json" in responses["200"].get("content", ()):
+        _add_header(operation, "If-None-Match", "The last response's ETag. Returns 304 if nothing has changed.")
+        responses["200"].setdefault("headers", {})["ETag"] = _ETAG
+        responses["304"] = {"description": "Nothing has changed."}
+    if is_guarded(view, method.upper()):
+        _add_header(operation, "If-Match", "The object's ETag. Returns 412 if it has changed since.")
+    if any(it["name"] == "If-Match" for it in operation.get("parameters", ())):
+        responses["412"] = _response("The object has changed since it was read.")
 
 
 def _oauth_scheme() -> dict[str, Any]:

@@ -44,3 +44,15 @@ class BoundedJSONParser(BaseParser):
         except RecursionError as error:
             raise ParseError("The body is nested too deeply.") from error
         return value
+
+
+class MergePatchParser(BaseParser):
+    """The type that many clients give a PATCH. The body means the same as with `application/json`."""
+
+    media_type = "application/merge-patch+json"
+
+    def parse(
+        self, stream: IO[Any], media_type: str | None = None, parser_context: Mapping[str, Any] | None = None
+    ) -> Any:
+        """Delegate, because the OpenAPI document would list a subclass too."""
+        return BoundedJSONParser().parse(stream, media_type, parser_context)

@@ -15,7 +15,7 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Any
 
-from django.core.exceptions import PermissionDenied, SuspiciousOperation
+from django.core.exceptions import PermissionDenied, RequestDataTooBig, SuspiciousOperation
 from django.db import DatabaseError, DataError, InterfaceError, OperationalError
 from django.http import Http404, HttpRequest, HttpResponse, JsonResponse
 from django.template import loader
@@ -26,6 +26,7 @@ from rest_framework.views import set_rollback
 
 from common.errors import ControlPlaneError, Temporary
 from config.web.observability import is_private_var, request_id_var
+from config.web.parsers import PayloadTooLarge
 
 CONTENT_TYPE = "application/problem+json"
 TYPE_PREFIX = "urn:flowplane:problem:"
@@ -268,6 +269,7 @@ _TRANSLATIONS: tuple[
     (drf.APIException, _from_drf),
     (Http404, lambda _: NOT_FOUND),
     (PermissionDenied, lambda _: FORBIDDEN),
+    (RequestDataTooBig, lambda _: _from_drf(PayloadTooLarge())),
     (SuspiciousOperation, lambda _: BAD_REQUEST),
     ((OperationalError, InterfaceError), lambda _: DATABASE_UNAVAILABLE),
     (DataError, lambda _: UNSTORABLE),

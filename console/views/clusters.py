@@ -223,6 +223,8 @@ def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Http
             return redirect("console:cluster", cluster_id)
         renew_generation(form, row.spec_generation)
     preview, refusal = preview_change(services.request_deletion, actor=actor, cluster_id=cluster_id)
+    if preview and not preview.changes:
+        preview, refusal = None, "This cluster is being deleted."
     kept_until = datetime.fromisoformat(preview.changes["delete_after"][1]) if preview else None
     context = {"cluster": detail, "form": form, "preview": preview, "refusal": refusal, "kept_until": kept_until}
     return render(request, "console/cluster_delete.html", context, status=status_of(form))

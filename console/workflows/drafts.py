@@ -14,10 +14,9 @@ from django.shortcuts import redirect
 from django.template.loader import render_to_string
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from common.errors import ControlPlaneError, InvalidRequest, NotFound
+from common.errors import ControlPlaneError, InvalidRequest, NotFound, StaleGeneration
 from console.csp import allow_editor_styles
 from console.workflows.page import Json, ViewPage, find_item, read_key, view_page
-from provisioning.errors import StaleGeneration
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
 

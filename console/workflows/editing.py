@@ -9,10 +9,9 @@ from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
 
-from common.errors import ControlPlaneError
+from common.errors import ControlPlaneError, StaleGeneration
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage
-from provisioning.errors import StaleGeneration
 
 _LISTS = {"webhook": "alerts", "export": "exports", "source": "sources"}
 # No response has these, so their fields begin empty.

@@ -8,7 +8,6 @@ from typing import Any
 from uuid import UUID
 
 from django.urls import reverse
-from drf_spectacular.types import OpenApiTypes
 from drf_spectacular.utils import OpenApiParameter, OpenApiResponse, extend_schema, extend_schema_view
 from rest_framework import status
 from rest_framework.request import Request
@@ -22,6 +21,7 @@ from provisioning.api import schemas
 from provisioning.api.queries import DryRunQuery
 from tenants.actor import Actor
 from tenants.api.base import actor_in, read_body
+from tenants.api.etags import read_revisions
 from tenants.api.idempotency import idempotent
 from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView, accepts
@@ -30,18 +30,14 @@ IF_MATCH = OpenApiParameter(
     "If-Match",
     str,
     OpenApiParameter.HEADER,
-    pattern=r'^(\*|"[0-9]{1,9}")$',
-    description="The cluster's ETag: its spec_generation in quotes. Returns 412 if the cluster has changed since.",
+    description="The cluster's ETag, or its spec_generation in quotes. Returns 412 if the cluster has changed since.",
 )
 PREVIEW = OpenApiResponse(schemas.PreviewSchema, "The result of a dry run.")
 OPERATION = OpenApiResponse(schemas.OperationSchema, "Accepted. `Location` is the operation's URL.")
 ACCEPTED = {
     202: OPERATION,
     200: PREVIEW,
-    412: OpenApiResponse(OpenApiTypes.OBJECT, "The cluster has changed since it was read."),
 }
-
-_STRONG_ETAG = re.compile(r'"(\d{1,9})"')
 
 
 class ActorView(StrictView):
@@ -64,19 +60,23 @@ class WriteView(ActorView):
     @property
     def expected_generation(self) -> int | None:
         """The generation named by `If-Match`; None without the header, or for `*`."""
-        header = self.request.headers.get("If-Match", "*").strip()
-        if header == "*":
+        if not (revisions := read_revisions(self.request.headers.get("If-Match"))):
             return None
-        if not (match := _STRONG_ETAG.fullmatch(header)):
+        if len(revisions) > 1 or not re.fullmatch("[0-9]{1,9}", revisions[0]):
             raise InvalidRequest(
                 'If-Match must be a single ETag: the cluster’s spec_generation in quotes, such as "3".',
                 field="If-Match",
             )
-        return int(match[1])
+        return int(revisions[0])
 
     def submit_cluster_change(self, cluster_id: UUID, service: Callable[..., Any], **arguments: Any) -> Response:
         """Submit or preview a change to a cluster, with the `If-Match` precondition."""
-        return self.submit(service, cluster_id=cluster_id, expected_generation=self.expected_generation, **arguments)
+        response = self.submit(
+            service, cluster_id=cluster_id, expected_generation=self.expected_generation, **arguments
+        )
+        if not self.is_dry_run:
+            response["ETag"] = etag_of(response.data["spec_generation"])
+        return response
 
     def submit(self, service: Callable[..., Any], **arguments: Any) -> Response:
         """Call a service that returns an operation, or preview the call in a dry run."""

@@ -36,7 +36,7 @@ from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery
 from tenants.api.serializers import CredentialShape, EmptyBody, NewSecretShape
-from tenants.api.strict import accepts
+from tenants.api.strict import KEEP_POLLING, accepts
 from tenants.roles import Permission
 from tenants.services import NewSecret
 
@@ -252,7 +252,8 @@ class OperationView(ActorView):
     @extend_schema(operation_id="get_operation", summary="Read an operation", responses=schemas.OperationSchema)
     def get(self, request: Request, operation_id: UUID) -> Response:
         """Return the operation with its verdict, its steps, and what each step is waiting for."""
-        return Response(schemas.OperationSchema.build(selectors.operation(self.actor, operation_id)))
+        detail = selectors.operation(self.actor, operation_id)
+        return Response(schemas.OperationSchema.build(detail), headers=None if detail.is_settled else KEEP_POLLING)
 
 
 class RetryView(WriteView):

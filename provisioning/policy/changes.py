@@ -90,7 +90,8 @@ def change_refusal(change: Change, situation: Situation, *, release: str = "") -
     A request for the state that the cluster already has is accepted, so that tools can repeat it. For an upgrade or
     downgrade, that depends on the requested `release`.
     """
-    if refusal := _excluded(change, situation) or FormerHook.REFUSAL(change, situation):
+    refusal = _excluded(change, situation) or FormerHook.REFUSAL(change, situation)
+    if refusal and not (change is Change.DELETE and isinstance(refusal, AlreadyDeleting)):
         return refusal
     if situation.is_suspended_by_operator and change not in _DESPITE_SUSPENSION:
         return SuspendedByOperator("An operator has suspended this cluster, and only an operator can lift that.")

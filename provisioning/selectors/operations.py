@@ -117,6 +117,12 @@ class OperationDetail:
         return self.state in OPEN_STATES
 
     @property
+    def is_settled(self) -> bool:
+        """Whether a program should stop waiting: it has ended, or only waits for its undo window to close."""
+        is_waiting = any(it.kind is StepKind.UNDO_WINDOW and it.state is StepState.RUNNING for it in self.steps)
+        return not self.is_open or is_waiting
+
+    @property
     def is_confirmed(self) -> bool:
         """Whether the region confirmed the result. A force delete may have left resources behind."""
         return self.state is OperationState.SUCCEEDED and not self.error_code

@@ -9,7 +9,7 @@ from uuid import UUID
 from django.db import transaction
 from django.db.models.functions import Now
 
-from common.errors import NotFound
+from common.errors import NotFound, StaleGeneration
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import (
@@ -20,9 +20,6 @@ from provisioning.domain.enums import (
     label_of,
 )
 from provisioning.domain.situation import Situation
-from provisioning.errors import (
-    StaleGeneration,
-)
 from provisioning.models import Cluster, Operation
 from provisioning.policy import Change
 from provisioning.services.backups import request_backup

@@ -14,14 +14,17 @@ from django.db import transaction
 from provisioning.domain.enums import (
     BackupReason,
     OperationKind,
+    StepKind,
 )
 from provisioning.domain.former import FormerHook
+from provisioning.domain.situation import Deletion
 from provisioning.domain.spec import ClusterRequest
+from provisioning.errors import AlreadyDeleting
 from provisioning.models import Operation, SleepCalendar
 from provisioning.policy import Change
 from provisioning.policy.sleep import voids_confirmation
 from provisioning.services.alert_mails import set_alert_mails
-from provisioning.services.changes import apply_change, record_operation
+from provisioning.services.changes import apply_change, lock_for_change, record_operation, save_change
 from provisioning.services.cluster_settings import Schedule, validate_update
 from provisioning.services.release_changes import validate_release_change
 from provisioning.services.resizes import validate_resize
@@ -220,19 +223,26 @@ def restore_backup(
     )
 
 
+@transaction.atomic
 def request_deletion(
     *, actor: Actor, cluster_id: UUID, expected_generation: int | None = None, purge: bool = False
 ) -> Operation:
-    """Stop the engine now and remove everything when the undo window closes; `purge` skips the window.
+    """Stop the engine now and remove everything when the undo window closes; `purge` skips or ends the window.
+
+    A repeated request returns the deletion in progress.
 
     Raises:
         DeletionProtected: the protection must be turned off first.
-        AlreadyDeleting: the deletion was already requested.
+        AlreadyDeleting: a purge comes after the undo window has closed.
     """
-    validator, former_validator = validate_deletion(purge), FormerHook.VALIDATE_DELETION(purge)
-    return apply_change(
-        actor, cluster_id, expected_generation, Change.DELETE, validator, former_validator=former_validator
-    )
+    row, situation = lock_for_change(actor, cluster_id, expected_generation, Change.DELETE)
+    if situation.deletion is Deletion.FINAL or (situation.deletion is Deletion.UNDOABLE and not purge):
+        current = Operation.objects.filter(cluster=row, kind=OperationKind.DELETE).order_by("created_at").last()
+        if current is None or (purge and current.steps.filter(kind=StepKind.UNDO_WINDOW).exists()):
+            raise AlreadyDeleting("This cluster is already being removed. Its backups stay until you delete them.")
+        return current
+    validator = validate_deletion(purge) if situation.is_managed else FormerHook.VALIDATE_DELETION(purge)
+    return save_change(actor, row, validator(row))
 
 
 def undo_deletion(*, actor: Actor, cluster_id: UUID, expected_generation: int | None = None) -> Operation:

@@ -15,12 +15,12 @@ from uuid import UUID
 
 from django.conf import settings
 
-from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound
+from common.errors import Conflict, ControlPlaneError, InvalidRequest, NotFound, StaleGeneration
 from provisioning import policy, trust
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.backends.engine.view import NoResponse, ViewClient
 from provisioning.domain.enums import OperationKind
-from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, StaleGeneration, ViewUnreachable
+from provisioning.errors import NoView, OutcomeUnknown, SearchTooBroad, ViewUnreachable
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.contract import ViewRoute
 from provisioning.workflows.task_people import identify

@@ -67,6 +67,8 @@ class GroupsView(StrictView):
 class GroupView(StrictView):
     """One group."""
 
+    volatile = ("member_count",)
+
     @extend_schema(operation_id="get_group", responses=GroupShape)
     def get(self, request: Request, group_id: UUID) -> Response:
         """Get a group."""

@@ -45,13 +45,13 @@ def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) 
     def decorate(handler: Handler) -> Handler:
         @functools.wraps(handler)
         def wrapper(view: StrictView, request: Request, *args: Any, **kwargs: Any) -> HttpResponse:
+            change = functools.partial(handler, view, request, *args, **kwargs)
             key = request.headers.get(KEY_HEADER)
             if key is not None:
                 # A dry run refuses the same keys as the real request.
                 idempotency.parse_key(key)
             if key is None or view.query.get("dry_run"):
-                response: HttpResponse = handler(view, request, *args, **kwargs)
-                return response
+                return view.run_change(change)
             fingerprint = idempotency.fingerprint(str(request.method), request.get_full_path(), request.data)
             actor = actor_in(request)
             if is_personal and actor.kind is PrincipalKind.PERSON:
@@ -59,11 +59,12 @@ def idempotent(*, secret_fields: Sequence[str] = (), is_personal: bool = False) 
             reservation = idempotency.begin(actor=actor, key=key, fingerprint=fingerprint)
             if isinstance(reservation, StoredResponse):
                 return _replay(reservation)
-            response = handler(view, request, *args, **kwargs)
+            # Only now, because the first request has made a retry's If-Match stale.
+            response = view.run_change(change)
             idempotency.finish(reservation, _to_stored(response, secret_fields))
             return response
 
-        wrapper.is_idempotent = True  # type: ignore[attr-defined]  # read by the test that every write handler has it
+        vars(wrapper).update(is_idempotent=True, calls_run_change=True)
         return wrapper
 
     return decorate

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from copy import copy
 from typing import Any, TypeVar, cast
 
+from django.db import connection
+from django.http import HttpResponse, QueryDict
 from drf_spectacular.utils import OpenApiParameter, extend_schema
 from rest_framework import status
 from rest_framework.negotiation import DefaultContentNegotiation
@@ -15,8 +18,9 @@ from rest_framework.response import Response
 from rest_framework.settings import APISettings
 from rest_framework.views import APIView
 
-from common.errors import InvalidRequest, NotFound
+from common.errors import InvalidRequest, NotFound, StaleGeneration
 from tenants.actor import Actor
+from tenants.api import etags
 from tenants.api.queries import Query
 from tenants.auth import ORGANIZATION_HEADER
 from tenants.paging import Page
@@ -25,6 +29,8 @@ _Handler = TypeVar("_Handler", bound=Callable[..., Any])
 
 # Most operations take a few seconds.
 POLL_SECONDS = 1
+# A program polls for as long as the response has this header.
+KEEP_POLLING = {"Retry-After": str(POLL_SECONDS)}
 
 
 def accepts(query: type[Query], *headers: OpenApiParameter) -> Callable[[_Handler], _Handler]:
@@ -60,6 +66,8 @@ class StrictView(APIView):
 
     content_negotiation_class: Any = _ByAcceptHeader
     query: dict[str, Any]
+    # The members of `get`'s response that change by themselves, and must not make an `If-Match` fail.
+    volatile: tuple[str, ...] = ("last_used_at", "last_used_address")
 
     def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
         """Authenticate and throttle first, then refuse what the handler would ignore."""
@@ -71,15 +79,64 @@ class StrictView(APIView):
         self.query = getattr(handler, "query", Query).read(request.query_params)
         _refuse_other_organization(request)
         if request.method not in SAFE_METHODS:
-            _refuse_headers(request, getattr(handler, "headers", set()))
+            guard = {"If-Match"} if etags.is_guarded(self, str(request.method)) else set()
+            _refuse_headers(request, getattr(handler, "headers", set()) | guard)
         if request.method in (*SAFE_METHODS, "DELETE"):
             _refuse_body(request)
 
     def finalize_response(self, request: Request, response: Response, *args: Any, **kwargs: Any) -> Response:
-        """Add a polling interval to 202 responses."""
+        """Add a polling interval to 202 responses, and an ETag to what was read."""
         if response.status_code == status.HTTP_202_ACCEPTED:
             response["Retry-After"] = str(POLL_SECONDS)
-        return super().finalize_response(request, response, *args, **kwargs)
+        response = super().finalize_response(request, response, *args, **kwargs)
+        is_read = request.method in ("GET", "HEAD") and response.status_code == status.HTTP_200_OK
+        if is_read and isinstance(response, Response):
+            response.add_post_render_callback(self._tag_read)
+        return response
+
+    def compared_content(self, response: Response) -> bytes:
+        """Return what must be unchanged for a 304."""
+        return response.content
+
+    def _tag_read(self, response: Any) -> None:
+        known, revision = self.request.META.get("HTTP_IF_NONE_MATCH", ""), response.get("ETag", "").strip('"')
+        # Programs read a cluster's generation from its ETag, so only a client that revalidates gets the longer one.
+        if revision and not known:
+            return
+        if not revision and any(etags.is_guarded(self, method) for method in ("PUT", "PATCH", "DELETE")):
+            revision = etags.revision_of(response.data, self.volatile)
+        tag = f"{revision}.{etags.digest(self.compared_content(response))}".removeprefix(".")
+        response["ETag"] = f'"{tag}"'
+        if known and etags.is_known(known, tag):
+            response.status_code, response.content = status.HTTP_304_NOT_MODIFIED, b""
+            del response["Content-Type"]
+
+    def run_change(self, change: Callable[[], HttpResponse]) -> HttpResponse:
+        """Run a change if `If-Match` names what `get` returns now, and add the new ETag to its response."""
+        if not etags.is_guarded(self, str(self.request.method)):
+            return change()
+        expected = etags.read_revisions(self.request.headers.get("If-Match"))
+        if expected and self._lock_revision() not in expected:
+            raise StaleGeneration("This has changed since you read it. Read it again and repeat your change.")
+        response = change()
+        has_changed = response.status_code == status.HTTP_200_OK and not self.query.get("dry_run")
+        if has_changed and isinstance(response, Response):
+            response["ETag"] = f'"{etags.revision_of(response.data, self.volatile)}"'
+        return response
+
+    def _lock_revision(self) -> str | None:
+        """Of two requests with one ETag, the second waits for the first. The path may be workflow state."""
+        scope = f"flowplane.if_match {cast(Actor, self.request.auth).organization_id} {self.kwargs.get('cluster_id')}"
+        with connection.cursor() as cursor:
+            cursor.execute("SELECT pg_advisory_xact_lock(hashtextextended(%s, 0))", [scope])
+        reader: Any = copy(self)
+        reader.query = getattr(reader.get, "query", Query).read(QueryDict())
+        try:
+            return etags.revision_of(reader.get(self.request, **self.kwargs).data, self.volatile)
+        except NotFound:
+            if self.request.method == "PUT":
+                return None
+            raise
 
     @property
     def page(self) -> Page:

@@ -9,7 +9,7 @@ import pytest
 
 from billing.errors import LimitReached
 from billing.plans import FREE
-from common.errors import ControlPlaneError, NotFound, NotPermitted
+from common.errors import ControlPlaneError, NotFound, NotPermitted, StaleGeneration
 from provisioning import selectors, services
 from provisioning.domain.enums import OperationKind, StepKind
 from provisioning.errors import (
@@ -18,7 +18,6 @@ from provisioning.errors import (
     InvalidSpec,
     NotCancellable,
     NotRetryable,
-    StaleGeneration,
 )
 from provisioning.models import Cluster, Operation, OperationStep, Region, Size
 from tenants.errors import InvalidName, NameTaken
@@ -183,7 +182,7 @@ def test_protection_blocks_deletion_until_turned_off(alice: Person, cluster: Clu
 
 def test_only_undo_is_accepted_during_a_deletion(alice: Person, cluster: Cluster) -> None:
     services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
-    for change in (services.suspend_cluster, services.request_deletion, services.revoke_access):
+    for change in (services.suspend_cluster, services.revoke_access):
         with pytest.raises(AlreadyDeleting):
             change(actor=alice.actor, cluster_id=cluster.pk)
     services.undo_deletion(actor=alice.actor, cluster_id=cluster.pk)

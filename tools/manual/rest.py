@@ -43,7 +43,7 @@ def _describe_operation(route: str, operation: _Node) -> Iterator[str]:
     rows = [
         (f"{each['in']} {code(each['name'])}", _type_name(each["schema"]), _meaning(each))
         for each in operation.get("parameters", ())
-        if each["in"] != "path"
+        if each["in"] != "path" and each["name"] not in ("X-Organization", "If-None-Match")
     ]
     bodies = {"body": operation["requestBody"]} if "requestBody" in operation else {}
     bodies |= {f"response {status}": body for status, body in operation["responses"].items() if status < "300"}

@@ -25,7 +25,7 @@ from tenants.api.base import StrictSerializer, page_response, page_serializer, r
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import PageQuery
 from tenants.api.serializers import EmptyBody
-from tenants.api.strict import accepts
+from tenants.api.strict import KEEP_POLLING, accepts
 from tenants.auth.operators import OperatorTokenAuthentication
 from tenants.naming import MAX_REASON_LENGTH
 from tenants.roles import OperatorRole
@@ -59,7 +59,8 @@ def read_routes(
     class RowView(OperatorApiView):
         @extend_schema(operation_id=f"get_{name}", description=f"Get one {words}.", responses=schema)
         def get(self, request: Request, object_id: UUID | str) -> Response:
-            return Response(schema.build(rows.get(self.actor, object_id)))
+            body = schema.build(rows.get(self.actor, object_id))
+            return Response(body, headers=None if body.get("is_settled", True) else KEEP_POLLING)
 
     return [
         path(f"{noun}s", ListView.as_view()),

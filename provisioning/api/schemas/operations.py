@@ -88,6 +88,9 @@ class OperationSchema(ResponseSchema):
     changes = ChangesField()
     receipt = ReceiptSchema(allow_null=True)
     state = serializers.ChoiceField(choices=[item.value for item in OperationState])
+    is_settled = serializers.BooleanField(
+        help_text="Stop waiting: it has ended, or it is a deletion that only waits for its undo window to close."
+    )
     verdict = serializers.ChoiceField(choices=[item.value for item in Verdict], allow_null=True)
     percent = serializers.IntegerField(min_value=0, max_value=100)
     waits_for = serializers.CharField(allow_blank=True)

@@ -3,46 +3,67 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote
 from uuid import UUID
 
 from django.db import transaction
-from drf_spectacular.types import OpenApiTypes
+from django.http import HttpResponse
 from drf_spectacular.utils import OpenApiParameter, OpenApiResponse, PolymorphicProxySerializer, extend_schema
 from rest_framework.permissions import SAFE_METHODS
+from rest_framework.renderers import JSONRenderer
 from rest_framework.request import Request
 from rest_framework.response import Response
 
 from common.errors import InvalidRequest
 from provisioning import selectors, workflows
 from provisioning.api.base import ActorView
-from provisioning.api.view.requests import make_body, make_kinds, make_query, read_content
+from provisioning.api.view.pages import cut_page, is_whole_list
+from provisioning.api.view.requests import document_parameters, make_body, make_kinds, make_query, read_content
 from provisioning.api.view.responses import make_response
 from provisioning.errors import OutcomeUnknown
 from provisioning.workflows.changes import list_permissions
-from provisioning.workflows.contract import RESPONSES, ROUTES, Json, ViewRoute
+from provisioning.workflows.contract import RESPONSES, ROUTES, Json, ViewRoute, members_of
+from tenants.api import etags
 from tenants.api.idempotency import KEY_HEADER
-from tenants.api.strict import accepts
+from tenants.api.strict import KEEP_POLLING, accepts
+from tenants.idempotency import parse_key
 
 _IF_MATCH = OpenApiParameter(
     "If-Match", str, OpenApiParameter.HEADER, description="The setting's ETag. Returns 412 if it has changed since."
 )
+# The engine has no ETag for these. The values are the members that change by themselves.
+_PLAIN_SETTINGS = {
+    "limits": ("defaults", "shortages", "use"),
+    "connectors": ("webhooks",),
+    "processes/{process_id}/business-key": (),
+}
+# What a 202 leads to, and the states in which a program keeps polling.
+_BUSY_STATES = {"get_repair": ("running",), "get_erasure": ("erasing", "erased")}
 
 
 class LiveView(ActorView):
     """The base of the routes below a cluster's `view/`."""
 
     def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
-        """Also refuse an idempotency key. Ignoring it would make a client believe that a retry is safe."""
+        """Also refuse an idempotency key that the engine cannot keep, or a client would believe a retry to be safe."""
         super().initial(request, *args, **kwargs)
-        if request.method not in SAFE_METHODS and KEY_HEADER in request.headers:
+        known = getattr(getattr(self, str(request.method).lower(), None), "headers", ())
+        if request.method not in SAFE_METHODS and KEY_HEADER in request.headers and KEY_HEADER not in known:
             raise InvalidRequest(
                 f"This request does not support the header {KEY_HEADER}, because Flowplane stores nothing about "
                 "workflows. Nothing was changed.",
                 field=KEY_HEADER,
             )
+
+    def compared_content(self, response: Response) -> bytes:
+        """Leave out the time of a view that is current, which differs in each response."""
+        freshness = response.data.get("view", {})
+        if freshness.get("state") != "current":
+            return response.content
+        return response.content.replace(JSONRenderer().render(freshness), ascii(freshness.get("gaps")).encode())
 
     def handle_exception(self, exc: Exception) -> Response:
         """Keep the audit event of a change that may have happened."""
@@ -55,31 +76,55 @@ class LiveView(ActorView):
 def make_proxy(path: str) -> type[LiveView]:
     """Return the REST view with all methods of one of the contract's paths."""
     handlers = {route.method.lower(): _make_handler(route) for route in ROUTES.values() if route.path == path}
-    return type("Proxy", (LiveView,), {"__module__": __name__, **handlers})
+    volatile = ("view", *_PLAIN_SETTINGS.get(path, ()))
+    return type("Proxy", (LiveView,), {"__module__": __name__, "volatile": volatile, **handlers})
 
 
-def _make_handler(route: ViewRoute) -> Callable[..., Response]:
+def _make_handler(route: ViewRoute) -> Callable[..., HttpResponse]:
+    headers = [_IF_MATCH] if route.if_match_since else []
+    if request_id := members_of(route.body).get("request_id"):
+        headers.append(
+            OpenApiParameter(KEY_HEADER, str, OpenApiParameter.HEADER, description=request_id["description"])
+        )
+
     @extend_schema(**_document(route))
-    @accepts(make_query(route), *([_IF_MATCH] if route.if_match_since else []))
-    def handle(self: LiveView, request: Request, cluster_id: UUID, **part: str) -> Response:
+    @accepts(make_query(route), *headers)
+    def handle(self: LiveView, request: Request, cluster_id: UUID, **part: str) -> HttpResponse:
         cluster = selectors.cluster(self.actor, cluster_id, for_tasks=route.is_about_tasks)
         name = "".join(part.values())
         if route.method == "GET":
-            for permission in list_permissions(route):
-                self.actor.require(permission)
-            result = workflows.query(self.actor, cluster, route.fill(quote(name, safe="")), self.query)
-            return Response(result, headers=_pass_etag(result))
-        request.parser_context = {**(request.parser_context or {}), "max_body_bytes": route.max_body_bytes}
-        content = read_content(route, request) | self.query
-        result = workflows.change(
-            self.actor, cluster, route.id, name, content, if_match=request.headers.get("If-Match")
-        )
-        if self.query.get("dry_run"):
-            return Response(result)
-        location = {"Location": f"{request.path}/{result['id']}"} if route.status == HTTPStatus.ACCEPTED else {}
-        return Response(result if route.response else None, route.status, headers=location | _pass_etag(result))
+            return _read(self, route, cluster, name)
+        return self.run_change(partial(_change, self, route, cluster, name))
 
+    vars(handle).update(calls_run_change=route.path in _PLAIN_SETTINGS)
     return handle
+
+
+def _read(view: LiveView, route: ViewRoute, cluster: selectors.ClusterDetail, name: str) -> Response:
+    for permission in list_permissions(route):
+        view.actor.require(permission)
+    query, is_cut = dict(view.query), is_whole_list(route)
+    page = {it: query.pop(it) for it in ("limit", "cursor") if is_cut and it in query}
+    result = workflows.query(view.actor, cluster, route.fill(quote(name, safe="")), query)
+    polling = KEEP_POLLING if route.id in _BUSY_STATES and result["state"] in _BUSY_STATES[route.id] else {}
+    return Response(cut_page(result, **page) if is_cut else result, headers=_pass_etag(result) | polling)
+
+
+def _change(view: LiveView, route: ViewRoute, cluster: selectors.ClusterDetail, name: str) -> Response:
+    request = view.request
+    request.parser_context = {**(request.parser_context or {}), "max_body_bytes": route.max_body_bytes}
+    content = read_content(route, request) | view.query
+    if KEY_HEADER in request.headers:
+        # A key may be longer than a request_id. The body's own id has the same effect.
+        key = etags.digest(f"{view.actor.principal_id} {parse_key(request.headers[KEY_HEADER])}".encode())
+        content["request_id"] = content.get("request_id") or key
+    header = request.headers.get("If-Match")
+    if_match = ",".join(f'"{it}"' for it in etags.read_revisions(header)) or header
+    result = workflows.change(view.actor, cluster, route.id, name, content, if_match=if_match)
+    if view.query.get("dry_run"):
+        return Response(result)
+    location = {"Location": f"{request.path}/{result['id']}"} if route.status == HTTPStatus.ACCEPTED else {}
+    return Response(result if route.response else None, route.status, headers=location | _pass_etag(result))
 
 
 def _pass_etag(result: Json) -> dict[str, str]:
@@ -90,8 +135,6 @@ def _document(route: ViewRoute) -> dict[str, Any]:
     responses: dict[int, Any] = {route.status: make_response(route, route.response) if route.response else None}
     if route.dry_run_response:
         responses[200] = OpenApiResponse(make_response(route, route.dry_run_response), "The result of a dry run.")
-    if route.if_match_since:
-        responses[412] = OpenApiResponse(OpenApiTypes.OBJECT, "The setting has changed since it was read.")
     has_etag = route.response and "etag" in RESPONSES[route.response]["properties"]
     etag = OpenApiParameter(
         "ETag", str, OpenApiParameter.HEADER, description="For `If-Match`.", response=[route.status]
@@ -106,7 +149,7 @@ def _document(route: ViewRoute) -> dict[str, Any]:
         "operation_id": route.id,
         "summary": route.summary,
         "description": " ".join(filter(None, sentences)),
-        "parameters": [etag] if has_etag else [],
+        "parameters": document_parameters(route) + ([etag] if has_etag else []),
         "request": body,
         "responses": responses,
         "tags": ["view"],

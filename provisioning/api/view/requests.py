@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
 from functools import cache
 from typing import Any
 
+from drf_spectacular.utils import OpenApiParameter
 from rest_framework import serializers
 from rest_framework.request import Request
 
+from provisioning.api.view.pages import is_whole_list, make_page_fields
 from provisioning.workflows.contract import REQUESTS, Json, ViewRoute, members_of
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.queries import Flag, Query
@@ -28,7 +31,16 @@ def make_query(route: ViewRoute) -> type[Query]:
     # The view refuses a request that lacks one, after the caller's right to the cluster has been checked.
     fields = {name: _make_field(member, required=False) for name, member in members_of(route.query).items()}
     fields |= {name: Flag(it["description"]) for name, it in members_of(route.body).items() if it.get("in_query")}
-    return type(route.query or "Query", (Query,), fields)
+    return type(route.query or "Query", (Query,), fields | (make_page_fields() if is_whole_list(route) else {}))
+
+
+def document_parameters(route: ViewRoute) -> list[Any]:
+    """Return what the OpenAPI document must add, because the view checks it: required parameters, and keys in paths."""
+    members = members_of(route.query)
+    required = {name: _make_field(it) for name, it in members.items() if name in REQUESTS[route.query]["required"]}
+    keys = re.findall(r"\{(\w+_key|repair_id|delivery_id|alert_id)\}", route.path)
+    parts = [OpenApiParameter(name, str, OpenApiParameter.PATH, pattern=_KEY["pattern"]) for name in keys]
+    return [*parts, type("Required", (Query,), required)] if required else parts
 
 
 @cache

@@ -7,6 +7,7 @@ from typing import Any
 
 from rest_framework import serializers
 
+from provisioning.api.view.pages import is_whole_list
 from provisioning.workflows.contract import RESPONSES, Json, ViewRoute
 
 _PLAIN: dict[str | None, Any] = {
@@ -22,12 +23,15 @@ _PLAIN: dict[str | None, Any] = {
 
 def make_response(route: ViewRoute, name: str) -> Any:
     """Return the serializer of one of a route's responses."""
-    return _add_freshness(name) if route.needs_view else _make_object(name)
+    is_cut = is_whole_list(route)
+    return _make_answer(name, route.needs_view, is_cut) if route.needs_view or is_cut else _make_object(name)
 
 
 @cache
-def _add_freshness(name: str) -> Any:
-    return type(f"View{name}Answer", (_make_object(name),), {"view": _make_object("Freshness")()})
+def _make_answer(name: str, has_freshness: bool, is_cut: bool) -> Any:
+    fields = {"view": _make_object("Freshness")()} if has_freshness else {}
+    fields |= {"next_cursor": serializers.CharField(allow_null=True)} if is_cut else {}
+    return type(f"View{name}Answer", (_make_object(name),), fields)
 
 
 @cache

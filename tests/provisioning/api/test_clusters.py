@@ -18,6 +18,7 @@ from tests.provisioning.api.conftest import CLUSTERS, PROBLEM, cluster_body
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import reconcile_until_idle
+from tests.provisioning.rows import make_backup
 
 pytestmark = pytest.mark.django_db
 Api = Callable[[Person], APIClient]
@@ -81,7 +82,7 @@ def test_the_etag_of_a_cluster_is_its_generation(api: Api, alice: Person, cluste
     assert client.get(url)["ETag"] == '"2"'
 
 
-@pytest.mark.parametrize("given", ['W/"1"', "1", '"one"', '"1", "2"', '"99999999999"'])
+@pytest.mark.parametrize("given", ["W/1", "1", '"one"', '"1", "2"', '"99999999999"'])
 def test_malformed_etag_is_rejected(api: Api, alice: Person, cluster: Cluster, given: str) -> None:
     response = api(alice).patch(f"{CLUSTERS}/{cluster.pk}", {"name": "x"}, format="json", headers={"If-Match": given})
     assert (response.status_code, response.json()["field"]) == (400, "If-Match")
@@ -97,6 +98,33 @@ def test_deletion_can_be_undone_and_a_purge_cannot(api: Api, alice: Person, clus
     assert "undo_window" not in [step["kind"] for step in purged.json()["steps"]]
     again = client.post(f"{url}/restore")
     assert (again.status_code, again.json()["code"]) == (409, "already_deleting")
+
+
+def test_a_deletion_settles_can_be_repeated_and_a_purge_ends_its_window(api, alice, cluster):
+    client, url = api(alice), f"{CLUSTERS}/{cluster.pk}"
+    reconcile_until_idle(cluster)
+    backup = make_backup(cluster)
+    first = client.delete(url)
+    assert not first.json()["is_settled"]
+    reconcile_until_idle(cluster)
+    poll = client.get(first["Location"])
+    assert (poll.json()["state"], poll.json()["is_settled"], poll.get("Retry-After")) == ("running", True, None)
+    assert client.delete(url)["Location"] == first["Location"]
+    assert "is being deleted" in client.get(f"/clusters/{cluster.pk}/delete").text
+    preview = client.delete(f"{url}?purge=true&dry_run=true").json()
+    assert (preview["reversible"], preview["backups_deleted"]) == (False, 1)
+    purge = client.delete(f"{url}?purge=true")["Location"]
+    assert client.delete(f"{url}?purge=true")["Location"] == client.delete(url)["Location"] == purge
+    reconcile_until_idle(cluster)
+    assert client.get(purge).json()["state"] == "succeeded"
+    assert client.delete(url).status_code == 404
+    assert client.get(f"/api/v1/backups/{backup.pk}").json()["state"] == "removing"
+
+
+def test_a_purge_after_the_undo_window_does_not_claim_to_delete_the_backups(api, alice, cluster):
+    services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
+    Cluster.objects.update(delete_after=cluster.created_at)
+    assert api(alice).delete(f"{CLUSTERS}/{cluster.pk}?purge=true").json()["code"] == "already_deleting"
 
 
 def test_deletion_reports_what_it_removed(api: Api, alice: Person, cluster: Cluster, region: FakeRegion) -> None:

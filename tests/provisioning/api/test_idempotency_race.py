@@ -20,10 +20,10 @@ pytestmark = pytest.mark.usefixtures("long_connect_timeout")
 CONCURRENCY = 100
 
 
-def send_concurrently(request: Callable[[], Any]) -> list[Any]:
+def send_concurrently(request: Callable[[], Any], count: int = CONCURRENCY) -> list[Any]:
     """Send the request from many threads and return the responses. Each thread has its own database connection."""
     responses: list[Any] = []
-    barrier = threading.Barrier(CONCURRENCY)
+    barrier = threading.Barrier(count)
 
     def run() -> None:
         try:
@@ -32,12 +32,12 @@ def send_concurrently(request: Callable[[], Any]) -> list[Any]:
         finally:
             connection.close()
 
-    threads = [threading.Thread(target=run) for _ in range(CONCURRENCY)]
+    threads = [threading.Thread(target=run) for _ in range(count)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    assert len(responses) == CONCURRENCY
+    assert len(responses) == count
     return responses
 
 
@@ -63,3 +63,16 @@ def test_concurrent_requests_with_one_key_create_one_cluster(committed: Person) 
     assert sum("Idempotent-Replay" not in response for response in responses) == 1
     assert Cluster.objects.filter(organization=committed.organization).count() == 1
     assert IdempotencyRecord.objects.filter(organization=committed.organization).count() == 1
+
+
+def test_of_concurrent_changes_with_one_etag_only_one_succeeds(committed: Person) -> None:
+    signed_in, url = Client(), "/api/v1/organizations/current"
+    signed_in.force_login(committed.user)
+    headers = {"If-Match": signed_in.get(url)["ETag"]}
+
+    def send() -> Any:
+        client = Client()
+        client.cookies["sessionid"] = signed_in.cookies["sessionid"].value
+        return client.patch(url, {"name": unique("Elm")}, content_type="application/json", headers=headers)
+
+    assert sorted(response.status_code for response in send_concurrently(send, 6)) == [200] + [412] * 5
