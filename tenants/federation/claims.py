@@ -1,0 +1,55 @@
+"""What a provider says about a user, under OpenID Connect's names."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from django.core.exceptions import ValidationError
+from django.core.validators import validate_email
+
+Claims = dict[str, Any]
+
+MAX_ADDRESS_LENGTH = 254
+CLOCK_SKEW_SECONDS = 120
+# Microsoft Entra ID never sends the first one. The second is its optional claim with the same meaning.
+_VERIFICATION_CLAIMS = ("email_verified", "xms_edov")
+
+
+def address_in(claims: Claims) -> str:
+    """Return the address in lower case, or "" unless there is a valid one."""
+    address = str(claims.get("email"))
+    try:
+        validate_email(address)
+    except ValidationError:
+        return ""
+    # Lowering a letter such as the Kelvin sign would yield another person's address.
+    return address.lower() if address.rpartition("@")[0].isascii() and len(address) <= MAX_ADDRESS_LENGTH else ""
+
+
+def is_address_verified(claims: Claims) -> bool | None:
+    """Return what the provider says of the address, if anything. Some send the text "true" or "false"."""
+    answers = [str(claims[name]).lower() for name in _VERIFICATION_CLAIMS if claims.get(name) is not None]
+    return all(answer in ("true", "1") for answer in answers) if answers else None
+
+
+def values_of(claims: Claims, name: str) -> set[str]:
+    """Return the values of a claim that may be a list, as texts."""
+    value = claims.get(name)
+    values = value if isinstance(value, list) else [value]
+    return {str(it).lower() if isinstance(it, bool) else str(it) for it in values if it is not None}
+
+
+def claims_refusal(claims: Claims, required: Mapping[str, str]) -> str:
+    """Return which required claim is missing, as a message, or ""."""
+    for name, value in required.items():
+        if value not in values_of(claims, name):
+            return f"Your account at the provider lacks the required value of “{name}”. Ask its administrators."
+    return ""
+
+
+def with_details(claims: Claims, details: Claims) -> Claims:
+    """Add the UserInfo response to an ID token's claims. One address's verification says nothing about another."""
+    if details.get("email") not in (None, claims.get("email")):
+        claims = {name: value for name, value in claims.items() if name not in _VERIFICATION_CLAIMS}
+    return claims | details
