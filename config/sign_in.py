@@ -22,6 +22,8 @@ class OidcSettings:
 
     Attributes:
         trusted_domains: addresses here count as verified if the provider does not say whether they are.
+        trusts_unverified: they also do if the provider says that they are not.
+        required_claims: the names and values that every sign-in must have.
         is_only: only operators may sign in without the provider.
     """
 
@@ -31,6 +33,8 @@ class OidcSettings:
     name: str
     ca_file: str
     trusted_domains: tuple[str, ...]
+    trusts_unverified: bool
+    required_claims: tuple[tuple[str, str], ...]
     is_only: bool
 
 
@@ -64,8 +68,12 @@ def _read_oidc(env: Environment) -> OidcSettings | None:
     client = env.all_or_none("OIDC_ISSUER", "OIDC_CLIENT_ID", "OIDC_CLIENT_SECRET")
     name, ca_file, is_only = env.text("OIDC_NAME", ""), env.text("OIDC_CA_FILE", ""), env.flag("OIDC_ONLY", "off")
     trusted_domains = _read_domains("OIDC_TRUSTED_DOMAINS", env.text("OIDC_TRUSTED_DOMAINS", ""))
+    trusts_unverified, claims = env.flag("OIDC_TRUST_UNVERIFIED", "off"), env.text("OIDC_REQUIRED_CLAIMS", "")
+    if trusts_unverified and not trusted_domains:
+        raise ImproperlyConfigured("FLOWPLANE_OIDC_TRUST_UNVERIFIED needs FLOWPLANE_OIDC_TRUSTED_DOMAINS.")
     if client is None:
         options = {"NAME": name, "CA_FILE": ca_file, "ONLY": is_only, "TRUSTED_DOMAINS": trusted_domains}
+        options["REQUIRED_CLAIMS"] = claims
         if given := [f"FLOWPLANE_OIDC_{option}" for option, value in options.items() if value]:
             raise ImproperlyConfigured(f"FLOWPLANE_OIDC_ISSUER must be set too, because {given[0]} is.")
         return None
@@ -87,8 +95,23 @@ def _read_oidc(env: Environment) -> OidcSettings | None:
         name=name.strip() or "your company account",
         ca_file=ca_file,
         trusted_domains=trusted_domains,
+        trusts_unverified=trusts_unverified,
+        required_claims=_read_claims(claims),
         is_only=is_only,
     )
+
+
+def _read_claims(text: str) -> tuple[tuple[str, str], ...]:
+    claims: dict[str, str] = {}
+    for entry in filter(str.strip, text.split(";")):
+        name, _, value = map(str.strip, entry.partition("="))
+        if not (name and value) or name in claims:
+            raise ImproperlyConfigured(
+                f"FLOWPLANE_OIDC_REQUIRED_CLAIMS contains “{entry}”, but must be like hd=example.com;groups=staff, "
+                "with each name once."
+            )
+        claims[name] = value
+    return tuple(claims.items())
 
 
 def _read_sign_up(env: Environment, *, has_domains: bool) -> str:

@@ -90,6 +90,10 @@ signIn:
     secretKeys: {clientSecret: client-secret, ca: ca.crt}
     # Addresses at these domains count as verified if the provider sends no email_verified, like Microsoft Entra ID.
     trustedDomains: []
+    # Whether they also do if it sends false, like Okta.
+    trustUnverified: false
+    # Claims that every sign-in must have, such as hd=example.com for Google.
+    requiredClaims: []
     # Whether only operators may sign in with a password or passkey.
     only: false
 

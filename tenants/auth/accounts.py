@@ -24,12 +24,11 @@ from django.urls import reverse
 
 from tenants import selectors
 from tenants.auth import actor_for, actor_of, second_factor, sign_up
+from tenants.federation.claims import MAX_ADDRESS_LENGTH
 from tenants.models import MailKind, User
 from tenants.services import queue_mail, record_account_change
 
 log = logging.getLogger(__name__)
-
-MAX_ADDRESS_LENGTH = 254
 
 
 class AccountAdapter(DefaultAccountAdapter):

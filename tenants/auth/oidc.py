@@ -123,7 +123,10 @@ def _verified_address(login: SocialLogin) -> str:
         )
     (address,) = login.email_addresses
     if not address.verified:
-        log.warning("company sign-in failed: no email_verified. If that is usual, set FLOWPLANE_OIDC_TRUSTED_DOMAINS")
+        log.warning(
+            "company sign-in failed: no email_verified. If that is usual, set FLOWPLANE_OIDC_TRUSTED_DOMAINS, and if "
+            "the provider sends false, FLOWPLANE_OIDC_TRUST_UNVERIFIED too"
+        )
         raise NotPermitted(
             f"Your company's sign-in provider does not confirm that {address.email} is yours. Verify it there. If you "
             "cannot, tell an operator."

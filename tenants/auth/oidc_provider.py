@@ -10,22 +10,18 @@ from typing import Any
 
 import requests
 from allauth.account.models import EmailAddress
+from allauth.core.exceptions import ImmediateHttpResponse
 from allauth.socialaccount.providers.oauth2.client import OAuth2Error
 from allauth.socialaccount.providers.openid_connect.provider import OpenIDConnectProvider
 from allauth.socialaccount.providers.openid_connect.views import OpenIDConnectOAuth2Adapter
 from django.conf import settings
-from django.core.exceptions import ValidationError
-from django.core.validators import validate_email
 from django.http import HttpRequest
 from django.urls import reverse
 
-from tenants.auth.accounts import MAX_ADDRESS_LENGTH
+from tenants.auth.accounts import refusal_page
 from tenants.auth.sign_up import is_in_domains
+from tenants.federation.claims import Claims, address_in, claims_refusal, is_address_verified, with_details
 
-Claims = dict[str, Any]
-
-# Microsoft Entra ID never sends the first one. The second is its optional claim with the same meaning.
-_VERIFICATION_CLAIMS = ("email_verified", "xms_edov")
 DISCOVERY_CACHE_SECONDS = 300
 DISCOVERY_RETRY_SECONDS = 5
 
@@ -86,12 +82,14 @@ class CompanyClient(OpenIDConnectOAuth2Adapter):
         claims = self._decode_id_token(app, kwargs["response"].get("id_token", ""))
         if not claims.get("sub"):
             raise OAuth2Error("The ID token has no subject.")
-        if not _is_verified(claims) and "userinfo_endpoint" in self.openid_config:
+        required = dict(settings.SIGN_IN.oidc.required_claims)  # type: ignore[union-attr]
+        if (not _is_verified(claims) or claims_refusal(claims, required)) and "userinfo_endpoint" in self.openid_config:
             details = self._fetch_user_info(token.token)
             if not isinstance(details, dict) or details.get("sub") != claims["sub"]:
                 raise OAuth2Error("The UserInfo response is about another subject than the ID token.")
-            # One address's verification says nothing about another address.
-            claims = claims | details if details.get("email") in (None, claims.get("email")) else details
+            claims = with_details(claims, details)
+        if refusal := claims_refusal(claims, required):
+            raise ImmediateHttpResponse(refusal_page(request, "You cannot sign in", refusal))
         return self.get_provider().sociallogin_from_response(request, claims)  # type: ignore[no-untyped-call]
 
     def _decode_id_token(self, app: Any, id_token: str) -> Claims:
@@ -124,23 +122,13 @@ class CompanyProvider(OpenIDConnectProvider):
 
     def extract_email_addresses(self, data: Claims) -> list[EmailAddress]:
         """Return the address, if there is a valid one."""
-        address = _address_in(data)
+        address = address_in(data)
         return [EmailAddress(email=address, verified=_is_verified(data), primary=True)] if address else []
 
 
-def _address_in(claims: Claims) -> str:
-    address = str(claims.get("email"))
-    try:
-        validate_email(address)
-    except ValidationError:
-        return ""
-    # Lowering a letter such as the Kelvin sign would yield another person's address.
-    return address.lower() if address.rpartition("@")[0].isascii() and len(address) <= MAX_ADDRESS_LENGTH else ""
-
-
 def _is_verified(claims: Claims) -> bool:
-    """Return whether the provider vouches for the address. Some send the claim as the text "true" or "false"."""
-    address = _address_in(claims)
-    if answers := [str(claims[name]).lower() for name in _VERIFICATION_CLAIMS if claims.get(name) is not None]:
-        return bool(address) and all(answer in ("true", "1") for answer in answers)
-    return is_in_domains(address, settings.SIGN_IN.oidc.trusted_domains)  # type: ignore[union-attr]
+    """Return whether the provider vouches for the address, or the operator for the provider."""
+    oidc, address, answer = settings.SIGN_IN.oidc, address_in(claims), is_address_verified(claims)
+    assert oidc is not None
+    may_override = answer is None or oidc.trusts_unverified
+    return bool(address and (answer or (may_override and is_in_domains(address, oidc.trusted_domains))))

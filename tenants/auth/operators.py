@@ -13,7 +13,7 @@ from rest_framework.request import Request
 from common.errors import NotPermitted
 from tenants.actor import Actor, PrincipalKind
 from tenants.auth import actor_for
-from tenants.auth.accounts import MAX_ADDRESS_LENGTH
+from tenants.federation.claims import MAX_ADDRESS_LENGTH
 from tenants.models import User
 from tenants.roles import OperatorRole
 from tenants.scoping import as_system
@@ -34,6 +34,7 @@ _WRITERS: dict[str, tuple[OperatorRole, ...]] = {
     "provisioning_cluster_reconcile": (OperatorRole.SUPPORT, OperatorRole.FLEET),
     "provisioning_operation_": (OperatorRole.SUPPORT, OperatorRole.FLEET),
     "tenants_": (OperatorRole.SUPPORT,),
+    "tenants_domain_": (),
     "tenants_operatortoken_": (OperatorRole.VIEWER,),
     "tenants_organization_hand_over": (),
 }

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import subprocess
-import sys
 from unittest import mock
 from urllib.parse import parse_qs, urlsplit
 from uuid import uuid4
@@ -36,6 +33,7 @@ from tests.sign_in.visitor import (
     signed_in_as,
     text_of,
 )
+from tests.sign_in.web_process import running_web
 from tests.tenants.accounts import actions_of, code_of
 from tests.tenants.transactions import committed
 from tools.scratch import free_port
@@ -166,6 +164,20 @@ def test_only_a_verified_address_links(round_trip, use_provider, claims, trusted
     page = round_trip(claims_of(address := new_user().email, **claims))
     assert signed_in_as(page.client) == (address if is_linked else None)
     assert ("does not confirm" in page.text) is not is_linked
+
+
+def test_the_operator_can_override_an_unverified_address_at_trusted_domains(round_trip, use_provider):
+    use_provider(OIDC_TRUSTED_DOMAINS="corp.example", OIDC_TRUST_UNVERIFIED="on")
+    assert signed_in_as(round_trip(claims_of(address := new_address(), email_verified=False)).client) == address
+    assert "does not confirm" in round_trip(claims_of(new_address("other.example"), email_verified=False)).text
+
+
+def test_required_claims_apply_to_every_sign_in(round_trip, use_provider):
+    use_provider(OIDC_REQUIRED_CLAIMS="hd = corp.example; groups=staff;")
+    claims = claims_of(address := new_address(), groups=["all", "staff"])
+    assert signed_in_as(round_trip(claims | {"hd": "corp.example"}).client) == address
+    page = round_trip(claims)
+    assert (signed_in_as(page.client), "required value of “hd”" in page.text) == (None, True)
 
 
 @pytest.mark.parametrize("address", [None, "", "ada", ["ada@corp.example"], "\N{KELVIN SIGN}im@corp.example"])
@@ -333,16 +345,8 @@ def test_without_a_provider_there_is_no_button_and_no_page(configure):
 @pytest.fixture
 def web_url(provider):
     """Run a real web process that admits only invited users, and only through the provider."""
-    variables = provider.variables | {"PUBLIC_URL": provider.web_url, "SIGN_UP": "invitation", "OIDC_ONLY": "on"}
-    env = os.environ | {f"FLOWPLANE_{name}": value for name, value in variables.items()}
-    server = [sys.executable, "-m", "hypercorn", "--config", "python:config.hypercorn", "config.asgi:application"]
-    bind = f"127.0.0.1:{urlsplit(provider.web_url).port}"
-    with subprocess.Popen([*server, "--bind", bind], env=env, stderr=subprocess.PIPE) as process:
-        try:
-            assert any(b"Running on" in line for line in process.stderr)
-            yield provider.web_url
-        finally:
-            process.terminate()
+    with running_web(provider.web_url, **provider.variables, SIGN_UP="invitation", OIDC_ONLY="on") as url:
+        yield url
 
 
 @pytest.mark.browser

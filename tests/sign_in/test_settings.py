@@ -34,6 +34,8 @@ def test_domains_are_normalized(configure, settings):
         (CLIENT | {"OIDC_ISSUER": "http://id.example"}, "OIDC_ISSUER .* must start with https"),
         (CLIENT | {"OIDC_CA_FILE": "/nonexistent"}, "OIDC_CA_FILE must name"),
         (CLIENT | {"OIDC_CA_FILE": __file__}, "OIDC_CA_FILE must name"),
+        (CLIENT | {"OIDC_REQUIRED_CLAIMS": "hd"}, "OIDC_REQUIRED_CLAIMS contains"),
+        (CLIENT | {"OIDC_TRUST_UNVERIFIED": "on"}, "OIDC_TRUST_UNVERIFIED needs"),
         (CLIENT | {"OIDC_TRUSTED_DOMAINS": "*"}, "OIDC_TRUSTED_DOMAINS contains"),
         *(
             ({"SIGN_UP_DOMAINS": text}, "SIGN_UP_DOMAINS contains")

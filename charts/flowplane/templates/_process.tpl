@@ -153,6 +153,12 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   {{- with .oidc.trustedDomains }}
   - {name: FLOWPLANE_OIDC_TRUSTED_DOMAINS, value: {{ join "," . | quote }}}
   {{- end }}
+  {{- if .oidc.trustUnverified }}
+  - {name: FLOWPLANE_OIDC_TRUST_UNVERIFIED, value: "on"}
+  {{- end }}
+  {{- with .oidc.requiredClaims }}
+  - {name: FLOWPLANE_OIDC_REQUIRED_CLAIMS, value: {{ join ";" . | quote }}}
+  {{- end }}
   {{- if .oidc.withCa }}
   - {name: FLOWPLANE_OIDC_CA_FILE, value: /etc/flowplane/oidc-ca.crt}
   {{- end }}

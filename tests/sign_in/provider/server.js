@@ -27,7 +27,7 @@ function serve(server, issuer, configuration) {
   const provider = new Provider(issuer, {
     clients: [options.client],
     jwks: { keys: [key] },
-    claims: { email: ["email", "email_verified", "xms_edov"], openid: ["sub", "name"] },
+    claims: { email: ["email", "email_verified", "xms_edov"], openid: ["sub", "name", "groups", "hd"] },
     pkce: { required: () => true },
     // The built-in pages load fonts from the internet.
     features: { devInteractions: { enabled: false } },
