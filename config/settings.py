@@ -117,6 +117,7 @@ MIDDLEWARE = [
     "django.middleware.clickjacking.XFrameOptionsMiddleware",
     "allauth.account.middleware.AccountMiddleware",
     "tenants.auth.activity.SessionActivityMiddleware",
+    "config.web.confinement.ConfinementMiddleware",
     "tenants.auth.second_factor.SecondFactorMiddleware",
     "console.csp.ContentSecurityPolicyMiddleware",
     "config.web.problems.ProblemMiddleware",
@@ -155,7 +156,10 @@ WHITENOISE_AUTOREFRESH = False
 # --- Users -----------------------------------------------------------------------------------------------------------
 SIGN_IN = read_sign_in_settings(env)
 AUTH_USER_MODEL = "tenants.User"
-AUTHENTICATION_BACKENDS = ["allauth.account.auth_backends.AuthenticationBackend"]
+AUTHENTICATION_BACKENDS = [
+    "allauth.account.auth_backends.AuthenticationBackend",
+    "tenants.auth.provider_sign_in.ConfinedBackend",
+]
 AUTH_PASSWORD_VALIDATORS = [
     {"NAME": "django.contrib.auth.password_validation.UserAttributeSimilarityValidator"},
     {"NAME": "django.contrib.auth.password_validation.MinimumLengthValidator", "OPTIONS": {"min_length": 10}},

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from console.views import sign_in
+from console.views import provider_sign_in, sign_in
 
 urlpatterns = [
     path("", include("allauth.account.urls")),
@@ -13,5 +13,9 @@ urlpatterns = [
     # allauth's pages for connecting and disconnecting providers are left out: the installation has one.
     path("oidc/login/", sign_in.oidc_login, name="oidc_login"),
     path("oidc/callback/", sign_in.oidc_callback, name="oidc_callback"),
+    path("sso/", provider_sign_in.discover, name="sso_discover"),
+    path("sso/<uuid:organization_id>/login/", provider_sign_in.login, name="sso_login"),
+    path("sso/<uuid:organization_id>/callback/", provider_sign_in.callback, name="sso_callback"),
+    path("sso/<uuid:organization_id>/metadata/", provider_sign_in.metadata, name="sso_metadata"),
     path("sessions/", include("allauth.usersessions.urls")),
 ]

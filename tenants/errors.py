@@ -93,6 +93,24 @@ class ProviderRequired(RequirementUnmet):
     code = "identity_provider_required"
 
 
+class SessionConfined(NotPermitted):
+    """A session from an organization's identity provider opens neither the account nor other organizations."""
+
+    code = "session_confined"
+
+
+class SignInRefused(NotPermitted):
+    """An identity provider's answer is not valid, or its user may not enter the organization."""
+
+    code = "sign_in_refused"
+
+
+class DomainUnverified(Conflict):
+    """The domain's TXT record was not found."""
+
+    code = "domain_unverified"
+
+
 class NameTaken(Conflict):
     """Another active object of the same kind has this name."""
 

@@ -274,6 +274,7 @@ _NOTICES = {
     "email_deleted": "an e-mail address of your account was removed",
     "identity_linked": "company sign-in was linked to your account",
     "identity_unlinked": "an operator unlinked company sign-in from your account",
+    "provider_linked": "an organization’s identity provider can now sign you in to that organization",
     "operator_token_created": "an operator token was created",
     "password_changed": "your password was changed",
     "password_reset": "your password was reset",

@@ -24,6 +24,7 @@ TABS = {
         "tenants.Organization",
         "tenants.User",
         "tenants.Invitation",
+        "tenants.Domain",
         "tenants.Credential",
         "tenants.Closure",
         "billing.LimitException",

@@ -167,6 +167,13 @@ _MONEY = (
 _ACCESS = (
     NavPage("Members", "members", Permission.MEMBERS_READ, also=("member", "ownership", "invitation_")),
     NavPage("Groups", "groups", Permission.MEMBERS_READ, also=("group",)),
+    NavPage(
+        "Company sign-in",
+        "company_sign_in",
+        Permission.ORGANIZATION_UPDATE,
+        also=("company_",),
+        keywords="sso saml oidc domain domains",
+    ),
     NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
 )
 _ACTIVITY = (

@@ -84,6 +84,7 @@ def organization_page(view: ActorView[_P]) -> PlainView[_P]:
                 raise
         return _call_as(view, request, switched, *args, **kwargs)
 
+    wrapper.is_organization_page = True  # type: ignore[attr-defined]  # read by `config.web.confinement`
     return wrapper
 
 

@@ -2,6 +2,6 @@
 
 from __future__ import annotations
 
-from tenants.admin import operator_tokens, people, records
+from tenants.admin import domains, operator_tokens, people, records
 
-__all__ = ["operator_tokens", "people", "records"]
+__all__ = ["domains", "operator_tokens", "people", "records"]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from tenants.api import groups, support_access, views
+from tenants.api import groups, identity_provider, support_access, views
 from tenants.api.views import PlanLookup, PlanOf
 from tenants.services.ownership_limit import CountFree
 
@@ -21,6 +21,7 @@ def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
         path("organizations/current/support-access", support_access.SupportAccessView.as_view()),
         path("members", views.MembersView.as_view()),
         path("members/<uuid:member_id>", views.MemberView.as_view()),
+        *identity_provider.urlpatterns,
         path("groups", groups.GroupsView.as_view()),
         path("groups/<uuid:group_id>", groups.GroupView.as_view()),
         path("groups/<uuid:group_id>/members/<uuid:member_id>", groups.GroupMemberView.as_view()),

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 from typing import TypedDict
 
-from django.conf import settings
 from django.http import HttpRequest
 from rest_framework.request import Request
 
 from tenants.errors import ProviderRequired, RequirementUnmet, SignInNeeded
 from tenants.models import Membership
 from tenants.roles import Role
+from tenants.services.identity_providers import are_providers_allowed as are_providers_allowed
+from tenants.services.identity_providers import blank_provider
 
 PROVIDER_SESSION_KEY = "identity_provider"
 
@@ -26,11 +27,6 @@ def provider_session(request: HttpRequest | Request) -> ProviderSession | None:
     """Return what the session is confined to, or None if it is the account's own."""
     confined: ProviderSession | None = getattr(request, "session", {}).get(PROVIDER_SESSION_KEY)
     return confined
-
-
-def are_providers_allowed() -> bool:
-    """Return False if the operator has made the installation's provider the only way in."""
-    return not (settings.SIGN_IN.oidc and settings.SIGN_IN.oidc.is_only)
 
 
 def visible_memberships(request: HttpRequest | Request, memberships: list[Membership]) -> list[Membership]:
@@ -53,7 +49,7 @@ def unmet_requirement(request: HttpRequest | Request, membership: Membership) ->
     if organization.requires_provider and membership.role != Role.OWNER and are_providers_allowed():
         return ProviderRequired(
             f"“{organization.name}” requires its members to use company sign-in.",
-            url=f"{settings.PUBLIC_URL}/accounts/sso/{organization.pk}/login/",
+            url=blank_provider(organization.pk).start_url,
             action="Use company sign-in",
         )
     return None

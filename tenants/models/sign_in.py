@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import uuid
 
+from django.conf import settings
 from django.contrib.postgres.fields import ArrayField
 from django.db import models
 from django.db.models.functions import Now
@@ -62,6 +63,35 @@ class IdentityProvider(OwnedByOrganization):
 
     def __str__(self) -> str:
         return self.name
+
+    @property
+    def is_required(self) -> bool:
+        """Whether every member except the owner must use it."""
+        return self.organization.requires_provider
+
+    @property
+    def sign_in_url(self) -> str:
+        """The provider's page for browsers."""
+        return str(self.endpoints.get("authorization", ""))
+
+    @property
+    def start_url(self) -> str:
+        """Where members begin to sign in."""
+        return self._own_url("login")
+
+    @property
+    def callback_url(self) -> str:
+        """Where the provider sends its answer."""
+        return self._own_url("callback")
+
+    @property
+    def entity_id(self) -> str:
+        """Flowplane's name at a SAML provider."""
+        return self._own_url("metadata")
+
+    def _own_url(self, page: str) -> str:
+        # Each organization has its own, so that an answer for one is never valid for another.
+        return f"{settings.PUBLIC_URL}/accounts/sso/{self.organization_id}/{page}/"
 
 
 class FormerMember(OwnedByOrganization):

@@ -49,7 +49,7 @@ def invite_member(
     new_role = grantable_role(actor, role)
     organization = lock_organization(actor.organization)
     _require_new_address(organization, address)
-    _require_seat(organization, member_limit, pending=_pending(organization.pk).count())
+    require_seat(organization, member_limit, pending=pending_invitations(organization.pk).count())
     expires_at = database_now() + INVITATION_LIFETIME
     invitation = Invitation(
         id=uuid4(),
@@ -133,7 +133,7 @@ def accept_invitation(*, actor: Actor, token: str, member_limit: MemberLimit) ->
             raise BeingClosed.of("account")
         if organization.suspension_reason:
             raise InvitationUnusable("This organization is suspended. Try again when an operator has lifted that.")
-        _require_seat(organization, member_limit, pending=0)
+        require_seat(organization, member_limit, pending=0)
         _join(invitation, actor)
     return organization
 
@@ -201,7 +201,8 @@ def _require_new_address(organization: Organization, address: str) -> None:
         )
 
 
-def _require_seat(organization: Organization, member_limit: MemberLimit, *, pending: int) -> None:
+def require_seat(organization: Organization, member_limit: MemberLimit, *, pending: int) -> None:
+    """Raise `EntitlementExceeded` unless the locked organization has room for a member beside `pending` others."""
     limit = member_limit(organization.pk)
     used = Membership.objects.for_organization(organization.pk).count() + pending
     if used >= limit:
@@ -213,7 +214,8 @@ def _require_seat(organization: Organization, member_limit: MemberLimit, *, pend
         )
 
 
-def _pending(organization_id: UUID) -> OrganizationQuerySet[Invitation]:
+def pending_invitations(organization_id: UUID) -> OrganizationQuerySet[Invitation]:
+    """Return the invitations that can still be accepted."""
     return Invitation.objects.for_organization(organization_id).filter(
         accepted_at=None, revoked_at=None, expires_at__gt=Now()
     )

@@ -10,6 +10,7 @@ from tests.architecture.routes import Route
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import cluster_body
+from tests.sign_in.saml_provider import SETTINGS
 from tests.views import DRAFT_BODY, ORDER_MODEL_BODY
 
 _FILE = {"file_name": "a.txt", "content_base64": "YQ=="}
@@ -20,6 +21,9 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("patch", "/api/v1/organizations/current"): {"name": "Elm"},
     ("put", "/api/v1/organizations/current/support-access"): {"hours": 1},
     ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
+    ("post", "/api/v1/domains"): {"name": "more.example"},
+    ("post", "/api/v1/organizations/current/identity-provider"): SETTINGS | {"protocol": "saml"},
+    ("patch", "/api/v1/organizations/current/identity-provider"): {"name": "Renamed"},
     ("post", "/api/v1/groups"): {"name": "more"},
     ("patch", "/api/v1/groups/<uuid:group_id>"): {"name": "renamed"},
     ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},

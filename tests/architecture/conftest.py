@@ -26,6 +26,7 @@ from tests.factories import Person, make_credential, make_invitation, unique
 from tests.provisioning.conftest import cluster_request, region
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup, make_maintenance
+from tests.sign_in.saml_provider import make_domain, make_provider
 from tools.scratch import free_port
 
 __all__ = ["region"]
@@ -79,7 +80,9 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     make_question(owner)
     group = groups.create_group(actor=owner.actor, name=unique("sales"))
     groups.add_to_group(actor=owner.actor, group_id=group.pk, membership_id=developer.membership.pk)
+    make_provider(owner)
     ids = {
+        "domain_id": str(make_domain(owner.organization, "other.example").pk),
         "group_id": str(group.pk),
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),

@@ -18,7 +18,7 @@ from provisioning.domain.enums import OperationState
 from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.policy import format_instant
 from provisioning.services.closing.requests import close
-from tenants.models import AuditEvent
+from tenants.models import AuditEvent, IdentityProvider
 from tenants.services.support_access import grant_access
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
@@ -28,6 +28,7 @@ from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person, unique
 from tests.provisioning.rows import make_healthy, offer_downgrade, offer_other_region, put_on_former_engine
+from tests.sign_in.saml_provider import SETTINGS
 from tests.views import ORDER_MODEL, ViewEngine, view_engine
 
 __all__ = ["view_engine"]
@@ -56,6 +57,8 @@ WITHOUT_EVENT = {
 THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 # Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
+# These need a DNS server: see tests/sign_in/test_provider_settings.py.
+VERIFYING = ("/api/v1/domains/<uuid:domain_id>/verify", "/domains/<uuid:domain_id>/verify")
 # These need Stripe: see tests/billing/payments/test_console.py.
 PAYING = ("/payment/card", "/payment/pay", "/api/v1/billing/pay")
 
@@ -120,6 +123,8 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/change": {"priority": 70},
     "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/documents": {"file": SimpleUploadedFile("a.txt", b"a")},
     "/clusters/<uuid:cluster_id>/view/start/documents": {"file": SimpleUploadedFile("a.txt", b"a")},
+    "/company-sign-in": {"name": "more.example"},
+    "/identity-provider": SETTINGS | {"groups_claim": "teams"},
     "/groups": {"name": "more"},
     "/groups/<uuid:group_id>": {"name": "renamed"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
@@ -133,7 +138,7 @@ FORMS: dict[str, dict[str, Any]] = {
 
 def write_routes(prefix: str) -> list[tuple[str, Route]]:
     """Return the method and route of every request that may write."""
-    exempt = (*WITHOUT_EVENT, *ACCEPTING, *PAYING)
+    exempt = (*WITHOUT_EVENT, *ACCEPTING, *VERIFYING, *PAYING)
     routes = [route for route in all_routes(prefix) if route.pattern not in (*exempt, MANUAL_ROUTE)]
     # The route that needs a finished erasure is first, because the view rests for long after an earlier erasure.
     return [
@@ -203,6 +208,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
         ids |= {"member_id": str(acorns.owner.membership.pk)}
     elif action == "disarm":
         Budget.objects.update(armed_at=acorns.cluster.created_at)
+    elif method == "post" and route.pattern.endswith("current/identity-provider"):
+        IdentityProvider.objects.all().delete()
     elif action == "retry":
         Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
     elif action in ("upgrade", "apply"):

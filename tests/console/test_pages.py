@@ -18,6 +18,7 @@ from tests.conftest import WebClient
 from tests.console.pages import Browser, page
 from tests.factories import Person, make_credential, make_membership, make_organization, make_person, make_user
 from tests.provisioning.rows import make_backup
+from tests.sign_in.saml_provider import make_domain
 
 CLUSTER_PAGES = (
     "cluster",
@@ -128,6 +129,7 @@ def test_another_organizations_objects_return_404(
         "draft_id": "dr_1",
         "wait_key": 1,
         "verb": "complete",
+        "domain_id": make_domain(alice.organization).pk,
         "group_id": groups.create_group(actor=alice.actor, name="sales").pk,
         "name": "no-such-page",
     }

@@ -33,6 +33,7 @@ from tests.provisioning.conftest import cluster_request, put_on_plan, region
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import create_healthy, reconcile_until_idle
 from tests.provisioning.rows import make_backup, make_fleet_upgrade
+from tests.sign_in.saml_provider import make_domain
 
 __all__ = ["region"]
 
@@ -57,6 +58,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
     access.create_credential(actor=alice.actor, cluster_id=cluster.pk, name="worker")
     make_invitation(alice.organization)
+    make_domain(alice.organization)
     tenancy.ensure_signing_key()
     Subscription.objects.create(organization=alice.organization, plan=Plan.objects.get(slug="team"))
     PriceBook.objects.create(plan_id="team", currency="EUR")

@@ -11,6 +11,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
 from ipaddress import ip_address
 from pathlib import Path
+from uuid import UUID
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
@@ -22,6 +23,7 @@ from engine.tests.npm_tools import BIN, provide_npm_packages
 from tools.scratch import free_port
 
 SOURCE = Path(__file__).with_name("provider")
+ORGANIZATION_ID = UUID(int=1)
 CLIENT_SECRET = "s3cret+with/odd=characters%41&"
 
 
@@ -52,13 +54,14 @@ def running_provider(folder: Path) -> Iterator[IdentityProvider]:
         ca_file=folder / "ca.pem",
         web_url=f"http://localhost:{free_port()}",
     )
-    tls = _self_signed_certificate()
+    tls = self_signed_certificate()
     provider.ca_file.write_text(tls["cert"])
     client = {
         "client_id": "flowplane",
         "client_secret": CLIENT_SECRET,
         "redirect_uris": [f"{url}/accounts/oidc/callback/" for url in (settings.PUBLIC_URL, provider.web_url)],
     }
+    client["redirect_uris"].append(f"{settings.PUBLIC_URL}/accounts/sso/{ORGANIZATION_ID}/callback/")
     options = json.dumps({"issuer": provider.issuer, "tlsIssuer": provider.tls_issuer, "tls": tls, "client": client})
     with subprocess.Popen([BIN / "node", script, options], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         try:
@@ -68,7 +71,7 @@ def running_provider(folder: Path) -> Iterator[IdentityProvider]:
             process.kill()
 
 
-def _self_signed_certificate() -> dict[str, str]:
+def self_signed_certificate() -> dict[str, str]:
     key, now = ec.generate_private_key(ec.SECP256R1()), datetime.now(UTC)
     name = x509.Name.from_rfc4514_string("CN=Corp ID")
     builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - timedelta(1), now + timedelta(1))

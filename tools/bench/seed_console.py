@@ -43,6 +43,7 @@ from tenants.actor import Actor, PrincipalKind  # noqa: E402
 from tenants.db_time import database_now  # noqa: E402
 from tenants.models import Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
+from tenants.services.domains import add_domain  # noqa: E402
 from tenants.services.groups import create_group  # noqa: E402
 from tools.bench.api_inside.inputs import make_callers  # noqa: E402
 from tools.bench.seed_organization import fill  # noqa: E402
@@ -101,6 +102,7 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
     values: dict[str, object] = {
         "cluster_id": backup.cluster_id,
         "invoice_id": _add_billing(actor),
+        "domain_id": add_domain(actor=actor, name="corp.example").pk,
         "group_id": create_group(actor=actor, name="Sales").pk,
         "backup_id": backup.pk,
         "operation_id": Operation.objects.get(cluster_id=backup.cluster_id).pk,
