@@ -273,6 +273,8 @@ class Cluster(OwnedByOrganization):
 
     observed_generation = models.PositiveIntegerField(default=0)
     conditions = models.JSONField(default=list)
+    # What webhooks were told last.
+    is_announced_unhealthy = models.BooleanField(default=False, db_default=False, editable=False)
     was_healthy = models.BooleanField(default=False)
     endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="address (gRPC)")
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")

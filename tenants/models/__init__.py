@@ -2,6 +2,7 @@
 
 from tenants.models.closures import Closure, ClosureState
 from tenants.models.credentials import Audience, Credential, CredentialSecret, SigningKey
+from tenants.models.logins import Login
 from tenants.models.mails import MailKind, OutgoingMail
 from tenants.models.organizations import (
     GroupMember,
@@ -13,7 +14,9 @@ from tenants.models.organizations import (
 )
 from tenants.models.records import AuditEvent, CacheEntry, IdempotencyRecord
 from tenants.models.sign_in import Domain, FormerMember, IdentityProvider
+from tenants.models.trust_rules import TrustRule
 from tenants.models.users import OperatorToken, User, UserManager, all_operator_roles
+from tenants.models.webhooks import Webhook, WebhookDelivery
 
 __all__ = [
     "Audience",
@@ -29,6 +32,7 @@ __all__ = [
     "IdempotencyRecord",
     "IdentityProvider",
     "Invitation",
+    "Login",
     "MailKind",
     "MemberGroup",
     "Membership",
@@ -37,7 +41,10 @@ __all__ = [
     "OutgoingMail",
     "OwnedByOrganization",
     "SigningKey",
+    "TrustRule",
     "User",
     "UserManager",
+    "Webhook",
+    "WebhookDelivery",
     "all_operator_roles",
 ]

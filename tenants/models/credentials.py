@@ -75,7 +75,7 @@ class Credential(OwnedByOrganization):
 
 
 class CredentialSecret(OwnedByOrganization):
-    """A credential's secret, stored as a keyed HMAC. At most two are active."""
+    """A credential's secret, stored as a keyed HMAC. At most two are active. A `TrustRule` has one without digest."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     credential = models.ForeignKey(Credential, on_delete=models.CASCADE, related_name="secrets")

@@ -37,10 +37,16 @@ class OwnedTable:
         return rows
 
 
+_LOGIN_DIGESTS = ("family_digest", "refresh_digest", "subject_digest")
+
 # Deleted in this order, so a table precedes those through which it finds its owner.
 ORGANIZATION_TABLES = (
     OwnedTable("tenants.OutgoingMail", "", "invitation__organization"),
     OwnedTable("tenants.IdempotencyRecord", ""),
+    OwnedTable("tenants.Login", "logins", hidden=_LOGIN_DIGESTS),
+    OwnedTable("tenants.TrustRule", "trust rules"),
+    OwnedTable("tenants.WebhookDelivery", "webhook deliveries"),
+    OwnedTable("tenants.Webhook", "webhooks", hidden=("url_sealed", "secret_sealed", "previous_secret_sealed")),
     OwnedTable("tenants.Invitation", "invitations", hidden=("token_digest",)),
     OwnedTable("tenants.GroupMember", "group members"),
     OwnedTable("tenants.MemberGroup", "groups"),
@@ -105,6 +111,7 @@ ORGANIZATION_TABLES = (
 )
 
 ACCOUNT_TABLES = (
+    OwnedTable("tenants.Login", "logins", "membership__user", hidden=_LOGIN_DIGESTS),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions", "membership__user"),
     OwnedTable("tenants.GroupMember", "group members", "membership__user"),
     OwnedTable("tenants.Membership", "memberships", "user", hidden=("subject_digest",)),
