@@ -17,7 +17,7 @@ from joserfc.jwk import RSAKey
 
 from tenants.db_time import database_now
 from tenants.models import SigningKey
-from tenants.tokens.secret_values import seal, unseal
+from tenants.tokens.secret_values import reseal_all, seal, unseal
 
 ALGORITHM = "RS256"
 KEY_BITS = 2048
@@ -47,6 +47,7 @@ def rotate_signing_key(*, revoke_old: bool = False) -> SigningKey:
     """
     ensure_signing_key()
     _serialize_key_changes()
+    reseal_all()
     key = _create_signing_key(database_now() + (timedelta() if revoke_old else ACTIVATION_DELAY))
     others = SigningKey.objects.exclude(pk=key.pk)
     if revoke_old:

@@ -7,10 +7,12 @@ import hmac
 import re
 import secrets
 import string
+from contextlib import suppress
 from datetime import datetime
 from uuid import UUID
 
-from cryptography.fernet import Fernet, MultiFernet
+from cryptography.fernet import Fernet, InvalidToken, MultiFernet
+from django.apps import apps
 from django.conf import settings
 
 _ALPHABET = string.ascii_letters + string.digits
@@ -62,6 +64,17 @@ def seal(text: str) -> bytes:
 def unseal(sealed: bytes | memoryview) -> str:
     """Decrypt what `seal` returned, with any master key."""
     return _cipher().decrypt(bytes(sealed)).decode()
+
+
+def reseal_all() -> None:
+    """Encrypt every column named `*_sealed` with the first master key. Needs the system role."""
+    for model in apps.get_models():
+        for name in (field.name for field in model._meta.fields if field.name.endswith("_sealed")):
+            for key, sealed in model._base_manager.values_list("pk", name):
+                # One whose master key is gone must not block the others.
+                with suppress(InvalidToken):
+                    renewed = _cipher().rotate(bytes(sealed or b""))
+                    model._base_manager.filter(pk=key, **{name: sealed}).update(**{name: renewed})
 
 
 def _cipher() -> MultiFernet:

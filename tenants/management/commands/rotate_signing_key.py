@@ -13,7 +13,10 @@ from tenants.actor import SYSTEM
 class Command(BaseCommand):
     """Must run as `flowplane_system`."""
 
-    help = "Create a new token signing key. Old keys stay valid until their last token has expired."
+    help = (
+        "Create a new token signing key. Old keys stay valid until their last token has expired. "
+        "Also encrypt all stored secrets again, with the first master key."
+    )
 
     def add_arguments(self, parser: CommandParser) -> None:
         """Add the option for compromised keys."""
