@@ -110,6 +110,8 @@ LABELS: dict[str, Label] = {
     Permission.MODELS_WRITE: Label("Deploy and delete models"),
     Permission.TASKS_WORK: Label("Work on tasks"),
     Permission.TASKS_MANAGE: Label("Manage all tasks"),
+    Permission.WEBHOOKS_READ: Label("View the organization’s webhooks"),
+    Permission.WEBHOOKS_WRITE: Label("Manage the organization’s webhooks"),
     Permission.AUDIT_READ: Label("View the audit trail"),
     Permission.BILLING_READ: Label("View usage, invoices and budgets"),
     Permission.BILLING_WRITE: Label("Manage the budget, billing details and payments"),

@@ -27,6 +27,8 @@ class Permission(StrEnum):
     VARIABLES_READ = "variables:read"
     TASKS_WORK = "tasks:work"
     TASKS_MANAGE = "tasks:manage"
+    WEBHOOKS_READ = "webhooks:read"
+    WEBHOOKS_WRITE = "webhooks:write"
     AUDIT_READ = "audit:read"
     BILLING_READ = "billing:read"
     BILLING_WRITE = "billing:write"
@@ -87,6 +89,8 @@ _ADMIN = (
         Permission.MEMBERS_WRITE,
         Permission.CLUSTERS_DELETE,
         Permission.API_CREDENTIALS_WRITE,
+        Permission.WEBHOOKS_READ,
+        Permission.WEBHOOKS_WRITE,
         Permission.AUDIT_READ,
     }
 )
@@ -122,6 +126,8 @@ SCOPE_DESCRIPTIONS: dict[Permission, str] = {
     Permission.MODELS_WRITE: "With workflows:write, deploy and delete processes, decisions and forms.",
     Permission.TASKS_WORK: "Use the task lists. A credential has no tasks of its own, so it needs tasks:manage too.",
     Permission.TASKS_MANAGE: "With tasks:work, read, assign and complete all user tasks, with their forms' data.",
+    Permission.WEBHOOKS_READ: "List the organization's webhooks and their deliveries.",
+    Permission.WEBHOOKS_WRITE: "Manage the organization's webhooks, for the events whose data the token may read.",
     Permission.AUDIT_READ: "Read the audit trail.",
     Permission.BILLING_READ: "Read usage, invoices and budgets.",
     Permission.BILLING_WRITE: "With billing:read, change the budget and the billing details, redeem coupons, and pay.",
@@ -155,7 +161,9 @@ VIEW_SCOPES = frozenset(
     }
 )
 # A suspended organization's members can still read, pay, and grant or revoke support access.
-KEPT_WHILE_SUSPENDED = _VIEWER | _BILLING | {Permission.AUDIT_READ, Permission.ORGANIZATION_UPDATE}
+KEPT_WHILE_SUSPENDED = (
+    _VIEWER | _BILLING | {Permission.AUDIT_READ, Permission.WEBHOOKS_READ, Permission.ORGANIZATION_UPDATE}
+)
 # Its engines are stopped and will not start again, so a closing organization has no workflows to show.
 KEPT_WHILE_CLOSING = KEPT_WHILE_SUSPENDED - {Permission.WORKFLOWS_READ}
 SUPPORT_ACCESS = frozenset({Permission.ORGANIZATION_READ, Permission.CLUSTERS_READ, Permission.WORKFLOWS_READ})

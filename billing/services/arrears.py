@@ -12,10 +12,12 @@ from billing.models import Receivable
 from billing.providers import has_provider
 from billing.selectors.balances import query_unpaid
 from billing.services.payment_mails import queue_payment_mails
+from billing.services.webhook_events import announce_invoices
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
 from tenants.models import MailKind, Organization
+from tenants.services.webhooks.outbox import Event
 
 BATCH = 200
 
@@ -35,6 +37,7 @@ def warn_of_arrears(*, now: datetime) -> int:
             changes = {"invoice": (None, invoice.number), "restricted_from": (None, restricted_from)}
             audit.record(SYSTEM, action="arrears.warned", target=invoice, changes=changes)
             queue_payment_mails(MailKind.INVOICE_OVERDUE, invoice)
+        announce_invoices(Event.INVOICE_OVERDUE, overdue)
     return len(overdue)
 
 

@@ -12,9 +12,11 @@ from django.db import connection, transaction
 from billing.enums import InvoiceKind
 from billing.errors import NumbersHeld
 from billing.models import Invoice, NumberSeries, PriceBook, UnannouncedInvoice
+from billing.services.webhook_events import announce_invoices
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
+from tenants.services.webhooks.outbox import Event
 
 _LOCK = "hashtext('flowplane.invoices')"
 _PREFIXES = {InvoiceKind.INVOICE: "INV", InvoiceKind.CREDIT_NOTE: "CN"}
@@ -59,6 +61,7 @@ def issue_drafts(*, kind: InvoiceKind, drafts: Sequence[Invoice], now: datetime)
     # `bulk_update` would build a CASE with a branch for each row and field, which takes several times as long.
     Invoice.objects.bulk_create(drafts, update_conflicts=True, unique_fields=["id"], update_fields=_SET_WHEN_ISSUED)
     UnannouncedInvoice.objects.bulk_create(UnannouncedInvoice(invoice=draft) for draft in drafts)
+    announce_invoices(Event.INVOICE_ISSUED, drafts)
 
 
 @lock_invoices()

@@ -19,6 +19,7 @@ from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services import orphans, store_usage
 from provisioning.services.validation import next_backup_number
+from provisioning.services.webhook_events import announce_backup
 from tenants import audit
 from tenants.actor import Actor
 
@@ -42,18 +43,22 @@ def request_backup(row: Cluster, reason: BackupReason, number: int | None = None
 
 def complete_pending(row: Cluster) -> None:
     """Mark the pending backup as completed, and mark scheduled backups beyond the retention count for removal."""
-    pending = Backup.objects.filter(cluster=row, state=BackupState.PENDING)
-    pending.update(state=BackupState.COMPLETED, finished_at=Now())
+    for backup in Backup.objects.filter(cluster=row, state=BackupState.PENDING):
+        backup.state = BackupState.COMPLETED
+        if Backup.objects.filter(pk=backup.pk, state=BackupState.PENDING).update(state=backup.state, finished_at=Now()):
+            announce_backup(row, backup)
     store_usage.request_measurement(row.pk, has_archive=bool(row.archive_days))
     surplus = surplus_backups(row, kept=row.backups_kept)
     Backup.objects.filter(pk__in=surplus).update(state=BackupState.REMOVING)
 
 
-def fail_pending(row: Cluster, message: str) -> None:
+def fail_pending(row: Cluster, message: str, *, is_cancelled: bool = False) -> None:
     """Mark the pending backup as failed, and schedule the removal of its partial data from the store."""
     for backup in Backup.objects.filter(cluster=row, state=BackupState.PENDING):
         backup.state, backup.finished_at, backup.error_message = BackupState.FAILED, Now(), message
         backup.save(update_fields=["state", "finished_at", "error_message"])
+        if not is_cancelled:
+            announce_backup(row, backup)
         # A former engine may have completed the backup, and only the owner may delete a former engine's data.
         if is_managed(backup.release_id):
             orphans.record_failed_backup(row, backup.number)

@@ -31,6 +31,7 @@ from provisioning.services.undo import (
     soft_delete_cluster,
     validate_rollback,
 )
+from provisioning.services.webhook_events import announce_operation
 from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
@@ -98,6 +99,7 @@ def force_operation(*, actor: Actor, operation_id: UUID) -> Operation:
     operation.finished_at = Now()
     operation.error_code, operation.error_message = "forced", message
     operation.save()
+    announce_operation(row, operation)
     audit.record(actor, action="cluster.deletion_forced", target=row)
     operation.refresh_from_db()
     return operation

@@ -13,6 +13,7 @@ from provisioning.conditions import from_json, to_json
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind, OperationState, StepKind, StepState
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups
+from provisioning.services.webhook_events import announce_operation
 from provisioning.sql import insert
 from tenants.actor import Actor
 
@@ -35,6 +36,7 @@ def open_operation(
     )
     if completion:
         operation.save(force_insert=True)
+        announce_operation(row, operation)
     else:
         insert(operation)
     if steps:
@@ -59,7 +61,7 @@ def supersede_operations(row: Cluster, *, error_code: str, message: str) -> None
         operation.save()
         operation.steps.filter(state=StepState.RUNNING).update(finished_at=Now())
         operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
-    backups.fail_pending(row, message)
+    backups.fail_pending(row, message, is_cancelled=True)
 
 
 def make_due(row: Cluster) -> None:

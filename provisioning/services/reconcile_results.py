@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from contextlib import nullcontext
 from dataclasses import asdict, dataclass, field
 from datetime import datetime, timedelta
 from typing import Any
@@ -32,6 +33,7 @@ from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills, resizes
 from provisioning.services.operations import open_operation
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, rolled_back_fields
+from provisioning.services.webhook_events import announce_health, announce_operation
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM
@@ -139,8 +141,20 @@ def _write_observed(inputs: read.ReconcileInput, result: ReconcileResult) -> Non
     changed = {name: value for name, value in _observed_fields(inputs, result).items() if value != getattr(row, name)}
     changed |= result.extra_fields
     due = result.due_in_seconds
-    if not Cluster.objects.release_lease(row, due_in_seconds=due, is_deleted=result.finishes_deletion, **changed):
-        raise Fenced("Another reconciliation took over.")
+    is_unhealthy = changed.get("is_announced_unhealthy")
+    with nullcontext() if is_unhealthy is None else transaction.atomic():
+        if not Cluster.objects.release_lease(row, due_in_seconds=due, is_deleted=result.finishes_deletion, **changed):
+            raise Fenced("Another reconciliation took over.")
+        if is_unhealthy is not None:
+            announce_health(row, is_unhealthy=is_unhealthy)
+
+
+def _is_unhealthy(inputs: read.ReconcileInput, result: ReconcileResult, *, is_available: bool) -> bool:
+    """Return whether the cluster has stopped serving with no change to explain that, and has not served since."""
+    row = inputs.row
+    is_changing = inputs.situation.operation not in (None, OperationKind.BACK_UP) and not result.is_stall
+    should_serve = row.was_healthy and row.lifecycle == Lifecycle.RUNNING and not is_changing
+    return not is_available and (should_serve or row.is_announced_unhealthy)
 
 
 def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> dict[str, Any]:
@@ -157,11 +171,13 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         message=result.error_message or result.waits_for,
     )
     conditions = with_transitions(derived, previous, now=inputs.now.isoformat())
+    is_available = is_true(conditions, ConditionType.AVAILABLE)
     # Some clients may reach an engine that Flowplane cannot, so its data counts from then on too.
-    has_served = is_true(conditions, ConditionType.AVAILABLE) or bool(observed and observed.client_failure)
+    has_served = is_available or bool(observed and observed.client_failure)
     fields: dict[str, Any] = {
         "conditions": to_json(conditions),
         "was_healthy": row.was_healthy or has_served,
+        "is_announced_unhealthy": _is_unhealthy(inputs, result, is_available=is_available),
         "is_recovering": row.is_recovering and not has_served,
         "is_lost": row.is_lost and (observed is None or row.region.unreachable_since is not None),
         "failures": row.failures + 1 if result.error_code else 0,
@@ -278,6 +294,7 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
     elif current == len(steps) and _is_converged(result) and not inputs.awaits_upgrade_backup:
         operation.state, operation.finished_at = OperationState.SUCCEEDED, inputs.now
     operation.save()
+    announce_operation(inputs.row, operation)
     if result.is_rolled_back and operation.kind != OperationKind.RESIZE:
         _roll_back(operation, operation.kind, rolled_back_fields(operation))
     if result.reverts_size or (result.is_rolled_back and _takes_size_back(operation, inputs, result)):

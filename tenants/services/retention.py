@@ -11,7 +11,7 @@ from django.db import transaction
 from django.db.models import Exists, OuterRef, QuerySet
 from django.db.models.functions import Coalesce, Now
 
-from tenants.models import CacheEntry, Invitation, OutgoingMail
+from tenants.models import CacheEntry, Invitation, Login, OutgoingMail, WebhookDelivery
 
 # Long enough for operators to investigate missing mail, and for old links to explain why they no longer work.
 KEEP_FOR = timedelta(days=30)
@@ -29,6 +29,8 @@ def delete_expired() -> int:
         invitations.filter(ended_at__lt=cutoff),
         Session.objects.filter(expire_date__lt=Now()),
         UserSession.objects.filter(~Exists(Session.objects.filter(pk=OuterRef("session_key")))),
+        Login.objects.filter(expires_at__lt=Now()),
+        WebhookDelivery.objects.filter(created_at__lt=cutoff),
         CacheEntry.objects.filter(expires__lt=Now()),
     )
     return sum(_delete_batch(rows) for rows in expired)

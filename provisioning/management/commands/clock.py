@@ -49,11 +49,13 @@ from tenants import idempotency, mail
 from tenants import services as tenancy
 from tenants.db_time import database_now
 from tenants.services import retention
+from tenants.services.webhooks import delivery as webhooks
 
 logger = logging.getLogger(__name__)
 
 TICK_SECONDS = 1.0
 MAIL_EVERY_SECONDS = 5.0
+WEBHOOKS_EVERY_SECONDS = 2.0
 MOVES_EVERY_SECONDS = 5.0
 REVOCATIONS_EVERY_SECONDS = 3.0
 KEYS_EVERY_SECONDS = 10.0
@@ -137,6 +139,8 @@ class Command(BaseCommand):
             (STATUS_COPY_EVERY_SECONDS, BackgroundTask(static_copy.StatusCopier())),
             (REVENUE_EVERY_SECONDS, BackgroundTask(revenue.keep_revenue)),
             (CLEANUP_EVERY_SECONDS, BackgroundTask(closing.advance_due, is_due=closing.has_due)),
+            (WEBHOOKS_EVERY_SECONDS, BackgroundTask(webhooks.deliver_due, is_due=webhooks.has_due)),
+            (RETENTION_EVERY_SECONDS, webhooks.trim_logs),
             (RETENTION_EVERY_SECONDS, collection.delete_old_events),
             (RETENTION_EVERY_SECONDS, retention.delete_expired),
             (IDEMPOTENCY_EVERY_SECONDS, idempotency.delete_expired),

@@ -1,0 +1,1 @@
+"""An organization's webhooks: what they subscribe to, their outbox, and its delivery."""

@@ -1,0 +1,164 @@
+"""Delivers the outbox: each webhook's messages in order and at least once. Needs the system role.
+
+Each request waits in a thread of its own, without a database connection.
+"""
+
+from __future__ import annotations
+
+import base64
+import hmac
+import json
+import threading
+import time
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime, timedelta
+from http import HTTPStatus
+from queue import Empty, SimpleQueue
+from typing import Any
+
+from cryptography.fernet import InvalidToken
+from django.db import transaction
+from django.db.models import Case, Count, OuterRef, Q, QuerySet, Subquery, When
+from django.db.models.functions import Now
+
+from tenants import outbound, tokens
+from tenants.models import Webhook, WebhookDelivery
+from tenants.services.webhooks.outbox import TEST_EVENT
+
+TIMEOUT_SECONDS = 15
+# This many requests at once to receivers that were slow last time, and as many to the others.
+MAX_REQUESTS = 32
+SLOW_SECONDS = 2.0
+LEASE = timedelta(minutes=1)
+FIRST_DELAY = timedelta(seconds=5)
+MAX_DELAY = timedelta(minutes=15)
+RETRY_FOR = timedelta(days=1)
+MAX_REFUSALS = 5
+MAX_DELIVERIES = 1000
+_TEMPORARY = {HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS, *range(500, 600)}
+
+
+@dataclass(slots=True, eq=False)
+class _Attempt:
+    webhook: Webhook
+    delivery: WebhookDelivery
+    started_at: datetime
+    error: str = "Flowplane could not send the message."
+    is_refused: bool = False
+    is_slow: bool = False
+
+
+def has_due() -> bool:
+    """Return whether any message should be sent now. One query."""
+    return _due_webhooks().exists()
+
+
+def deliver_due() -> None:
+    """Send messages until none is due. Safe to run concurrently."""
+    running: list[_Attempt] = []
+    finished: SimpleQueue[_Attempt] = SimpleQueue()
+    while True:
+        for is_slow in (False, True):
+            room = MAX_REQUESTS - sum(it.webhook.is_slow == is_slow for it in running)
+            for attempt in _claim(room, is_slow=is_slow):
+                running.append(attempt)
+                threading.Thread(target=_send, args=(attempt, finished), name="webhook", daemon=True).start()
+        if not running:
+            return
+        with suppress(Empty):
+            for _ in range(max(1, finished.qsize())):
+                running.remove(attempt := finished.get(timeout=1))
+                _record(attempt)
+
+
+def trim_logs() -> None:
+    """Keep each webhook's newest deliveries."""
+    counts = WebhookDelivery.objects.values("webhook").annotate(count=Count("*")).filter(count__gt=MAX_DELIVERIES)
+    for webhook_id in counts.values_list("webhook", flat=True):
+        rows = WebhookDelivery.objects.filter(webhook=webhook_id)
+        # Finished ones go first.
+        ordered = rows.order_by(Case(When(due_at=None, then=1), default=0), "-created_at")
+        rows.filter(pk__in=ordered.values("pk")[MAX_DELIVERIES:]).delete()
+
+
+def _pending() -> QuerySet[WebhookDelivery]:
+    tests_first = Case(When(event=TEST_EVENT, then=0), default=1)
+    return WebhookDelivery.objects.filter(due_at__isnull=False).order_by(tests_first, "created_at", "pk")
+
+
+def _due_webhooks() -> QuerySet[Any]:
+    first = _pending().filter(webhook=OuterRef("pk")).values("due_at")[:1]
+    rows = Webhook.objects.filter(is_paused=False, pk__in=_pending().values("webhook")).alias(due_at=Subquery(first))
+    return rows.filter(_has_passed("lease_expires_at"), _has_passed("due_at"))
+
+
+def _has_passed(column: str) -> Q:
+    """A time beyond the longest delay was written before the database's clock went back."""
+    return Q(**{f"{column}__lte": Now()}) | Q(**{f"{column}__gt": Now() + 2 * MAX_DELAY})
+
+
+@transaction.atomic
+def _claim(room: int, *, is_slow: bool) -> list[_Attempt]:
+    rows = _due_webhooks().filter(is_slow=is_slow).annotate(now=Now()).order_by("lease_expires_at")
+    webhooks = list(rows.select_for_update(skip_locked=True, no_key=True)[:room])
+    attempts = [_Attempt(it, first, it.now) for it in webhooks if (first := _pending().filter(webhook=it).first())]
+    if attempts:
+        claimed = Webhook.objects.filter(pk__in=[it.webhook.pk for it in attempts])
+        claimed.update(lease_expires_at=attempts[0].started_at + LEASE)
+    return attempts
+
+
+def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
+    started, webhook, delivery = time.monotonic(), attempt.webhook, attempt.delivery
+    try:
+        sender = {"organization": {"id": webhook.organization_id}, "webhook": {"id": webhook.pk, "name": webhook.name}}
+        timestamp = f"{delivery.created_at:%Y-%m-%dT%H:%M:%SZ}"
+        message = {"type": delivery.event, "timestamp": timestamp, "data": sender | delivery.data}
+        body, url = json.dumps(message, default=str).encode(), tokens.unseal(webhook.url_sealed)
+        status = outbound.send(
+            "POST", url, headers=_sign(attempt, body), body=body, seconds=TIMEOUT_SECONDS, max_bytes=0
+        ).status
+        attempt.error = "" if status in range(200, 300) else f"The receiver responded with status {status}."
+        attempt.is_refused = bool(attempt.error) and status not in _TEMPORARY
+    except outbound.OutboundFailed as error:
+        attempt.error = error.message
+    except InvalidToken:
+        attempt.error = "No master key opens this webhook. Ask an operator, or create the webhook again."
+    finally:
+        attempt.is_slow = time.monotonic() - started > SLOW_SECONDS
+        finished.put(attempt)
+
+
+def _sign(attempt: _Attempt, body: bytes) -> dict[str, str]:
+    """Return the headers that Standard Webhooks defines."""
+    webhook, message_id, seconds = attempt.webhook, str(attempt.delivery.pk), int(time.time())
+    overlaps = webhook.previous_secret_expires_at and webhook.previous_secret_expires_at > attempt.started_at
+    sealed = (webhook.secret_sealed, webhook.previous_secret_sealed if overlaps else None)
+    keys = [base64.b64decode(tokens.unseal(it).removeprefix("whsec_")) for it in sealed if it]
+    digests = [hmac.digest(key, f"{message_id}.{seconds}.".encode() + body, "sha256") for key in keys]
+    return {
+        "content-type": "application/json",
+        "webhook-id": message_id,
+        "webhook-timestamp": str(seconds),
+        "webhook-signature": " ".join(f"v1,{base64.b64encode(it).decode()}" for it in digests),
+    }
+
+
+@transaction.atomic
+def _record(attempt: _Attempt) -> None:
+    leased = Webhook.objects.filter(pk=attempt.webhook.pk, lease_expires_at=attempt.started_at + LEASE)
+    if not leased.update(lease_expires_at=Now(), is_slow=attempt.is_slow):
+        return
+    delivery = attempt.delivery
+    refusals, is_test = delivery.refusals + attempt.is_refused, delivery.event == TEST_EVENT
+    is_last = is_test or refusals >= MAX_REFUSALS or attempt.started_at - delivery.created_at > RETRY_FOR
+    delay = min(FIRST_DELAY * 2 ** min(delivery.attempts, 10), MAX_DELAY)
+    WebhookDelivery.objects.filter(pk=delivery.pk).update(
+        attempts=delivery.attempts + 1,
+        refusals=refusals,
+        error=attempt.error,
+        due_at=Now() + delay if attempt.error and not is_last else None,
+    )
+    if is_test and not attempt.error:
+        _pending().filter(webhook=attempt.webhook, attempts__gt=0).order_by().update(due_at=Now())

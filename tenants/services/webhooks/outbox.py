@@ -1,0 +1,48 @@
+"""Queues events for the webhooks that subscribe to them, in the transaction that causes them."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from enum import StrEnum
+from typing import Any
+from uuid import UUID
+
+from django.db import connection
+
+from tenants.roles import Permission
+
+TEST_EVENT = "webhook.test"
+
+# The lock keeps a webhook's concurrent deletion from failing the caller's transaction.
+_QUEUE = """
+INSERT INTO tenants_webhookdelivery (id, organization_id, webhook_id, event, data)
+SELECT gen_random_uuid(), w.organization_id, w.id, %(event)s::text, e.data
+FROM jsonb_to_recordset(%(rows)s::jsonb) AS e (organization uuid, data jsonb)
+JOIN tenants_webhook w ON w.organization_id = e.organization AND %(event)s::text = ANY (w.events)
+FOR KEY SHARE OF w"""
+
+
+class Event(StrEnum):
+    """What a webhook can subscribe to."""
+
+    OPERATION_SUCCEEDED = "operation.succeeded"
+    OPERATION_FAILED = "operation.failed"
+    CLUSTER_UNHEALTHY = "cluster.unhealthy"
+    CLUSTER_HEALTHY = "cluster.healthy"
+    BACKUP_COMPLETED = "backup.completed"
+    BACKUP_FAILED = "backup.failed"
+    INVOICE_ISSUED = "invoice.issued"
+    INVOICE_OVERDUE = "invoice.overdue"
+
+    @property
+    def permission(self) -> Permission:
+        """The permission to read this event's data."""
+        return Permission.BILLING_READ if self.startswith("invoice.") else Permission.CLUSTERS_READ
+
+
+def queue_events(event: Event, occurrences: Iterable[tuple[UUID, Mapping[str, Any]]]) -> None:
+    """Queue each pair of an organization's id and data, which is never workflow state. At most one statement."""
+    if rows := [{"organization": organization, "data": data} for organization, data in occurrences]:
+        with connection.cursor() as cursor:
+            cursor.execute(_QUEUE, {"event": event.value, "rows": json.dumps(rows, default=str)})

@@ -1,0 +1,167 @@
+"""Reads, creates, changes and deletes webhooks."""
+
+from __future__ import annotations
+
+import base64
+import secrets
+from collections.abc import Iterable
+from datetime import timedelta
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import OuterRef, QuerySet, Subquery
+from django.db.models.functions import Now
+
+from common.errors import Conflict, EntitlementExceeded, InvalidRequest, NotFound
+from tenants import audit, outbound, tokens
+from tenants.actor import Actor
+from tenants.db_time import database_now
+from tenants.errors import NameTaken
+from tenants.models import Webhook, WebhookDelivery
+from tenants.naming import clean_name
+from tenants.paging import Page, Slice, slice_newest_first
+from tenants.roles import Permission
+from tenants.services.organizations import lock_organization
+from tenants.services.webhooks.outbox import TEST_EVENT, Event
+
+MAX_WEBHOOKS = 10
+# Both secrets sign for this long, so that a receiver can switch without refusing a message.
+ROTATION_OVERLAP = timedelta(days=1)
+
+
+def list_webhooks(actor: Actor, page: Page) -> Slice[Webhook]:
+    """Return the webhooks with the `.last_error` of their latest attempt, newest first. One query."""
+    actor.require(Permission.WEBHOOKS_READ)
+    tried = WebhookDelivery.objects.filter(webhook=OuterRef("pk"), attempts__gt=0).order_by("-created_at")
+    return slice_newest_first(_own(actor).annotate(last_error=Subquery(tried.values("error")[:1])), page)
+
+
+def get_webhook(actor: Actor, webhook_id: UUID) -> Webhook:
+    """Return one webhook. Raises `NotFound`, `NotPermitted`."""
+    actor.require(Permission.WEBHOOKS_READ)
+    return _find(_own(actor), webhook_id)
+
+
+def list_deliveries(actor: Actor, webhook_id: UUID, page: Page) -> Slice[WebhookDelivery]:
+    """Return a webhook's deliveries, newest first. Their data needs further permissions, and is not for display."""
+    return slice_newest_first(get_webhook(actor, webhook_id).deliveries.defer("data"), page)
+
+
+@transaction.atomic
+def create_webhook(
+    *, actor: Actor, name: str, url: str, events: Iterable[str], is_paused: bool = False
+) -> tuple[Webhook, str]:
+    """Return a new webhook and its secret. Raises `EntitlementExceeded`, `InvalidRequest`, `NameTaken`."""
+    actor.require(Permission.WEBHOOKS_WRITE)
+    lock_organization(actor.organization)
+    if _own(actor).count() >= MAX_WEBHOOKS:
+        raise EntitlementExceeded(
+            f"An organization can have {MAX_WEBHOOKS} webhooks. Delete one first.", limit=MAX_WEBHOOKS
+        )
+    webhook, secret = Webhook(organization_id=actor.organization), _new_secret()
+    webhook.secret_sealed = tokens.seal(secret)
+    changes = _assign(actor, webhook, {"name": name, "url": url, "events": events, "is_paused": is_paused})
+    webhook.save(force_insert=True)
+    audit.record(
+        actor, action="webhook.created", target=webhook, changes={key: (None, it[1]) for key, it in changes.items()}
+    )
+    return webhook, secret
+
+
+@transaction.atomic
+def update_webhook(*, actor: Actor, webhook_id: UUID, **fields: Any) -> Webhook:
+    """Change some of the fields of `create_webhook`. Pending deliveries are tried again at once."""
+    actor.require(Permission.WEBHOOKS_WRITE)
+    lock_organization(actor.organization)
+    webhook = _lock(actor, webhook_id)
+    if changes := _assign(actor, webhook, fields):
+        webhook.save()
+        pending = webhook.deliveries.exclude(due_at=None)
+        # Whoever changes the URL next need not have the right to read these.
+        pending.exclude(event__in=[*webhook.events, TEST_EVENT]).delete()
+        pending.update(due_at=Now())
+        audit.record(actor, action="webhook.changed", target=webhook, changes=changes)
+    return webhook
+
+
+@transaction.atomic
+def rotate_secret(*, actor: Actor, webhook_id: UUID) -> tuple[Webhook, str]:
+    """Return the webhook and its new secret."""
+    webhook, secret = _lock(actor, webhook_id), _new_secret()
+    webhook.previous_secret_sealed, webhook.secret_sealed = webhook.secret_sealed, tokens.seal(secret)
+    webhook.previous_secret_expires_at = database_now() + ROTATION_OVERLAP
+    webhook.save()
+    audit.record(actor, action="webhook.secret_rotated", target=webhook)
+    return webhook, secret
+
+
+@transaction.atomic
+def send_test(*, actor: Actor, webhook_id: UUID) -> WebhookDelivery:
+    """Queue a test, unless one is pending. Raises `Conflict` while the webhook is paused."""
+    webhook = _lock(actor, webhook_id)
+    if webhook.is_paused:
+        raise Conflict("This webhook is paused. Resume it first.")
+    audit.record(actor, action="webhook.tested", target=webhook)
+    pending = webhook.deliveries.filter(event=TEST_EVENT).exclude(due_at=None).first()
+    return pending or webhook.deliveries.create(organization_id=actor.organization, event=TEST_EVENT)
+
+
+@transaction.atomic
+def delete_webhook(*, actor: Actor, webhook_id: UUID) -> None:
+    """Delete a webhook with its deliveries."""
+    actor.for_revoking().require(Permission.WEBHOOKS_WRITE)
+    webhook = _find(_own(actor).select_for_update(), webhook_id)
+    audit.record(actor, action="webhook.deleted", target=webhook, changes={"name": (webhook.name, None)})
+    webhook.delete()
+
+
+def _own(actor: Actor) -> QuerySet[Webhook]:
+    return Webhook.objects.for_organization(actor.organization)
+
+
+def _find(rows: QuerySet[Webhook], webhook_id: UUID) -> Webhook:
+    if (webhook := rows.filter(pk=webhook_id).first()) is None:
+        raise NotFound("There is no such webhook.")
+    return webhook
+
+
+def _lock(actor: Actor, webhook_id: UUID) -> Webhook:
+    actor.require(Permission.WEBHOOKS_WRITE)
+    webhook = _find(_own(actor).select_for_update(no_key=True), webhook_id)
+    _clean_events(actor, webhook.events)
+    return webhook
+
+
+def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str, tuple[Any, Any]]:
+    """Validate and set the fields, and return the changes for the audit trail."""
+    changes = {}
+    if "name" in fields:
+        fields["name"] = name = clean_name(fields["name"])
+        if _own(actor).filter(name=name).exclude(pk=webhook.pk).exists():
+            raise NameTaken(f"A webhook named “{name}” already exists. Choose another name.", field="name")
+    if "events" in fields:
+        fields["events"] = _clean_events(actor, fields["events"])
+    if "url" in fields:
+        url = outbound.clean_url(fields.pop("url"), allows_http=True)
+        if not webhook.origin or url != tokens.unseal(webhook.url_sealed):
+            changes["url"] = (webhook.origin, outbound.origin_of(url))
+            webhook.origin, webhook.url_sealed = outbound.origin_of(url), tokens.seal(url)
+    for key, value in fields.items():
+        if value != getattr(webhook, key):
+            changes[key] = (getattr(webhook, key), value)
+            setattr(webhook, key, value)
+    return changes
+
+
+def _clean_events(actor: Actor, events: Iterable[str]) -> list[str]:
+    names = set(events)
+    if not names or not names <= set(Event):
+        raise InvalidRequest(f"Choose one or more of: {', '.join(Event)}.", field="events")
+    for name in names:
+        actor.require(Event(name).permission)
+    return sorted(names)
+
+
+def _new_secret() -> str:
+    return "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()
