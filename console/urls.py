@@ -20,12 +20,15 @@ from console.views import (
     finder,
     groups,
     identity_provider,
+    logins,
     mailbox,
     maintenance,
     operations,
     organization,
     sleep,
     support_access,
+    trust_rules,
+    webhooks,
 )
 from console.workflows import model_forms
 from console.workflows import urls as workflows
@@ -127,6 +130,9 @@ urlpatterns = [
     path("operations/<uuid:operation_id>/cancel", operations.operation_cancel, name="operation_cancel"),
     path("operations/<uuid:operation_id>/force", operations.operation_force, name="operation_force"),
     *billing.urlpatterns,
+    *logins.urlpatterns,
+    *trust_rules.urlpatterns,
+    *webhooks.urlpatterns,
     path("organization", organization.organization, name="organization"),
     path("organization/support-access", support_access.grant, name="organization_support"),
     path("organization/support-access/revoke", support_access.revoke, name="organization_support_revoke"),

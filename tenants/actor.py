@@ -33,6 +33,7 @@ class Actor:
         suspension_reason: why an operator has suspended the member's organization, or "".
         is_closing: the member's organization is being closed.
         is_confined: a user who has access to this organization only, and none to their account.
+        login_scopes: those of the member's token, or None without one.
         withheld: the role's permissions that the suspension or the closure takes away.
         operator_roles: empty outside the operator site and the operator API.
         limits: the clusters that exist for this actor, or None for all.
@@ -48,6 +49,7 @@ class Actor:
     suspension_reason: str = ""
     is_closing: bool = False
     is_confined: bool = False
+    login_scopes: frozenset[Permission] | None = None
     withheld: frozenset[Permission] = frozenset()
     operator_roles: frozenset[OperatorRole] = frozenset()
     limits: Limits | None = None
@@ -97,6 +99,8 @@ class Actor:
     def _explain_missing(self, permission: Permission) -> str:
         if self.limits and permission not in KEPT_WHILE_LIMITED:
             return "This concerns the whole organization, and your access is limited to some clusters. Ask its owner."
+        if self.login_scopes is not None and permission in API_SCOPES - self.login_scopes:
+            return f"This login lacks the scope “{permission}”. Log in again, and request it."
         if self.kind is PrincipalKind.OPERATOR:
             return f"An operator’s access to an organization does not include “{permission}”."
         if self.kind is not PrincipalKind.CREDENTIAL:

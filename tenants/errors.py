@@ -67,6 +67,18 @@ class InvalidScope(InvalidRequest):
     code = "invalid_scope"
 
 
+class InvalidGrant(InvalidRequest):
+    """A device code or a refresh token was already used, or its login has ended."""
+
+    code = "invalid_grant"
+
+
+class UnsupportedTokenType(InvalidRequest):
+    """This token cannot be revoked by itself."""
+
+    code = "unsupported_token_type"
+
+
 class InvalidToken(NotPermitted):
     """An access token is forged, expired, for another audience, or its credential is no longer active."""
 

@@ -271,7 +271,9 @@ def _credentials(actor: Actor) -> QuerySet[Credential]:
 
 
 def _active_secrets() -> Prefetch[str, QuerySet[CredentialSecret], str]:
-    secrets: QuerySet[CredentialSecret] = CredentialSecret.objects.filter(revoked_at=None).order_by("created_at")
+    secrets: QuerySet[CredentialSecret] = (
+        CredentialSecret.objects.filter(revoked_at=None).exclude(digest="").order_by("created_at")
+    )
     return Prefetch("secrets", queryset=secrets, to_attr="active_secrets")
 
 

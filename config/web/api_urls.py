@@ -18,6 +18,9 @@ class OpenApiView(StrictView, SpectacularJSONAPIView):
 urlpatterns = [
     *routes(plan_of=plan_of, count_free=count_free_organizations),
     path("", include("provisioning.api.urls")),
+    path("", include("tenants.api.logins")),
+    path("", include("tenants.api.webhooks")),
+    path("", include("provisioning.api.trust_rules")),
     path("billing/", include("billing.api.urls")),
     path("openapi.json", OpenApiView.as_view(), name="openapi"),
     path("operator/", include("provisioning.api.operator.urls")),

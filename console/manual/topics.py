@@ -24,6 +24,7 @@ TOPICS = {
     "docs/integrate/kafka.md": ("view_source",),
     "docs/run/alerts.md": ("view_alert", "view_webhook", "view_delivery"),
     "docs/run/api.md": ("api_",),
+    "docs/run/automation.md": ("device", "login", "webhook", "credential_rule", "api_credential_rule"),
     "docs/run/backups.md": ("backup", "cluster_back", "cluster_schedule"),
     "docs/run/backups.md#point-in-time-recovery": ("archive", "cluster_archive", "point_in_time", "time_restore"),
     "docs/run/changing-a-cluster.md": ("cluster", "operation"),

@@ -174,11 +174,13 @@ _ACCESS = (
         also=("company_",),
         keywords="sso saml oidc domain domains",
     ),
+    NavPage("Logins", "logins", Permission.MEMBERS_READ, also=("login_", "device"), keywords="cli device"),
     NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
 )
 _ACTIVITY = (
     NavPage("Audit", "audit", Permission.AUDIT_READ),
     NavPage("Operations", "operations", _CLUSTERS, also=("operation",)),
+    NavPage("Webhooks", "webhooks", Permission.WEBHOOKS_READ, also=("webhook",)),
 )
 ORGANIZATION_TABS = (
     NavTab("Clusters", _FLEET),

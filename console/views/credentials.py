@@ -35,6 +35,7 @@ from tenants.actor import Actor
 from tenants.cluster_scopes import CLUSTER_SCOPES, list_grantable
 from tenants.roles import API_SCOPES, Permission
 from tenants.services import NewSecret
+from tenants.services.trust_rules import rules_of
 
 
 @dataclass(frozen=True, slots=True)
@@ -136,6 +137,7 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
         "scope": scope,
         "cluster": scope.cluster,
         "credential": row,
+        "rules": list(rules_of(row).order_by("created_at")),
         "submission": uuid4(),
         "form": form if scope.may_write else None,
         "scopes_form": scopes_form,

@@ -16,6 +16,7 @@ from provisioning import selectors
 from tenants import auth
 from tenants import selectors as tenancy
 from tenants.actor import Actor
+from tenants.services.webhooks.subscriptions import get_webhook
 
 
 def _find_cluster(actor: Actor, cluster_id: UUID) -> object:
@@ -32,6 +33,7 @@ _FINDERS: dict[str, Callable[[Actor, UUID], object]] = {
     "operation_id": selectors.operation,
     "credential_id": tenancy.credential,
     "invoice_id": get_invoice,
+    "hook_id": get_webhook,
 }
 
 

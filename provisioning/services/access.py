@@ -26,7 +26,7 @@ from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.models import Credential
 from tenants.paging import Page, Slice
-from tenants.services import NewSecret
+from tenants.services import NewSecret, credentials
 
 
 def credentials_of(actor: Actor, cluster_id: UUID, page: Page) -> Slice[Credential]:
@@ -64,6 +64,12 @@ def add_secret(*, actor: Actor, cluster_id: UUID, credential_id: UUID) -> NewSec
     """Add a second active secret, so that the first can be rotated without downtime."""
     target = _describe_audience(_get_accessible_cluster(actor, cluster_id))
     return tenancy.add_secret(actor=actor, credential_id=credential_id, **target)
+
+
+def lock_for_granting(actor: Actor, cluster_id: UUID, credential_id: UUID) -> Credential:
+    """Lock a credential after the checks of `add_secret`."""
+    target = _describe_audience(_get_accessible_cluster(actor, cluster_id))
+    return credentials.lock_for_granting(actor, credential_id, **target)
 
 
 def revoke_secret(*, actor: Actor, cluster_id: UUID, credential_id: UUID, secret_id: UUID) -> None:

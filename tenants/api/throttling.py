@@ -39,6 +39,11 @@ def count_token_failure(address: str, reason: str) -> None:
     _count("token_failures", address, f"Too many token requests from this address have failed. {reason}")
 
 
+def count_device_code(address: str) -> None:
+    """Count a request for a device code. It needs no secret, so it has the same limit as failures."""
+    _count("token_failures", f"device:{address}", "This address has started too many logins. Try again in a minute.")
+
+
 def _count(kind: str, subject: str, message: str) -> None:
     if not (limit := settings.API_REQUESTS[kind]):
         return

@@ -16,13 +16,14 @@ from rest_framework.permissions import BasePermission
 from rest_framework.request import Request
 
 from common.errors import NotFound
-from tenants import tokens
 from tenants.actor import Actor, PrincipalKind
-from tenants.auth import gate, support_session
+from tenants.auth import gate, logins, support_session
 from tenants.errors import InvalidToken, RequirementUnmet, SignInNeeded
 from tenants.models import Membership, User
 from tenants.roles import KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, OWNER_ONLY, Role, permissions_of
 from tenants.scoping import scope
+from tenants.tokens.logins import LOGIN_CLIENT_ID, load_login
+from tenants.tokens.verifying import load_credential_actor, verified_claims
 
 if TYPE_CHECKING:
     # REST framework's views import this module by name, through the settings.
@@ -158,8 +159,20 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
 # --- REST API ---------------------------------------------------------------------------------------------------------
 
 
+def _token_actor(request: Request, token: str) -> Actor:
+    claims, kid = verified_claims(token)
+    if claims["client_id"] != LOGIN_CLIENT_ID:
+        return load_credential_actor(
+            claims, kid, source_address=source_address_of(request), request_id=request_id_of(request)
+        )
+    login = load_login(claims, kid)
+    logins.require_usable(request, login)
+    member = actor_for(request, login.membership.user, login.membership)
+    return logins.narrow(member, login, claims.get("scope", "").split())
+
+
 class BearerAuthentication(BaseAuthentication):
-    """Authenticates an API credential's access token and sets `request.auth` to its actor."""
+    """Authenticates the access token of an API credential or a login, and sets `request.auth` to its actor."""
 
     def authenticate(self, request: Request) -> tuple[AnonymousUser, Actor] | None:
         """Return the credential's actor, or None if no token was sent."""
@@ -167,9 +180,7 @@ class BearerAuthentication(BaseAuthentication):
         if scheme.lower() != "bearer":
             return None
         try:
-            actor = tokens.verify_api_token(
-                token.strip(), source_address=source_address_of(request), request_id=request_id_of(request)
-            )
+            actor = _token_actor(request, token.strip())
         except InvalidToken as error:
             raise AuthenticationFailed(error.message, code=error.code) from error
         return AnonymousUser(), actor

@@ -11,6 +11,7 @@ from allauth.mfa.models import Authenticator
 from allauth.mfa.signals import authenticator_added
 from django.conf import settings
 from django.contrib.auth.views import redirect_to_login
+from django.db.models import QuerySet
 from django.dispatch import receiver
 from django.http import HttpRequest, HttpResponse
 from django.http.response import HttpResponseBase
@@ -28,8 +29,17 @@ def is_missing(request: HttpRequest) -> bool:
     user = request.user
     if not (settings.SIGN_IN.operators_need_mfa and isinstance(user, User) and user.is_staff):
         return False
+    return not shown_factors(request).exists()
+
+
+def shown_factors(request: HttpRequest) -> QuerySet[Authenticator]:
+    """Return those of the account's present factors that this session has shown."""
+    user = request.user
+    if not isinstance(user, User):
+        return Authenticator.objects.none()
     shown = [record.get("id") for record in get_authentication_records(request, user) if record["method"] == "mfa"]
-    return not Authenticator.objects.filter(user=user, pk__in=[*shown, request.session.get(ADDED_FACTOR_KEY)]).exists()
+    ids = [it for it in (*shown, request.session.get(ADDED_FACTOR_KEY)) if it]
+    return Authenticator.objects.filter(user=user, pk__in=ids) if ids else Authenticator.objects.none()
 
 
 def can_be_shown(request: HttpRequest) -> bool:

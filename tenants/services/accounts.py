@@ -12,7 +12,7 @@ from common.errors import Conflict
 from tenants import audit
 from tenants.actor import Actor
 from tenants.audit import Changes
-from tenants.models import MailKind, User
+from tenants.models import Login, MailKind, User
 from tenants.scoping import scope
 from tenants.services.mails import queue_mail
 
@@ -36,7 +36,8 @@ def end_session(*, actor: Actor, session_id: int) -> None:
 
 
 def end_all_sessions(*, user: User) -> None:
-    """Sign the user out of every browser."""
+    """Sign the user out of every browser, and end their logins."""
+    Login.objects.filter(membership__user=user).delete()
     for session in UserSession.objects.filter(user=user):
         session.end()
 

@@ -114,9 +114,8 @@ def add_secret(
         CredentialLimit: two secrets are already active.
         NotFound, NotPermitted.
     """
-    credential = _lock_live(actor, credential_id, audience_id)
-    require_rights_of(actor, credential, enforces_scopes=enforces_scopes)
-    if credential.secrets.filter(revoked_at=None).count() >= MAX_ACTIVE_SECRETS:
+    credential = lock_for_granting(actor, credential_id, audience_id, enforces_scopes=enforces_scopes)
+    if credential.secrets.filter(revoked_at=None).exclude(digest="").count() >= MAX_ACTIVE_SECRETS:
         raise CredentialLimit(
             f"This credential already has the maximum of {MAX_ACTIVE_SECRETS} active secrets. Revoke the older one "
             "first.",
@@ -225,6 +224,20 @@ def revoke_credential(*, actor: Actor, credential_id: UUID, audience_id: UUID | 
     audit.record(actor, action="credential.revoked", target=credential, changes={"name": (credential.name, None)})
     for child in _lock_children(credential):
         revoke_credential(actor=actor, credential_id=child.pk)
+
+
+def lock_for_granting(
+    actor: Actor, credential_id: UUID, audience_id: UUID | Unset | None, *, enforces_scopes: bool = True
+) -> Credential:
+    """Lock a credential to which the actor may add a secret or a trust rule. Raises `NotFound`, `NotPermitted`."""
+    credential = _lock_live(actor, credential_id, audience_id)
+    require_rights_of(actor, credential, enforces_scopes=enforces_scopes)
+    return credential
+
+
+def lock_for_revoking(actor: Actor, credential_id: UUID, audience_id: UUID | None) -> Credential:
+    """Lock a credential from which the actor may take one away. Raises `NotFound`, `NotPermitted`."""
+    return _lock_live(actor.for_revoking(), credential_id, audience_id)
 
 
 # --- Audiences: for provisioning, which has already authorized the actor ----------------------------------------------

@@ -31,9 +31,9 @@ def lock_acting_credential(actor: Actor) -> Credential | None:
 
 def require_control(actor: Actor, credential: Credential) -> None:
     """Raise `NotPermitted` unless the actor may change this API credential, which includes getting a secret for it."""
-    if actor.kind is not PrincipalKind.CREDENTIAL:
+    if actor.kind is not PrincipalKind.CREDENTIAL and actor.login_scopes is None:
         return
-    if str(credential.parent_id) != actor.principal_id:
+    if actor.kind is PrincipalKind.CREDENTIAL and str(credential.parent_id) != actor.principal_id:
         raise NotPermitted("A credential can change only the API credentials that it has created. Use the console.")
     actor.require_all(frozenset(scope for scope in API_SCOPES if scope in credential.scopes))
 

@@ -83,7 +83,7 @@ def remove_member(*, actor: Actor, membership_id: UUID) -> None:
         NotFound, NotPermitted.
     """
     membership = lock_member(actor, membership_id)
-    if str(membership.user_id) != actor.principal_id:
+    if str(membership.user_id) != actor.principal_id or actor.login_scopes is not None:
         actor.for_revoking().require(Permission.MEMBERS_WRITE)
         require_rights_of(actor, membership.role)
     _refuse_owner(membership)

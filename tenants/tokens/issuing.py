@@ -30,7 +30,7 @@ LAST_USE_RESOLUTION = timedelta(minutes=1)
 # A token for a view serves one request. The rest is for an engine whose clock is ahead.
 VIEW_TOKEN_SECONDS = 60
 
-_NO_KEY = "No token can be issued yet: the installation is still creating its signing key."
+NO_KEY = "No token can be issued yet: the installation is still creating its signing key."
 # OAuth libraries send these by default. They name no permission, so they neither widen nor narrow a token.
 _NEUTRAL_SCOPE = re.compile(
     r"openid|profile|email|offline_access|\*|(.*/)?\.default|(?i:(zeebe|operate|tasklist|optimize|console),?)+"
@@ -70,12 +70,24 @@ def issue_token(
         Temporary: the installation has no signing key yet.
     """
     secret = _authenticate(client_id, client_secret)
-    credential = secret.credential
     if throttle:
         throttle(str(secret.pk))
+    return issue_for(secret, audience, scopes, source_address, settings.TOKEN_LIFETIME_SECONDS)
+
+
+def without_neutral(scopes: Collection[str]) -> set[str]:
+    """Return the requested scopes that mean something here."""
+    return {name for name in scopes if not _NEUTRAL_SCOPE.fullmatch(name)}
+
+
+def issue_for(
+    secret: CredentialSecret, audience: str, scopes: Collection[str], source_address: str, lifetime_seconds: int
+) -> IssuedToken:
+    """Return a token for a client that has authenticated."""
+    credential = secret.credential
     target = _target(credential, audience)
     granted = _granted_scope(credential, scopes)
-    issued = _sign(credential, target, secret, granted)
+    issued = _sign(credential, target, secret, granted, lifetime_seconds)
     _record_use(secret, source_address)
     return issued
 
@@ -116,7 +128,7 @@ def _target(credential: Credential, audience: str) -> str:
 
 def _granted_scope(credential: Credential, scopes: Collection[str]) -> str:
     """Return the token's `scope` claim, or "" for a cluster's unrestricted credential."""
-    requested = {name for name in scopes if not _NEUTRAL_SCOPE.fullmatch(name)}
+    requested = without_neutral(scopes)
     if credential.audience_id is not None:
         # Clients of engines send the scopes of other token issuers.
         requested &= {*Permission, *CLUSTER_SCOPES}
@@ -146,18 +158,19 @@ def _record_use(secret: CredentialSecret, source_address: str) -> None:
     CredentialSecret.objects.filter(stale, pk=secret.pk).update(last_used_at=Now())
 
 
-def _sign(credential: Credential, target: str, secret: CredentialSecret, granted: str) -> IssuedToken:
+def _sign(
+    credential: Credential, target: str, secret: CredentialSecret, granted: str, lifetime_seconds: int
+) -> IssuedToken:
     keys = signing_keys().annotate(now=Now(), suspension=Subquery(suspension_of(credential.organization_id)))
     found = keys.values_list("kid", "now", "suspension").first()
     if found is None:
-        raise Temporary(_NO_KEY)
+        raise Temporary(NO_KEY)
     kid, now, suspension = found
     if suspension == CLOSING:
         raise InvalidClient("This client's organization is being closed.")
     if suspension:
         raise InvalidClient("An operator has suspended this client's organization. The console says why.")
     issued_at = int(now.timestamp())
-    lifetime_seconds: int = settings.TOKEN_LIFETIME_SECONDS
     if credential.expires_at is not None:
         # Engines verify tokens offline, so a token must not outlive its credential.
         lifetime_seconds = max(1, min(lifetime_seconds, int(credential.expires_at.timestamp()) - issued_at))
@@ -198,7 +211,7 @@ def issue_view_token(actor: Actor, audience_id: UUID, identity: Collection[str] 
     keys = signing_keys().annotate(now=Now(), version=Subquery(audiences.values("token_version")))
     found = keys.values_list("kid", "now", "version").first()
     if found is None:
-        raise Temporary(_NO_KEY)
+        raise Temporary(NO_KEY)
     kid, now, version = found
     if version is None:
         raise NotFound("There is no such cluster in this organization.")

@@ -35,7 +35,11 @@ def verify_api_token(token: str, *, source_address: str = "", request_id: str = 
     Raises:
         InvalidToken: forged, expired, for another audience, or its credential is no longer active.
     """
-    claims, kid = _verified_claims(token)
+    return load_credential_actor(*verified_claims(token), source_address=source_address, request_id=request_id)
+
+
+def load_credential_actor(claims: Mapping[str, Any], kid: str, *, source_address: str, request_id: str) -> Actor:
+    """Do the rest of `verify_api_token` after `verified_claims`."""
     secret = _load_secret(claims, kid)
     if secret is None or secret.credential.audience_id is not None:
         raise InvalidToken("The credential of this access token was revoked, disabled or has expired.")
@@ -81,9 +85,9 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
     if found is None:
         return None
     if not found.is_published:
-        raise InvalidToken(_NOT_VALID, internal="the key was revoked")
+        raise InvalidToken(NOT_VALID, internal="the key was revoked")
     if claims["exp"] <= found.now.timestamp():
-        raise InvalidToken(_NOT_VALID, internal="expired")
+        raise InvalidToken(NOT_VALID, internal="expired")
     if not organization_id:
         scope(organization_id=found.organization_id)
         found.suspension = suspension_of(found.organization_id).get()
@@ -94,16 +98,16 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
     return cast(CredentialSecret, found)
 
 
-_NOT_VALID = "This access token is not valid here, or has expired. Request a new one from the token endpoint."
+NOT_VALID = "This access token is not valid here, or has expired. Request a new one from the token endpoint."
 
 
-def _verified_claims(token: str) -> tuple[dict[str, Any], str]:
+def verified_claims(token: str) -> tuple[dict[str, Any], str]:
     """Verify the signature and return the claims and key id. Does not check that the key is still published."""
     try:
         decoded = jwt.decode(token, _key_of, algorithms=[ALGORITHM])
         _CLAIMS.validate(decoded.claims)
     except (JoseError, ValueError, TypeError, SigningKey.DoesNotExist) as error:
-        raise InvalidToken(_NOT_VALID, internal=type(error).__name__) from error
+        raise InvalidToken(NOT_VALID, internal=type(error).__name__) from error
     if decoded.claims["iss"] != settings.API_URL or not _is_api_audience(decoded.claims["aud"]):
         raise InvalidToken(
             "This access token is for another audience or from another issuer. Request one for the REST API."
@@ -121,7 +125,7 @@ def _require_well_formed(claims: Mapping[str, Any]) -> None:
         if not (has_types and CLIENT_ID.fullmatch(claims["client_id"])):
             raise ValueError("malformed claim")
     except (ValueError, TypeError) as error:
-        raise InvalidToken(_NOT_VALID, internal="claims") from error
+        raise InvalidToken(NOT_VALID, internal="claims") from error
 
 
 def _is_api_audience(audience: Any) -> bool:

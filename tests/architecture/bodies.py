@@ -7,6 +7,7 @@ from typing import Any
 from billing.models import Budget
 from tests.architecture.conftest import TenantResources
 from tests.architecture.routes import Route
+from tests.automation import RULE, WEBHOOK
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.engine_releases import LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.api.conftest import cluster_body
@@ -31,6 +32,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/billing/budget/answer"): {"clusters": []},
     ("patch", "/api/v1/billing/account"): {"legal_name": "Acorn Ltd"},
     ("post", "/api/v1/billing/coupons"): {"code": "WELCOME20"},
+    ("post", "/api/v1/webhooks"): WEBHOOK | {"name": "more"},
+    ("patch", "/api/v1/webhooks/<uuid:hook_id>"): {"name": "renamed"},
     ("post", "/api/v1/clusters"): cluster_body(name="more"),
     ("patch", "/api/v1/clusters/<uuid:cluster_id>"): {"name": "renamed"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/credentials"): {"name": "more"},
@@ -86,6 +89,8 @@ def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any
         return {"assignee": acorns.owner.user.email}
     if route.pattern.endswith("/budget/arm"):
         return {"revision": str(Budget.objects.get(organization=acorns.owner.organization).revision)}
+    if "/trust-rules" in route.pattern and method in ("post", "patch"):
+        return RULE | {"audience": "other"}
     if route.pattern.endswith("/transfer"):
         return {"member_id": acorns.ids["member_id"]}
     if route.pattern.endswith("/restore-backup"):

@@ -19,6 +19,7 @@ from provisioning.services import access
 from tenants import services as tenancy
 from tenants.models import Organization
 from tenants.services import groups
+from tests.automation import make_login, make_rule, make_webhook
 from tests.billing.budget_rows import make_calendar, make_question
 from tests.billing.invoice_rows import make_invoice
 from tests.conftest import set_role
@@ -87,6 +88,9 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),
         "maintenance_id": str(make_maintenance(operation.cluster).pk),
+        "hook_id": str(make_webhook(owner).pk),
+        "login_id": str(make_login(owner).pk),
+        "rule_id": str(make_rule(owner, worker.credential).pk),
         "backup_id": str(backup.pk),
         "credential_id": str(worker.credential.pk),
         "secret_id": str(worker.secret_row.pk),
@@ -96,6 +100,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
         "invoice_id": str(make_invoice(owner.organization).pk),
     }
     api_ids = {"credential_id": str(rest.credential.pk), "secret_id": str(rest.secret_row.pk)}
+    api_ids["rule_id"] = str(make_rule(owner, rest.credential).pk)
     return TenantResources(owner, operation.cluster, ids, api_ids)
 
 

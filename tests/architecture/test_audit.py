@@ -19,10 +19,12 @@ from provisioning.models import Channel, Cluster, Operation, Release
 from provisioning.policy import format_instant
 from provisioning.services.closing.requests import close
 from tenants.models import AuditEvent, IdentityProvider
+from tenants.services import device_codes
 from tenants.services.support_access import grant_access
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
 from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
+from tests.automation import WEBHOOK
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
@@ -37,7 +39,9 @@ pytestmark = [pytest.mark.product, pytest.mark.django_db]
 
 # POST routes that record no event, with the reason.
 WITHOUT_EVENT = {
-    "/oauth/token": "changes nothing: tokens are not stored",
+    "/oauth/token": "has no member: see tests/tenants/test_logins.py and test_token_exchange.py",
+    "/oauth/revoke": "has no session: see tests/tenants/test_logins.py",
+    "/oauth/device_authorization": "belongs to no organization yet",
     "/organizations/switch": "changes nothing but the session",
     "/stripe/events": "only brings a comparison with Stripe forward",
     "/notifications/read": "changes nothing but what the member has read",
@@ -107,6 +111,8 @@ FORMS: dict[str, dict[str, Any]] = {
         "file_type": "form",
         "file": SimpleUploadedFile("draft", b"{}"),
     },
+    "/webhooks": WEBHOOK | {"name": "more"},
+    "/webhooks/<uuid:hook_id>": WEBHOOK | {"name": "renamed"},
     "/clusters/new": {
         "name": "more",
         "stage": "dev",
@@ -236,7 +242,8 @@ def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
         return {"destination": engine.destination}
     if route.pattern.endswith("exports/new"):
         return engine.destination
-    return {"url": engine.webhook_url, "name": "more"} if route.pattern.endswith(("webhooks", "webhooks/new")) else {}
+    is_webhook = "/view/" in route.pattern and route.pattern.endswith(("webhooks", "webhooks/new"))
+    return {"url": engine.webhook_url, "name": "more"} if is_webhook else {}
 
 
 def refuses_post(client: WebClient, address: str) -> bool:
@@ -313,6 +320,9 @@ def test_console_change_records_one_event(
             confirmation |= {"revision": Budget.objects.get(organization=alice.organization).revision}
             if route.pattern.startswith("/groups/"):
                 confirmation |= {"add": alice.membership.pk}
+            confirmation |= {"issuer": "https://issuer.test", "audience": "other", "claims": "sub=other"}
+            if route.pattern == "/device":
+                confirmation |= {"user_code": device_codes.start(scopes=(), source_address="")[1]}
             confirmation |= server_for(route, view_engine)
             response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
             if response.status_code != 405:  # 405: a read-only page

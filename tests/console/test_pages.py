@@ -13,6 +13,7 @@ from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
 from tenants.services import groups
+from tests.automation import make_login, make_rule, make_webhook
 from tests.billing.invoice_rows import make_invoice
 from tests.conftest import WebClient
 from tests.console.pages import Browser, page
@@ -110,6 +111,9 @@ def test_another_organizations_objects_return_404(
         "backup_id": make_backup(orders.row).pk,
         "credential_id": credential.pk,
         "membership_id": alice.membership.pk,
+        "hook_id": make_webhook(alice).pk,
+        "login_id": make_login(alice).pk,
+        "rule_id": make_rule(alice, credential).pk,
         "maintenance_id": uuid4(),
         "secret_id": uuid4(),
         "closure_id": uuid4(),

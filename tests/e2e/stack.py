@@ -283,6 +283,7 @@ def temporary_machine() -> Iterator[Machine]:
     with temporary_home() as home, pytest.MonkeyPatch.context() as patch:
         patch.setenv("FLOWPLANE_ENGINE_PORTS", engine_ports())
         patch.setenv("FLOWPLANE_ENGINE_PRIVATE_NETWORKS", "127.0.0.1")
+        patch.setenv("FLOWPLANE_OUTBOUND_PRIVATE_NETWORKS", "127.0.0.1")
         copy_migrated_database(home)
         yield prepare_machine(home, free_ports())
 

@@ -25,6 +25,7 @@ import examples.order_fulfilment
 from embedded.http_client import wait_for
 from provisioning.backends.local.layout import RegionFolder
 from tests.e2e import monitor_requests
+from tests.e2e.automation_requests import connect_without_secret, receive_events
 from tests.e2e.bills import download_bills
 from tests.e2e.canaries import (
     control_plane_files,
@@ -180,7 +181,7 @@ def inspect_as_operator(stack: Stack, operator, cluster_id: str, secrets: Mappin
 def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp_path: Path) -> None:
     canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES}
     customer = stack.customer()
-    with monitor_redis(stack.home) as monitor:
+    with monitor_redis(stack.home) as monitor, receive_events(customer) as events:
         created = customer.create_cluster(name="watched", archive_days=7)
         cluster_id = created["cluster"]["id"]
         assert customer.wait_for_operation(created["operation"])["state"] == "succeeded"
@@ -189,6 +190,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         archive = f"/clusters/{cluster_id}/archive"
         wait_for(lambda: customer.api("GET", archive)["earliest"], seconds=60, what="The first restore point")
         run_workflow(variables, token, canaries)
+        outside_token = connect_without_secret(stack, customer, cluster_id, variables)
         assert variables["CAMUNDA_REST_ADDRESS"]
         program = [sys.executable, "-P", REST_CLIENT, canaries["REST traffic"]]
         subprocess.run(program, cwd=tmp_path, env=variables, check=True, timeout=240)
@@ -245,6 +247,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         "dump": postgres_dump(stack),
         "files": postgres_files(stack.home),
         "tasks": monitor.chunks(),
+        "webhooks": iter(events),
         "logs": files(stack.home.logs),
     }.items():
         assert find_canaries(control, chunks), f"the search of {name} finds nothing"
@@ -267,7 +270,12 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
     assert find_canaries(key_only, chain(postgres_dump(stack), monitor.chunks(), files(stack.home.logs))) == []
 
     # Secrets and access tokens must not be stored either.
-    canaries |= {"client secret": variables["ZEEBE_CLIENT_SECRET"], "access token": token, **counted}
+    canaries |= {
+        "client secret": variables["ZEEBE_CLIENT_SECRET"],
+        "access token": token,
+        "outside token": outside_token,
+        **counted,
+    }
     found = [
         *find_canaries(canaries, postgres_dump(stack)),
         *find_canaries(canaries, postgres_files(stack.home)),
@@ -276,6 +284,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         *find_canaries(canaries, control_plane_files(stack.home)),
         *find_canaries(canaries, iter(logs)),
         *find_canaries(canaries | key_only, iter(bills)),
+        *find_canaries(canaries | key_only, iter(events)),
         *find_canaries(canaries | key_only, collector.chunks()),
         *find_canaries(canaries | key_only, iter([("the metrics", metrics)])),
     ]

@@ -43,8 +43,10 @@ from tenants.actor import Actor, PrincipalKind  # noqa: E402
 from tenants.db_time import database_now  # noqa: E402
 from tenants.models import Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
+from tenants.services import device_codes, trust_rules  # noqa: E402
 from tenants.services.domains import add_domain  # noqa: E402
 from tenants.services.groups import create_group  # noqa: E402
+from tenants.services.webhooks.subscriptions import create_webhook  # noqa: E402
 from tools.bench.api_inside.inputs import make_callers  # noqa: E402
 from tools.bench.seed_organization import fill  # noqa: E402
 from tools.bench.seed_view import find_view_pages, running_engine  # noqa: E402
@@ -99,20 +101,31 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
         for number in range(CREDENTIALS)
     ]
     for_api = services.create_credential(actor=actor, name="script", scopes=[Permission.CLUSTERS_READ]).credential
+    rules = [
+        trust_rules.add_rule(actor=actor, credential=it, issuer="https://issuer.test", claims={"sub": "worker"})
+        for it in (credentials[0], for_api)
+    ]
+    device = device_codes.find_request(actor, device_codes.start(scopes=(), source_address="192.0.2.1")[1])
+    webhook, _ = create_webhook(
+        actor=actor, name="on-call", url="https://receiver.test", events=["backup.failed"], is_paused=True
+    )
     values: dict[str, object] = {
         "cluster_id": backup.cluster_id,
         "invoice_id": _add_billing(actor),
         "domain_id": add_domain(actor=actor, name="corp.example").pk,
         "group_id": create_group(actor=actor, name="Sales").pk,
+        "hook_id": webhook.pk,
+        "login_id": device_codes.confirm(actor=actor, request=device).pk,
+        "rule_id": rules[0].pk,
         "backup_id": backup.pk,
         "operation_id": Operation.objects.get(cluster_id=backup.cluster_id).pk,
         "membership_id": members[0].pk,
         "invitation_id": invitation.pk,
         "token": tokens.invitation_token(invitation.pk, invitation.expires_at),
         "credential_id": credentials[0].pk,
-        "secret_id": credentials[0].secrets.get().pk,
+        "secret_id": credentials[0].secrets.get(rule=None).pk,
     }
-    return values, {"credential_id": for_api.pk, "secret_id": for_api.secrets.get().pk}
+    return values, {"credential_id": for_api.pk, "secret_id": for_api.secrets.get(rule=None).pk, "rule_id": rules[1].pk}
 
 
 def _add_billing(actor: Actor) -> UUID:

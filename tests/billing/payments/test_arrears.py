@@ -10,6 +10,7 @@ from provisioning import services
 from provisioning.models import Cluster
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
+from tests.automation import make_webhook
 from tests.billing.payments.steps import APRIL, DAY, add_card, credit, issue, render_mails, run_clock, state_of, warn
 from tests.console.pages import page, text_of
 from tests.provisioning.api.conftest import cluster_body
@@ -41,7 +42,9 @@ def test_the_warning_comes_the_day_after_the_due_date_and_states_the_time(alice,
     invoice = issue(alice)
     assert warn(ago=database_now().date() - invoice.due_on) == 0
     assert create(alice)
+    webhook = make_webhook(alice, events=["invoice.overdue"])
     assert (warn(), warn()) == (1, 0)
+    assert webhook.deliveries.get().data["invoice"]["number"] == invoice.number
 
     deadline = Receivable.objects.get().restricted_from
     assert (deadline - database_now()).days == 13

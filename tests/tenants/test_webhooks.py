@@ -1,0 +1,148 @@
+"""An organization's webhooks get its events, signed and in order, and nobody else's."""
+
+import threading
+from datetime import timedelta
+
+import pytest
+from cryptography.fernet import Fernet
+from django.db.models.functions import Now
+from standardwebhooks import WebhookVerificationError
+
+from provisioning import reconciler, services
+from tenants import tokens
+from tenants.models import AuditEvent, Webhook, WebhookDelivery
+from tenants.services.webhooks import delivery
+from tenants.services.webhooks.outbox import Event, queue_events
+from tests.automation import WEBHOOK, make_webhook
+from tests.billing.invoice_rows import make_invoice
+from tests.provisioning.conftest import cluster_request, region
+from tests.provisioning.helpers import make_due, reconcile_until_idle
+from tests.receiver import receiver
+
+__all__ = ["receiver", "region"]
+
+pytestmark = pytest.mark.django_db
+
+
+def queue(person, count=1):
+    for number in range(count):
+        queue_events(Event.OPERATION_FAILED, [(person.organization.pk, {"number": number})])
+
+
+def log():
+    return [(it.state, it.attempts) for it in WebhookDelivery.objects.order_by("created_at")]
+
+
+def test_operations_health_backups_and_invoices_arrive_signed(alice, charlie, api, region, receiver):
+    owner, body = api(alice), WEBHOOK | {"url": f" {receiver.url}/hidden-path\n", "events": list(Event)}
+    created = owner.post("/api/v1/webhooks", body, format="json").json()
+    make_webhook(charlie, url=receiver.url, events=list(Event))
+    make_webhook(alice, name="other", url=receiver.url, events=["invoice.overdue"])
+    cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
+    reconcile_until_idle(cluster)
+    for query in ("?dry_run=true", ""):
+        assert owner.patch(f"/api/v1/clusters/{cluster.pk}{query}", {"name": "shop"}, format="json").status_code < 300
+    for region.client_failure in ("", "Cut off.", "Cut off.", "", ""):
+        make_due(cluster)
+        reconciler.reconcile_once(cluster.pk)
+    for region.failing in ({"backup"}, set()):
+        services.back_up_cluster(actor=alice.actor, cluster_id=cluster.pk)
+        reconcile_until_idle(cluster)
+    for change in (services.suspend_cluster, services.resume_cluster):
+        change(actor=alice.actor, cluster_id=cluster.pk)
+        reconcile_until_idle(cluster)
+    invoice = make_invoice(alice.organization)
+    delivery.deliver_due()
+    messages = receiver.messages(created["secret"])
+    assert [it["type"] for it in messages] == [
+        *["operation.succeeded"] * 2,
+        *("cluster.unhealthy", "cluster.healthy", "backup.failed", "operation.failed", "backup.completed"),
+        *["operation.succeeded"] * 3,
+        "invoice.issued",
+    ]
+    assert messages[2]["data"]["cluster"] == {"id": str(cluster.pk), "name": "shop", "stage": "dev"}
+    assert messages[-1]["data"]["invoice"]["total"] == invoice.total
+    shown = owner.get("/api/v1/webhooks").text + str(list(AuditEvent.objects.values()))
+    assert "hidden-path" not in shown
+    assert created["secret"] not in shown
+
+
+def test_retries_keep_order_and_id_and_end(alice, receiver, django_assert_num_queries):
+    def retry(status, **changes):
+        receiver.answers["/"] = status
+        WebhookDelivery.objects.filter(data__number=0).update(due_at=Now(), **changes)
+        delivery.deliver_due()
+        return log()
+
+    make_webhook(alice, url=receiver.url)
+    queue(alice, 2)
+    assert retry(503, attempts=9, refusals=4) == [("pending", 10), ("pending", 0)]
+    with django_assert_num_queries(1):
+        assert not delivery.has_due()
+    assert retry(404) == [("failed", 11), ("pending", 1)]
+    assert receiver.requests[0][1]["webhook-id"] == receiver.requests[1][1]["webhook-id"]
+    assert retry(503, refusals=0, created_at=Now() - timedelta(days=2))[0] == ("failed", 12)
+
+
+def test_slow_receivers_delay_nobody_else(alice, charlie, receiver, monkeypatch):
+    monkeypatch.setattr(delivery, "MAX_REQUESTS", 1)
+    arrived = threading.Semaphore(0)
+    receiver.answers = {
+        "/slow": lambda _: 200 if all(arrived.acquire(timeout=10) for _ in range(3)) else 500,
+        "/": lambda _: arrived.release(),
+    }
+    make_webhook(charlie, url=f"{receiver.url}/slow")
+    Webhook.objects.update(is_slow=True)
+    make_webhook(alice, url=receiver.url)
+    queue(charlie)
+    queue(alice, 3)
+    delivery.deliver_due()
+    assert log() == [("delivered", 1)] * 4
+
+
+def test_the_console_tests_rotates_pauses_and_deletes(alice, browser, receiver, settings, monkeypatch):
+    console = browser(alice)
+    first = console.post("/webhooks", WEBHOOK | {"url": receiver.url}).context["secret"]
+    path = f"/webhooks/{Webhook.objects.get().pk}"
+    second = console.post(f"{path}/rotate-secret").context["secret"]
+    assert "whsec_" not in console.post(f"{path}/rotate-secret").text, "a reload"
+    settings.MASTER_KEYS = [Fernet.generate_key(), *settings.MASTER_KEYS]
+    tokens.rotate_signing_key()
+    settings.MASTER_KEYS = settings.MASTER_KEYS[:1]
+    receiver.answers["/"] = 500
+    console.post(f"{path}/test")
+    delivery.deliver_due()
+    assert (log(), receiver.messages(first)[0]["type"]) == ([("failed", 1)], "webhook.test")
+    assert "status 500" in console.get(path).text
+    assert "Failing" in console.get("/webhooks").text
+
+    console.post(path, WEBHOOK | {"url": "", "is_paused": "on"})
+    queue(alice, 3)
+    monkeypatch.setattr(delivery, "MAX_DELIVERIES", 2)
+    delivery.trim_logs()
+    assert not delivery.has_due()
+    console.post(path, WEBHOOK | {"url": f"{receiver.url}/new"})
+    Webhook.objects.update(previous_secret_expires_at=Now())
+    delivery.deliver_due()
+    assert [it["data"].get("number") for it in receiver.messages(second)] == [None, 1, 2]
+    with pytest.raises(WebhookVerificationError):
+        receiver.messages(first)
+    console.post(f"{path}/delete")
+    assert log() == []
+
+
+def test_subscribing_needs_the_right_to_the_data(alice, bob, api, bearer):
+    program = bearer(alice, "webhooks:write", "clusters:read")
+    invoices = make_webhook(alice, name="books", events=["invoice.issued"])
+    assert program.patch(f"/api/v1/webhooks/{invoices.pk}", WEBHOOK, format="json").status_code == 403
+    for events, status in (
+        (["invoice.issued"], 403),
+        (["other"], 400),
+        ([], 400),
+        (["backup.failed"], 201),
+        (["backup.failed"], 409),
+    ):
+        assert program.post("/api/v1/webhooks", WEBHOOK | {"events": events}, format="json").status_code == status
+    bob.membership.role, bob.membership.limits = "admin", {"clusters": [], "stages": ["dev"]}
+    bob.membership.save()
+    assert api(bob).post("/api/v1/webhooks", WEBHOOK, format="json").status_code == 403
