@@ -86,6 +86,11 @@ class Actor:
         """Whether this is a task worker, even while the organization is suspended."""
         return self.permissions | self.withheld == {Permission.TASKS_WORK}
 
+    @property
+    def may_create_clusters(self) -> bool:
+        """Whether the actor has the permission, and a stage for a new cluster."""
+        return Permission.CLUSTERS_WRITE in self.permissions and (not self.limits or bool(self.limits.stages))
+
     def for_revoking(self) -> Actor:
         """Return the actor with its whole role. A suspended team must be able to take an intruder's access away."""
         return replace(self, permissions=self.permissions | self.withheld, suspension_reason="", is_closing=False)

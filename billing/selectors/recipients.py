@@ -7,6 +7,7 @@ from uuid import UUID
 
 from billing.models import BillingAccount
 from tenants.models import Membership
+from tenants.models.organizations import IS_UNLIMITED
 from tenants.roles import Role
 
 
@@ -21,7 +22,7 @@ def load_recipients(organization_ids: Collection[UUID]) -> dict[UUID, list[str]]
     found = {key: [address] for key, address in accounts.values_list("organization", "email")}
     others: dict[UUID, list[str]] = {key: [] for key in organization_ids if key not in found}
     members = Membership.objects.filter(
-        organization__in=others, role__in=(Role.OWNER, Role.BILLING), user__is_active=True
+        IS_UNLIMITED, organization__in=others, role__in=(Role.OWNER, Role.BILLING), user__is_active=True
     )
     for key, address in sorted(members.values_list("organization", "user__email")):
         others[key].append(address)

@@ -19,6 +19,7 @@ from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import SYSTEM
 from tenants.models import MailKind, Membership, OutgoingMail
+from tenants.models.organizations import IS_UNLIMITED
 from tenants.roles import PERMISSIONS, Permission
 
 # Instances are counted by the hour.
@@ -102,7 +103,7 @@ def _list_addresses(row: BudgetThreshold) -> list[str]:
     """Return who gets mails about money. If clusters are concerned, add those who can decide about them."""
     addresses = set(list_recipients(row.organization_id))
     if row.action != BudgetAction.TELL:
-        members = Membership.objects.for_organization(row.organization_id)
+        members = Membership.objects.for_organization(row.organization_id).filter(IS_UNLIMITED)
         addresses.update(members.filter(role__in=_DECIDERS, user__is_active=True).values_list("user__email", flat=True))
     return sorted(addresses)
 

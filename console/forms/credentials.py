@@ -8,6 +8,7 @@ from typing import Any
 
 from django import forms
 
+from console.forms.limits import LimitsForm
 from console.forms.names import name_field
 from console.labels import (
     label_for,
@@ -59,7 +60,7 @@ class ScopedCredentialForm(ClusterScopesForm, CredentialForm):
         return list(self.cleaned_data["scopes"] or WORKER_SCOPES)
 
 
-class ApiCredentialForm(CredentialForm):
+class ApiCredentialForm(LimitsForm, CredentialForm):
     """A REST API credential and its scopes."""
 
     scopes = forms.MultipleChoiceField(

@@ -8,6 +8,7 @@ from typing import Any
 from django import forms
 from django.utils.html import format_html
 
+from console.forms.limits import LimitsForm
 from console.forms.names import name_field
 from console.labels import (
     ROLE_DESCRIPTIONS,
@@ -22,8 +23,8 @@ class OrganizationForm(forms.Form):
     name = name_field("Organization name", "Your company or team. Visible to members. You can change it later.")
 
 
-class InvitationForm(forms.Form):
-    """The address and role of a new member."""
+class InvitationForm(LimitsForm):
+    """The address, role and limits of a new member."""
 
     email = forms.CharField(
         label="E-mail address",

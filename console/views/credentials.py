@@ -216,13 +216,19 @@ def _creation_form(request: HttpRequest, scope: CredentialScope) -> CredentialFo
         return CredentialForm(request.POST or None)
     if scope.cluster_id:
         return ScopedCredentialForm(request.POST or None, offered=list_grantable(scope.actor))
-    return ApiCredentialForm(request.POST or None, scopes=sorted(API_SCOPES & scope.actor.permissions))
+    return ApiCredentialForm(
+        request.POST or None,
+        clusters=clusters.cluster_names(scope.actor),
+        scopes=sorted(API_SCOPES & scope.actor.permissions),
+    )
 
 
 def _bind_create(scope: CredentialScope, form: CredentialForm) -> Callable[[], NewSecret]:
     arguments: dict[str, Any] = {"name": form.cleaned_data["name"], "expires_at": form.expires_at()}
     if "scopes" in form.cleaned_data:
         arguments["scopes"] = form.cleaned_data["scopes"]
+    if "limits" in form.cleaned_data:
+        arguments["limits"] = form.cleaned_data["limits"]
     return scope.bind(access.create_credential, tenancy.create_credential, **arguments)
 
 

@@ -16,6 +16,7 @@ from common.errors import NotFound
 from console.forms import InvitationForm, OrganizationForm, RoleForm
 from console.labels import ROLE_DESCRIPTIONS, label_for
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
+from provisioning.selectors import cluster_names
 from provisioning.selectors.audit_targets import audited_clusters
 from provisioning.selectors.names import load_display_names
 from provisioning.services.audit_download import download_audit_trail
@@ -58,7 +59,7 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List members and invitations. On POST, invite a member."""
     actor.require(Permission.MEMBERS_READ)
     grantable = selectors.grantable_roles(actor)
-    form = InvitationForm(request.POST or None, roles=grantable)
+    form = InvitationForm(request.POST or None, roles=grantable, clusters=cluster_names(actor) if grantable else ())
     if form.is_valid():
         invite = partial(services.invite_member, actor=actor, member_limit=member_limit, **form.cleaned_data)
         if invitation := call_service(form, invite):

@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any, cast
 from uuid import UUID
 
-from django.db.models import QuerySet, prefetch_related_objects
+from django.db.models import Q, QuerySet, prefetch_related_objects
 from django.db.models.functions import Now
 
 from common.errors import NotFound
@@ -35,6 +35,7 @@ from provisioning.models import Backup, Cluster, Region, Size
 from provisioning.selectors.desired_state import host_name_of
 from provisioning.selectors.situations import open_operation_field, situation_of
 from tenants.actor import Actor
+from tenants.limits import Limits
 from tenants.paging import MAX_LIMIT, Page, Slice, position_of, slice_of
 from tenants.roles import Permission
 from tenants.tags import (
@@ -168,6 +169,11 @@ def clusters_with_ids(actor: Actor, cluster_ids: list[UUID]) -> list[ClusterDeta
         sql.chosen_statement(sql.columns_of(_CLUSTER_TABLES), is_limited=bool(actor.limits)), parameters
     )
     return [_cluster_detail(_build_cluster(values)) for values in rows]
+
+
+def is_within(limits: Limits | None, cluster_id: UUID | None) -> bool:
+    """Return whether limits admit a cluster, for somebody other than the actor. One query if there are limits."""
+    return limits is None or Cluster.objects.within(limits).filter(Q(pk=cluster_id)).exists()
 
 
 def load_channels(details: Sequence[ClusterDetail]) -> None:

@@ -77,7 +77,10 @@ def cluster_costs(actor: Actor) -> dict[UUID, RunningCost]:
             "pk", "size", "size__nodes", "size__disk_mib", "lifecycle"
         )
     ]
-    return list_running_costs(actor, footprints)
+    # All clusters share the allowances, so those outside the actor's limits count too.
+    costs = list_running_costs(actor, footprints)
+    shown = rows.within(actor.limits).values_list("pk", flat=True) if actor.limits else costs
+    return {key: costs[key] for key in shown if key in costs}
 
 
 def load_footprint(cluster_id: UUID) -> Footprint | None:

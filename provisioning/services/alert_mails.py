@@ -18,6 +18,7 @@ from provisioning import selectors
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import AlertSubscription, Cluster, Release
+from provisioning.selectors.clusters import is_within
 from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor, PrincipalKind
@@ -87,9 +88,11 @@ def register_topics() -> None:
 
 
 def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:
-    row = _active().select_related("cluster").filter(pk=UUID(queued.subject_id)).first()
+    row = _active().select_related("cluster", "membership").filter(pk=UUID(queued.subject_id)).first()
     # After an outage of the mail server, an earlier mail must not arrive after the one that contradicts it.
     if row is None or _kind_of(row.mailed_attention) != queued.kind:
+        return None
+    if not is_within(row.membership.effective_limits, row.cluster_id):
         return None
     return mail.MailTopic(row.cluster.name, f"/clusters/{row.cluster_id}/view/attention")
 

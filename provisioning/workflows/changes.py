@@ -50,7 +50,7 @@ def change(
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
     if operation == "assign_task":
-        content["assignee"] = check_assignee(actor, content["assignee"])
+        content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"])
     if operation == "delete_erasure":
         _check_no_backup_has(actor, cluster, str(name))
     return _run(actor, cluster, route, str(name), content, _check_precondition(cluster, route, if_match))

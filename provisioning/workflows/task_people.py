@@ -9,8 +9,9 @@ from uuid import UUID
 from allauth.account.models import EmailAddress
 
 from common.errors import InvalidRequest
+from provisioning.selectors.clusters import is_within
 from tenants.actor import Actor, PrincipalKind
-from tenants.models import MemberGroup
+from tenants.models import MemberGroup, Membership
 from tenants.naming import fold_name
 from tenants.roles import TASK_ROLES
 
@@ -32,7 +33,7 @@ def identify(actor: Actor) -> list[str]:
     ]
 
 
-def check_assignee(actor: Actor, address: str) -> str:
+def check_assignee(actor: Actor, cluster_id: UUID, address: str) -> str:
     """Return the address in lower case. Raises `InvalidRequest` if no member would see a task that has it."""
     address = fold_name(address)
     owner = EmailAddress.objects.filter(
@@ -45,6 +46,9 @@ def check_assignee(actor: Actor, address: str) -> str:
     ).first()
     if owner is None or owner.email not in _list_addresses(owner.user_id):
         raise InvalidRequest("No member who can work on tasks has verified this e-mail address.", field="assignee")
+    member = Membership.objects.for_organization(actor.organization).filter(user=owner.user_id).first()
+    if member is None or not is_within(member.effective_limits, cluster_id):
+        raise InvalidRequest("This member’s limits do not include this cluster.", field="assignee")
     return str(owner.email).lower()
 
 

@@ -52,6 +52,10 @@ class OwnedByOrganization(models.Model):
         abstract = True
 
 
+# Members whose `effective_limits` are None.
+IS_UNLIMITED = Q(role=Role.OWNER.value) | Q(limits__isnull=True, group_limits__isnull=True)
+
+
 class Membership(OwnedByOrganization):
     """A user's role in an organization."""
 

@@ -46,9 +46,12 @@ def _find_topic(queued: OutgoingMail) -> mail.MailTopic | None:
     subject = PendingMaintenance.objects.select_related("organization").filter(pk=queued.subject_id).first()
     if subject is None:
         return None
+    reader = Membership.objects.for_organization(subject.organization_id).filter(user=queued.user).first()
+    if reader is None:
+        return None
     rows = PendingMaintenance.objects.for_organization(subject.organization_id).filter(mailed_at=subject.mailed_at)
     rows = rows.exclude(state=MaintenanceState.CANCELLED).select_related("cluster__window").order_by("cluster__name")
-    now = database_now()
+    rows, now = rows.within(reader.effective_limits), database_now()
     entries = [(detail_of(row, now), window_of(row.cluster).hours.time_zone) for row in rows]
     details = {"entries": entries, "has_time": any(row.deadline is None or row.deadline > now for row in rows)}
     return mail.MailTopic(subject.organization.name, "/clusters", details) if entries else None

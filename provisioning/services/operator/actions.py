@@ -13,6 +13,7 @@ from common.errors import Conflict, NotFound
 from provisioning import selectors as read
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Region
+from provisioning.selectors.clusters import is_within
 from provisioning.selectors.moves import list_targets, target_refusal
 from provisioning.services import clusters
 from provisioning.services.moves.requests import move_cluster, recover_cluster
@@ -21,7 +22,7 @@ from provisioning.services.operator.run import ActionRun, within
 from tenants import audit, mail
 from tenants import services as tenancy
 from tenants.actor import Actor
-from tenants.models import AuditEvent, ClosureState, Credential, MailKind, Organization, OutgoingMail, User
+from tenants.models import AuditEvent, ClosureState, Credential, MailKind, Membership, Organization, OutgoingMail, User
 from tenants.naming import clean_reason
 from tenants.roles import OperatorRole, Role
 from tenants.services.closures import find_closure
@@ -342,12 +343,19 @@ def perform(
         return run
     changes = {name: (None, value) for name, value in {"name": row.name, "reason": reason, **arguments}.items()}
     event = audit.record(actor, action=action.audit_action, target=row, changes=changes)
-    managers = User.objects.filter(
-        memberships__organization=organization_id, memberships__role__in=(Role.OWNER, Role.ADMIN), is_active=True
-    )
-    for user in [row] if isinstance(row, User) else managers:
+    for user in [row] if isinstance(row, User) else _list_managers(organization_id, row):
         tenancy.queue_mail(kind=MailKind.OPERATOR_ACTION, address=user.email, user=user, subject_id=str(event.pk))
     return run
+
+
+def _list_managers(organization_id: UUID | None, target: object) -> list[User]:
+    """Return the owner and the admins who can see the target."""
+    members = Membership.objects.filter(organization__in=[organization_id], role__in=(Role.OWNER, Role.ADMIN))
+    return [
+        member.user
+        for member in members.filter(user__is_active=True).select_related("user")
+        if not isinstance(target, Cluster | Credential) or is_within(member.effective_limits, target.audience_id)
+    ]
 
 
 def _lock_target(action: OperatorAction, target_id: UUID | str) -> Cluster | Region | Organization | Credential | User:
