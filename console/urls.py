@@ -11,6 +11,7 @@ from console.notifications import views as notifications
 from console.views import (
     account,
     archives,
+    audit,
     backups,
     changes,
     closing,
@@ -156,6 +157,6 @@ urlpatterns = [
     path("groups/<uuid:group_id>/delete", groups.group_delete, name="group_delete"),
     *identity_provider.urlpatterns,
     path("tasks", task_home, name="tasks"),
-    path("audit", organization.audit, name="audit"),
-    path("audit-events.csv", organization.audit_csv, name="audit_csv"),
+    path("audit", audit.audit, name="audit"),
+    path("audit-events.csv", audit.audit_csv, name="audit_csv"),
 ]

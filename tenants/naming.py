@@ -10,6 +10,7 @@ from tenants.errors import InvalidName
 
 MAX_NAME_LENGTH = 50
 MAX_GROUP_NAME_LENGTH = 100
+MAX_MEMBER_NAME_LENGTH = 100
 MAX_REASON_LENGTH = 500
 
 # Cc control, Cf format (right-to-left marks, zero-width spaces), Cs surrogate, Co private, Cn unassigned,

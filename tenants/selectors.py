@@ -219,12 +219,6 @@ def invitation_state(invitation: Invitation) -> str:
     return "pending" if invitation.expires_at > timezone.now() else "expired"
 
 
-def audit_events_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[AuditEvent]:
-    """Return the organization's audit events, newest first. One query."""
-    actor.require(Permission.AUDIT_READ)
-    return slice_newest_first(AuditEvent.objects.for_organization(actor.organization), page, time_field="at")
-
-
 def credentials_of(actor: Actor, audience_id: UUID | None = None, page: Page = FIRST_PAGE) -> Slice[Credential]:
     """Return the unrevoked credentials of a cluster or the REST API (None), with `.active_secrets`. Two queries."""
     actor.require(Permission.CREDENTIALS_READ)

@@ -1,4 +1,4 @@
-"""Organization pages: settings, members, invitations and the audit trail."""
+"""Organization pages: settings, members and invitations."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from uuid import UUID
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect, render
-from django.views.decorators.http import require_GET, require_http_methods, require_POST
+from django.views.decorators.http import require_http_methods, require_POST
 
 from billing import entitlements
 from common.errors import NotFound
@@ -17,12 +17,8 @@ from console.forms import InvitationForm, OrganizationForm, RoleForm
 from console.labels import ROLE_DESCRIPTIONS, label_for
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning.selectors import cluster_names
-from provisioning.selectors.audit_targets import audited_clusters
-from provisioning.selectors.names import load_display_names
-from provisioning.services.audit_download import download_audit_trail
 from tenants import selectors, services
 from tenants.actor import Actor
-from tenants.paging import parse_page
 from tenants.roles import Permission
 from tenants.services.support_access import find_grant
 
@@ -138,24 +134,6 @@ def invitation_revoke(request: HttpRequest, actor: Actor, invitation_id: UUID) -
     """Revoke an invitation."""
     revoke = partial(services.revoke_invitation, actor=actor, invitation_id=invitation_id)
     return call_and_redirect(request, revoke, "Invitation revoked.", "console:members")
-
-
-@require_GET
-@organization_page
-def audit(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """List audit events, newest first."""
-    events = selectors.audit_events_of(actor, parse_page("50", request.GET.get("cursor", "")))
-    clusters = audited_clusters(actor, events.items)
-    rows = [(event, clusters.get(event.target_id)) for event in events.items]
-    context = {"events": rows, "next_cursor": events.next_cursor, "names": load_display_names()}
-    return render(request, "console/audit.html", context)
-
-
-@require_GET
-@organization_page
-def audit_csv(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Send the whole audit trail."""
-    return download_audit_trail(actor)
 
 
 def _member(actor: Actor, membership_id: UUID) -> Any:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import include, path
 
 from provisioning.api import archives, backups, budgets, closures, files, former, maintenance, moves, sleep, views
-from provisioning.api.audit_download import AuditDownloadView
+from provisioning.api.audit import AuditDownloadView, AuditEventsView
 from provisioning.api.notices import NoticesView
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
@@ -14,6 +14,7 @@ _CREDENTIAL = f"{_CLUSTER}/credentials/<uuid:credential_id>"
 urlpatterns = [
     *closures.routes("organizations/current", "organization"),
     *closures.routes("me", "account"),
+    path("audit-events", AuditEventsView.as_view()),
     path("audit-events.csv", AuditDownloadView.as_view()),
     path("billing/budget/simulation", budgets.BudgetSimulationView.as_view()),
     path("billing/budget/answer", budgets.BudgetAnswerView.as_view()),

@@ -1,16 +1,35 @@
-"""Finds the cluster that an audit event is about."""
+"""Finds what audit events are about."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
 from datetime import datetime
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from uuid import UUID
 
+from django.db.models import F, Q, Value
+
+from billing.models import Invoice
 from provisioning.models import Backup, Cluster, Operation
 from tenants.actor import Actor
-from tenants.models import AuditEvent
+from tenants.models import AuditEvent, Credential, Invitation, MemberGroup, Membership
 from tenants.roles import Permission
+
+_ALWAYS, _NO_NAME = Value(True), Value("")
+# A target's kind -> its model, its name, and whether it has a page.
+_NAMED: dict[str, tuple[Any, Any, Any]] = {
+    "backup": (Backup, _NO_NAME, _ALWAYS),
+    "cluster": (Cluster, F("name"), Q(deleted_at=None)),
+    "credential": (Credential, F("name"), Q(revoked_at=None)),
+    "invitation": (Invitation, F("email"), _ALWAYS),
+    "invoice": (Invoice, F("number"), _ALWAYS),
+    "membergroup": (MemberGroup, F("name"), _ALWAYS),
+    "membership": (Membership, F("user__email"), _ALWAYS),
+    "operation": (Operation, _NO_NAME, _ALWAYS),
+}
+# The filters' menus must not grow with the organization's history.
+_MENU_EVENTS = 20_000
+_MENU_CLUSTERS = 500
 
 
 class AuditedCluster(NamedTuple):
@@ -37,3 +56,31 @@ def audited_clusters(actor: Actor, events: Iterable[AuditEvent]) -> dict[str, Au
         )
     )
     return {str(target): AuditedCluster(*cluster) for target, *cluster in rows}
+
+
+def target_names(actor: Actor, events: Iterable[AuditEvent]) -> dict[str, tuple[str, bool]]:
+    """Return the name of each target that still exists, and whether it has a page, by its id. One query."""
+    actor.require(Permission.AUDIT_READ)
+    first, *others = (
+        model.objects.for_organization(actor.organization)
+        .filter(pk__in=[it.target_id for it in events if it.target_kind == kind])
+        .annotate(shown=name, has_page=has_page)
+        .values_list("pk", "shown", "has_page")
+        for kind, (model, name, has_page) in _NAMED.items()
+    )
+    return {str(pk): (name or "", has_page) for pk, name, has_page in first.union(*others)}
+
+
+def all_clusters(actor: Actor) -> list[AuditedCluster]:
+    """Return the clusters by name, and then those that were deleted last. One query."""
+    actor.require(Permission.AUDIT_READ)
+    rows = Cluster.objects.for_organization(actor.organization).order_by("-deleted_at", "name")
+    return [AuditedCluster(*row) for row in rows.values_list(*AuditedCluster._fields)[:_MENU_CLUSTERS]]
+
+
+def recent_actions(actor: Actor) -> set[str]:
+    """Return the actions of the latest events. One query."""
+    actor.require(Permission.AUDIT_READ)
+    trail = AuditEvent.objects.for_organization(actor.organization)
+    latest = trail.order_by("-at").values("pk")[:_MENU_EVENTS]
+    return set(trail.filter(pk__in=latest).values_list("action", flat=True).distinct())

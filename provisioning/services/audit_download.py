@@ -3,17 +3,17 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from typing import Any
 
 from django.db import transaction
 from django.http import HttpResponse
 
 from billing.documents.download import csv_response
+from provisioning.selectors.audit_trail import audit_events_of
 from tenants.actor import Actor
 from tenants.paging import Page
-from tenants.roles import Permission
 from tenants.scoping import scope
-from tenants.selectors import audit_events_of
 
 PAGE_ROWS = 1000
 _TEXTS = {
@@ -28,19 +28,20 @@ _TEXTS = {
 }
 
 
-def download_audit_trail(actor: Actor) -> HttpResponse:
-    """Return all events, the newest first. Raises `NotPermitted`."""
-    actor.require(Permission.AUDIT_READ)
-    return csv_response("audit-events", ("Time", *_TEXTS, "Changes"), _read_rows(actor))
+def download_audit_trail(actor: Actor, filters: Mapping[str, Any]) -> HttpResponse:
+    """Return all events that match the filters of `audit_events_of`. Raises `InvalidRequest`, `NotPermitted`."""
+    # Once the file has begun, an error can only cut it off.
+    audit_events_of(actor, Page(1, "", filters))
+    return csv_response("audit-events", ("Time", *_TEXTS, "Changes"), _read_rows(actor, filters))
 
 
-def _read_rows(actor: Actor) -> Iterator[tuple[str, ...]]:
+def _read_rows(actor: Actor, filters: Mapping[str, Any]) -> Iterator[tuple[str, ...]]:
     cursor = ""
     while True:
         # The request's transaction has ended, and a slow reader must keep none open.
         with transaction.atomic():
             scope(organization_id=actor.organization)
-            events = audit_events_of(actor, Page(PAGE_ROWS, cursor))
+            events = audit_events_of(actor, Page(PAGE_ROWS, cursor, filters))
         for event in events:
             texts = (getattr(event, name) for name in _TEXTS.values())
             yield event.at.isoformat(), *texts, json.dumps(event.changes, ensure_ascii=False)

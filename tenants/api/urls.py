@@ -29,7 +29,6 @@ def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
         path("invitations/accept", views.AcceptInvitationView.as_view(plans=plans)),
         path("invitations/<uuid:invitation_id>", views.InvitationView.as_view()),
         path("invitations/<uuid:invitation_id>/resend", views.ResendInvitationView.as_view()),
-        path("audit-events", views.AuditEventsView.as_view()),
         path("api-credentials", views.ApiCredentialsView.as_view()),
         path(credential, views.ApiCredentialView.as_view()),
         path(f"{credential}/secrets", views.ApiCredentialSecretsView.as_view()),

@@ -18,7 +18,7 @@ from tenants.api import serializers as shapes
 from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.limits import LimitsBody
-from tenants.api.queries import AuditQuery, InvitationQuery, MemberQuery, NameQuery
+from tenants.api.queries import InvitationQuery, MemberQuery, NameQuery
 from tenants.api.strict import StrictView, accepts
 from tenants.services import NewSecret
 from tenants.services.invitations import limit_invitation
@@ -257,20 +257,6 @@ class AcceptInvitationView(PlanView):
         )
         entry = next(item for item in selectors.organizations_of(actor) if item.id == organization.pk)
         return Response(shapes.OrganizationEntryShape(entry).data)
-
-
-class AuditEventsView(StrictView):
-    """The organization's audit trail."""
-
-    @extend_schema(
-        operation_id="list_audit_events",
-        responses=page_serializer("AuditEvent", shapes.AuditEventShape),
-    )
-    @accepts(AuditQuery)
-    def get(self, request: Request) -> Response:
-        """List audit events, newest first."""
-        items = selectors.audit_events_of(actor_in(request), self.page)
-        return page_response(items, lambda event: dict(shapes.AuditEventShape(event).data))
 
 
 class ApiCredentialsView(StrictView):

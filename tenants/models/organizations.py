@@ -11,7 +11,7 @@ from django.db.models.functions import Lower, Now
 
 from tenants.limits import Limits
 from tenants.models.users import User
-from tenants.naming import MAX_GROUP_NAME_LENGTH, MAX_NAME_LENGTH, MAX_REASON_LENGTH
+from tenants.naming import MAX_GROUP_NAME_LENGTH, MAX_MEMBER_NAME_LENGTH, MAX_NAME_LENGTH, MAX_REASON_LENGTH
 from tenants.roles import Role
 from tenants.scoping import OrganizationQuerySet
 
@@ -32,6 +32,7 @@ class Organization(models.Model):
     first_owner_id = models.UUIDField(null=True, editable=False)
     # Set while it has a `Closure`, also a completed one. Nothing is charged after this time.
     closes_at = models.DateTimeField(null=True, editable=False)
+    requires_second_factor = models.BooleanField(default=False, db_default=False, editable=False)
 
     class Meta:
         indexes = [models.Index(fields=["first_owner_id"], name="organization_first_owner")]
@@ -68,6 +69,8 @@ class Membership(OwnedByOrganization):
     limits = models.JSONField(null=True, editable=False)
     # The union of the limits of the member's groups. Triggers keep it; see the migration `limits`.
     group_limits = models.JSONField(null=True, editable=False)
+    # Not the account's, because an organization's provider sets it.
+    display_name = models.CharField(max_length=MAX_MEMBER_NAME_LENGTH, default="", db_default="", editable=False)
     # The latest first.
     read_notifications = ArrayField(models.UUIDField(), default=list, db_default=[], editable=False)
 

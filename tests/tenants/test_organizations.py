@@ -7,6 +7,7 @@ from django.db import IntegrityError, connection, transaction
 
 from billing.entitlements import count_free_organizations
 from common.errors import NotFound, NotPermitted
+from provisioning.selectors.audit_trail import audit_events_of
 from tenants import selectors, services
 from tenants.errors import InvalidMember, InvalidName, LastOwner
 from tenants.models import AuditEvent, Membership, Organization
@@ -178,7 +179,7 @@ def test_reading_needs_the_permission_too(alice: Person) -> None:
         selectors.organization,
         selectors.members_of,
         selectors.invitations_of,
-        selectors.audit_events_of,
+        audit_events_of,
         selectors.credentials_of,
     ):
         with pytest.raises(NotPermitted):
