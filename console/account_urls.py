@@ -10,6 +10,7 @@ urlpatterns = [
     path("", include("allauth.account.urls")),
     path("2fa/", include("allauth.mfa.urls")),
     path("2fa/required/", sign_in.operator_second_factor, name="operator_second_factor"),
+    path("2fa/needed/", sign_in.member_second_factor, name="member_second_factor"),
     # allauth's pages for connecting and disconnecting providers are left out: the installation has one.
     path("oidc/login/", sign_in.oidc_login, name="oidc_login"),
     path("oidc/callback/", sign_in.oidc_callback, name="oidc_callback"),

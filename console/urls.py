@@ -9,6 +9,7 @@ from console.manual.views import manual
 from console.monitors import urls as monitors
 from console.notifications import views as notifications
 from console.views import (
+    access_review,
     account,
     archives,
     audit,
@@ -151,6 +152,8 @@ urlpatterns = [
     path("member-invitations/<uuid:invitation_id>/limits", limits.invitation_limits, name="invitation_limits"),
     path(f"api-credentials/{_CREDENTIAL}/limits", limits.credential_limits, name="api_credential_limits"),
     path("groups/<uuid:group_id>/limits", limits.group_limits, name="group_limits"),
+    path("members/<uuid:membership_id>/name", access_review.member_name, name="member_name"),
+    path("sign-in-policy", access_review.sign_in_policy, name="sign_in_policy"),
     path("groups", groups.group_list, name="groups"),
     path("groups/<uuid:group_id>", groups.group_page, name="group"),
     path("groups/<uuid:group_id>/members", groups.group_members, name="group_members"),

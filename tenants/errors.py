@@ -123,6 +123,12 @@ class DomainUnverified(Conflict):
     code = "domain_unverified"
 
 
+class SecondFactorRequired(RequirementUnmet):
+    """The organization requires a second factor."""
+
+    code = "second_factor_required"
+
+
 class NameTaken(Conflict):
     """Another active object of the same kind has this name."""
 

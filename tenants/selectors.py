@@ -10,7 +10,8 @@ from typing import Any
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
-from django.db.models import Count, F, Prefetch, Q, QuerySet, Value
+from django.db.models import BooleanField, Count, F, Prefetch, Q, QuerySet, Value
+from django.db.models.expressions import RawSQL
 from django.db.models.functions import Coalesce, Now
 from django.utils import timezone
 
@@ -23,6 +24,12 @@ from tenants.roles import Permission, Role, grantable_with
 from tenants.scoping import scope
 
 FIRST_PAGE = Page(limit=MAX_LIMIT)
+# `second_factors_of` as text, because the ORM would compile a subquery again for each request.
+_HAS_FACTOR = RawSQL(
+    "EXISTS (SELECT FROM mfa_authenticator WHERE user_id = tenants_membership.user_id AND type <> 'recovery_codes')",
+    (),
+    output_field=BooleanField(),
+)
 
 
 class Unset:
@@ -103,7 +110,7 @@ def members_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Membership]:
     """Return the organization's members with `.user`, newest first. One query."""
     actor.require(Permission.MEMBERS_READ)
     members = Membership.objects.for_organization(actor.organization).select_related("user")
-    return slice_newest_first(members, page)
+    return slice_newest_first(members.annotate(has_second_factor=_HAS_FACTOR), page)
 
 
 def member(actor: Actor, membership_id: UUID) -> Membership:
@@ -120,6 +127,19 @@ def own_membership(actor: Actor) -> Membership:
     if membership is None:
         raise NotFound("You are not a member of this organization.")
     return membership
+
+
+def search_members(actor: Actor, page: Page, text: str) -> Slice[Membership]:
+    """Return those of `members_of` whose name or address contains the text. One query."""
+    found = Membership.objects.filter(Q(display_name__icontains=text) | Q(user__email__icontains=text))
+    filters: dict[str, Any] = {**page.filters, "pk__in": found.for_organization(actor.organization)}
+    return members_of(actor, Page(page.limit, page.cursor, filters) if text else page)
+
+
+def count_members_without_factor(actor: Actor) -> int:
+    """Return how many members have no second factor. One query."""
+    actor.require(Permission.MEMBERS_READ)
+    return Membership.objects.for_organization(actor.organization).exclude(_HAS_FACTOR).count()
 
 
 def groups_of(actor: Actor, page: Page) -> Slice[MemberGroup]:

@@ -44,6 +44,7 @@ TOPICS = {
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit"),
     "docs/run/sign-in.md": ("company_", "sso_"),
+    "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit", "sign_in_policy"),
     "docs/run/tasks.md": ("form_", "view_task", "tasks", "group"),
     "docs/run/view.md": ("view_",),
     "docs/run/view.md#decisions": ("view_decision",),

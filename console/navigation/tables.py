@@ -176,6 +176,7 @@ _ACCESS = (
     ),
     NavPage("Logins", "logins", Permission.MEMBERS_READ, also=("login_", "device"), keywords="cli device"),
     NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
+    NavPage("Sign-in policy", "sign_in_policy", Permission.MEMBERS_READ),
 )
 _ACTIVITY = (
     NavPage("Audit", "audit", Permission.AUDIT_READ),

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 from typing import Any
+from urllib.parse import urlencode
 from uuid import UUID
 
 from django.contrib import messages
@@ -12,13 +13,13 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods, require_POST
 
 from billing import entitlements
-from common.errors import NotFound
 from console.forms import InvitationForm, OrganizationForm, RoleForm
 from console.labels import ROLE_DESCRIPTIONS, label_for
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning.selectors import cluster_names
 from tenants import selectors, services
 from tenants.actor import Actor
+from tenants.paging import MAX_LIMIT, Page
 from tenants.roles import Permission
 from tenants.services.support_access import find_grant
 
@@ -66,7 +67,7 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
     context = {
         "form": form if may_write else None,
         "may_revoke": may_revoke,
-        "members": selectors.members_of(actor).items,
+        **_find_members(request, actor),
         "invitations": selectors.invitations_of(actor).items if may_revoke else (),
         "roles": [(role.value, label_for(role).text) for role in grantable],
         "role_descriptions": [(label_for(role).text, note) for role, note in ROLE_DESCRIPTIONS.items()],
@@ -136,11 +137,16 @@ def invitation_revoke(request: HttpRequest, actor: Actor, invitation_id: UUID) -
     return call_and_redirect(request, revoke, "Invitation revoked.", "console:members")
 
 
+def _find_members(request: HttpRequest, actor: Actor) -> dict[str, Any]:
+    typed = {name: request.GET.get(name, "").replace("\0", "").strip() for name in ("search", "factor")}
+    filters: dict[str, Any] = {"has_second_factor": False} if typed["factor"] else {}
+    found = selectors.search_members(actor, Page(MAX_LIMIT, request.GET.get("cursor", ""), filters), typed["search"])
+    query = urlencode({"organization": actor.organization, **typed})
+    return {"members": found.items, "next_cursor": found.next_cursor, "typed": typed, "kept_query": query}
+
+
 def _member(actor: Actor, membership_id: UUID) -> Any:
     """Return a membership with its `user` loaded. A task worker finds only their own, to leave."""
     if actor.sees_only_tasks and (own := selectors.own_membership(actor)).pk == membership_id:
         return own
-    for member in selectors.members_of(actor).items:
-        if member.pk == membership_id:
-            return member
-    raise NotFound("There is no such member in this organization.")
+    return selectors.member(actor, membership_id)

@@ -34,6 +34,18 @@ def operator_second_factor(request: HttpRequest, _actor: Actor) -> HttpResponse:
 
 
 @require_GET
+@user_page
+def member_second_factor(request: HttpRequest, _actor: Actor) -> HttpResponse:
+    """Ask a member for their second factor, or lead them to set one up."""
+    target = get_next_redirect_url(request) or "/"
+    if second_factor.shown_factors(request).exists():
+        return HttpResponseRedirect(target)
+    if second_factor.has_factor(request):
+        return redirect_to_login(target, "mfa_reauthenticate")
+    return render(request, "account/member_second_factor.html")
+
+
+@require_GET
 @no_store
 def oidc_login(request: HttpRequest) -> HttpResponse:
     """Start company sign-in. A foreign link can at most sign visitors in as themselves."""

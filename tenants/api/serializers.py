@@ -30,9 +30,10 @@ class OrganizationBody(StrictSerializer):
 
 
 class RoleBody(StrictSerializer):
-    """A member's new role or limits. Omitted fields are unchanged."""
+    """A member's new role, name or limits. Omitted fields are unchanged."""
 
     role = _GrantableRole(required=False)
+    name = serializers.CharField(required=False, allow_blank=True, help_text="Members can set their own.")
     limits = AccessLimits()
 
 
@@ -126,6 +127,9 @@ class MemberShape(Shape):
 
     id = serializers.UUIDField()
     email = serializers.EmailField(source="user.email")
+    name = serializers.CharField(source="display_name", allow_blank=True)
+    last_sign_in_at = serializers.DateTimeField(source="user.last_login", allow_null=True)
+    has_second_factor = serializers.BooleanField()
     role = serializers.ChoiceField(_ROLES)
     created_at = serializers.DateTimeField()
     limits = AccessLimits()

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from tenants.api import groups, identity_provider, support_access, views
+from tenants.api import groups, identity_provider, sign_in_policy, support_access, views
 from tenants.api.views import PlanLookup, PlanOf
 from tenants.services.ownership_limit import CountFree
 
@@ -19,6 +19,7 @@ def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
         path("organizations/current", views.CurrentOrganizationView.as_view(plans=plans)),
         path("organizations/current/transfer", views.TransferView.as_view(plans=plans)),
         path("organizations/current/support-access", support_access.SupportAccessView.as_view()),
+        path("organizations/current/sign-in-policy", sign_in_policy.SignInPolicyView.as_view()),
         path("members", views.MembersView.as_view()),
         path("members/<uuid:member_id>", views.MemberView.as_view()),
         *identity_provider.urlpatterns,

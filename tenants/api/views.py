@@ -21,6 +21,7 @@ from tenants.api.limits import LimitsBody
 from tenants.api.queries import InvitationQuery, MemberQuery, NameQuery
 from tenants.api.strict import StrictView, accepts
 from tenants.services import NewSecret
+from tenants.services.access_review import rename_member
 from tenants.services.invitations import limit_invitation
 from tenants.services.limits import limit_member
 from tenants.services.ownership_limit import CountFree
@@ -160,6 +161,8 @@ class MembersView(StrictView):
 class MemberView(StrictView):
     """One member."""
 
+    volatile = ("last_sign_in_at",)
+
     @extend_schema(operation_id="get_member", responses=shapes.MemberShape)
     def get(self, request: Request, member_id: UUID) -> Response:
         """Get a member."""
@@ -168,10 +171,12 @@ class MemberView(StrictView):
     @extend_schema(operation_id="change_role", request=shapes.RoleBody, responses=shapes.MemberShape)
     @idempotent()
     def patch(self, request: Request, member_id: UUID) -> Response:
-        """Change the member's role or limits."""
+        """Change the member's role, name or limits."""
         body = read_body(shapes.RoleBody, request)
         if not body:
-            raise ValidationError({"role": ["Send a role, limits, or both."]})
+            raise ValidationError({"role": ["Send a role, a name or limits."]})
+        if "name" in body:
+            member = rename_member(actor=actor_in(request), membership_id=member_id, name=body["name"])
         if "role" in body:
             member = services.change_role(actor=actor_in(request), membership_id=member_id, role=body["role"])
         if "limits" in body:

@@ -17,7 +17,7 @@ from rest_framework.request import Request
 
 from common.errors import NotFound
 from tenants.actor import Actor, PrincipalKind
-from tenants.auth import gate, logins, support_session
+from tenants.auth import gate, logins, required_factor, support_session
 from tenants.errors import InvalidToken, RequirementUnmet, SignInNeeded
 from tenants.models import Membership, User
 from tenants.roles import KEPT_WHILE_CLOSING, KEPT_WHILE_SUSPENDED, OWNER_ONLY, Role, permissions_of
@@ -98,7 +98,7 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     if not isinstance(user, User) or not user.is_active:
         raise SignInNeeded("Sign in first.")
     scope(user_id=user.pk)
-    memberships = request.META[_MEMBERSHIPS_KEY] = gate.visible_memberships(request, _load_memberships(user))
+    memberships = request.META[_MEMBERSHIPS_KEY] = gate.visible_memberships(request, _load_memberships(request, user))
     membership = _membership(memberships, organization)
     unmet = gate.unmet_requirement(request, membership) if membership else None
     request.META.setdefault(_UNMET_KEY, unmet)  # later calls only search the user's other organizations
@@ -111,8 +111,9 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     return actor
 
 
-def _load_memberships(user: User) -> list[Membership]:
+def _load_memberships(request: HttpRequest | Request, user: User) -> list[Membership]:
     rows = Membership.objects.filter(user_id=user.pk).select_related("organization")
+    rows = required_factor.with_shown_factor(request, rows)
     if user.closes_at:
         # An owner who closes both still has the last invoice to fetch and to pay.
         rows = rows.filter(organization__closes_at__isnull=False, role=Role.OWNER)

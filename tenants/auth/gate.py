@@ -7,6 +7,7 @@ from typing import TypedDict
 from django.http import HttpRequest
 from rest_framework.request import Request
 
+from tenants.auth import required_factor
 from tenants.errors import ProviderRequired, RequirementUnmet, SignInNeeded
 from tenants.models import Membership
 from tenants.roles import Role
@@ -52,4 +53,4 @@ def unmet_requirement(request: HttpRequest | Request, membership: Membership) ->
             url=blank_provider(organization.pk).start_url,
             action="Use company sign-in",
         )
-    return None
+    return required_factor.unmet(membership)

@@ -1,4 +1,4 @@
-"""The second factor that operators must show. It is a property of the session, not of the account."""
+"""The second factor that operators and some members must show. It belongs to the session, not to the account."""
 
 from __future__ import annotations
 
@@ -11,12 +11,15 @@ from allauth.mfa.models import Authenticator
 from allauth.mfa.signals import authenticator_added
 from django.conf import settings
 from django.contrib.auth.views import redirect_to_login
+from django.db import transaction
 from django.db.models import QuerySet
 from django.dispatch import receiver
 from django.http import HttpRequest, HttpResponse
 from django.http.response import HttpResponseBase
 
-from tenants.models import User
+from tenants.models import Membership, User
+from tenants.models.users import second_factors_of
+from tenants.scoping import scope
 
 ADDED_FACTOR_KEY = "added_second_factor_id"
 RECENT_SIGN_IN_SECONDS = 300
@@ -42,10 +45,22 @@ def shown_factors(request: HttpRequest) -> QuerySet[Authenticator]:
     return Authenticator.objects.filter(user=user, pk__in=ids) if ids else Authenticator.objects.none()
 
 
+def has_factor(request: HttpRequest) -> bool:
+    """Return whether the session's account has a factor."""
+    return request.user.is_authenticated and second_factors_of(request.user.pk).exists()
+
+
 def can_be_shown(request: HttpRequest) -> bool:
-    """Return whether the factor is missing although the account has one."""
-    factors = Authenticator.objects.exclude(type=Authenticator.Type.RECOVERY_CODES)
-    return is_missing(request) and factors.filter(user_id=request.user.pk).exists()
+    """Return whether an operator's factor is missing although the account has one."""
+    return is_missing(request) and has_factor(request)
+
+
+def _is_owed_to_organization(request: HttpRequest) -> bool:
+    if not (settings.SIGN_IN.has_mfa and has_factor(request)) or shown_factors(request).exists():
+        return False
+    with transaction.atomic():
+        scope(user_id=request.user.pk)
+        return Membership.objects.filter(user=request.user.pk, organization__requires_second_factor=True).exists()
 
 
 def needs_new_sign_in(request: HttpRequest) -> bool:
@@ -68,7 +83,7 @@ def ask_for_it(target: str) -> HttpResponse:
 
 
 class SecondFactorMiddleware:
-    """Closes the account pages to an operator's session that began without the factor.
+    """Closes the account pages to a session that needs the factor and began without it.
 
     With the password alone, such a session could otherwise read the recovery codes or replace the factor. If the
     account has neither, the session alone could set a password or a factor, or add an address for a password reset.
@@ -87,6 +102,8 @@ class SecondFactorMiddleware:
         is_guarded = view.__module__.startswith("allauth.") and page not in _OPEN_PAGES
         if is_guarded and (can_be_shown(request) or needs_new_sign_in(request)):
             return ask_for_it(request.get_full_path())
+        if is_guarded and _is_owed_to_organization(request):
+            return redirect_to_login(request.get_full_path(), "member_second_factor")
         return None
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import uuid
+from functools import cached_property
 
 from django.contrib.postgres.fields import ArrayField
 from django.db import models
@@ -10,7 +11,7 @@ from django.db.models import F, Q
 from django.db.models.functions import Lower, Now
 
 from tenants.limits import Limits
-from tenants.models.users import User
+from tenants.models.users import User, second_factors_of
 from tenants.naming import MAX_GROUP_NAME_LENGTH, MAX_MEMBER_NAME_LENGTH, MAX_NAME_LENGTH, MAX_REASON_LENGTH
 from tenants.roles import Role
 from tenants.scoping import OrganizationQuerySet
@@ -84,6 +85,11 @@ class Membership(OwnedByOrganization):
 
     def __str__(self) -> str:
         return f"{self.user} in {self.organization}"
+
+    @cached_property
+    def has_second_factor(self) -> bool:
+        """Whether the account has one. `selectors.members_of` reads it for a whole list."""
+        return second_factors_of(self.user_id).exists()
 
     @property
     def effective_limits(self) -> Limits | None:

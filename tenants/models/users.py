@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from typing import Any, ClassVar
 
+from allauth.mfa.models import Authenticator
 from django.contrib.auth.base_user import AbstractBaseUser, BaseUserManager
 from django.contrib.auth.models import PermissionsMixin
 from django.contrib.postgres.fields import ArrayField
@@ -18,6 +19,11 @@ from tenants.roles import OperatorRole
 def all_operator_roles() -> list[str]:
     """Return the roles of an operator whom no superuser has restricted."""
     return [role.value for role in OperatorRole if role is not OperatorRole.VIEWER]
+
+
+def second_factors_of(user_id: Any) -> models.QuerySet[Authenticator]:
+    """Return an account's authenticator app and keys. Recovery codes alone are no factor."""
+    return Authenticator.objects.filter(user=user_id).exclude(type=Authenticator.Type.RECOVERY_CODES)
 
 
 class UserManager(BaseUserManager["User"]):

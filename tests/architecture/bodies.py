@@ -20,6 +20,7 @@ _MONITORS = "/api/v1/clusters/<uuid:cluster_id>/view/monitors"
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/organizations"): {"name": "Elm"},
     ("patch", "/api/v1/organizations/current"): {"name": "Elm"},
+    ("put", "/api/v1/organizations/current/sign-in-policy"): {"requires_second_factor": False},
     ("put", "/api/v1/organizations/current/support-access"): {"hours": 1},
     ("patch", "/api/v1/members/<uuid:member_id>"): {"role": "viewer"},
     ("post", "/api/v1/domains"): {"name": "more.example"},

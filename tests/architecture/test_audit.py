@@ -28,7 +28,7 @@ from tests.automation import WEBHOOK
 from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
-from tests.factories import Person, make_invitation, make_person, unique
+from tests.factories import Person, make_invitation, make_person, sign_in_with_factor, unique
 from tests.provisioning.rows import make_healthy, offer_downgrade, offer_other_region, put_on_former_engine
 from tests.sign_in.saml_provider import SETTINGS
 from tests.views import ORDER_MODEL, ViewEngine, view_engine
@@ -69,6 +69,7 @@ PAYING = ("/payment/card", "/payment/pay", "/api/v1/billing/pay")
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
 _MONITOR = "clusters/<uuid:cluster_id>/view/monitors/<slug:monitor_id>"
 BODIES: dict[tuple[str, str], dict[str, Any]] = {
+    ("put", "/api/v1/organizations/current/sign-in-policy"): {"requires_second_factor": True},
     ("patch", "/api/v1/api-credentials/<uuid:credential_id>"): {"is_disabled": True},
     ("patch", f"/api/v1/{_CREDENTIAL}"): {"is_disabled": True},
 }
@@ -138,6 +139,8 @@ FORMS: dict[str, dict[str, Any]] = {
     "/groups": {"name": "more"},
     "/groups/<uuid:group_id>": {"name": "renamed"},
     "/members": {"email": "someone@example.com", "role": "viewer"},
+    "/members/<uuid:membership_id>/name": {"name": "Bob"},
+    "/sign-in-policy": {"requires_second_factor": "on"},
     "/members/<uuid:membership_id>/role": {"role": "viewer"},
     "/organization": {"name": "Elm"},
     "/organization/support-access": {"hours": 1},
@@ -286,6 +289,7 @@ def test_api_change_records_one_event(
     ready: TenantResources, alice: Person, api: Callable[[Person], RestClient], view_engine: ViewEngine
 ) -> None:
     client, known = api(alice), set(AuditEvent.objects.values_list("pk", flat=True))
+    sign_in_with_factor(client, alice.user)
     for method, route in write_routes("/api/"):
         body = BODIES.get((method, route.pattern), body_of(method, route, ready))
         with rolled_back():
@@ -301,6 +305,7 @@ def test_console_change_records_one_event(
     ready: TenantResources, alice: Person, browser: Callable[[Person], WebClient], view_engine: ViewEngine
 ) -> None:
     client, known = browser(alice), set(AuditEvent.objects.values_list("pk", flat=True))
+    sign_in_with_factor(client, alice.user)
     changed, visitor = 0, WebClient()
     for _, route in write_routes("/"):
         if route.pattern.startswith("/api/") or refuses_post(visitor, route.address(ready.ids_for(route.pattern))):

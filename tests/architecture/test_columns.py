@@ -57,6 +57,7 @@ REASONS = {
     "tenants.Membership.role": "one of the roles",
     "tenants.Membership.read_notifications": "hashes of the ids and states of our own rows",
     "tenants.Membership.limits": "ids of our own clusters, and stages",
+    "tenants.Membership.display_name": "a person's name",
     "tenants.Membership.group_limits": "ids of our own clusters, and stages",
     "tenants.MemberGroup.limits": "ids of our own clusters, and stages",
     "tenants.Invitation.limits": "ids of our own clusters, and stages",

@@ -117,6 +117,8 @@ def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
             continue
         address = path.format(**resources.ids)
         items = client.get(address).json()["items"]
+        if path.endswith("/audit-events"):  # the others compare no field: see tests/tenants/test_audit_trail.py
+            schemas = {name: schemas[name] for name in ("action", "actor_id", "target_id")}
         if schemas.pop("group", None):  # a member does not list its groups
             members = client.get(address, {"group": resources.ids["group_id"]}).json()["items"]
             assert [item["role"] for item in members] == ["developer"]
