@@ -6,8 +6,11 @@ from django.contrib import admin
 from django.urls import include, path
 
 from billing.api.events import stripe_event
+from billing.entitlements import count_free_organizations, plan_of
 from config.monitoring import health, metrics
 from provisioning.api.moves import placement
+from tenants.api.scim.view import scim
+from tenants.api.views import PlanLookup
 
 urlpatterns = [
     path("healthz", health.healthz, name="healthz"),
@@ -16,6 +19,10 @@ urlpatterns = [
     path("placement", placement, name="placement"),
     path("api/v1/", include("config.web.api_urls")),
     path("", include("tenants.api.token_urls")),
+    *(
+        path(f"scim/v2/{rest}", scim, {"plans": PlanLookup(plan_of, count_free_organizations)})
+        for rest in ("", "<path:resource>")
+    ),
     path("stripe/events", stripe_event, name="stripe_event"),
     path("operator/", admin.site.urls),
     path("accounts/", include("console.account_urls")),

@@ -29,6 +29,8 @@ KINDS = {
     "payment": ("Payment", "billing_payment"),
     "pricebook": ("Prices", "billing_prices"),
     "redemption": ("Coupon", "billing_prices"),
+    "scimtoken": ("SCIM token", "scim"),
+    "scimuser": ("Directory user", "scim"),
     "subscription": ("Plan", "organization"),
     "user": ("Account", "members"),
 }

@@ -177,6 +177,7 @@ _ACCESS = (
     NavPage("Logins", "logins", Permission.MEMBERS_READ, also=("login_", "device"), keywords="cli device"),
     NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
     NavPage("Sign-in policy", "sign_in_policy", Permission.MEMBERS_READ),
+    NavPage("SCIM", "scim", Permission.SIGN_IN_WRITE, also=("scim_",), keywords="directory"),
 )
 _ACTIVITY = (
     NavPage("Audit", "audit", Permission.AUDIT_READ),

@@ -12,7 +12,7 @@ from django.db.models import F, Q, Value
 from billing.models import Invoice
 from provisioning.models import Backup, Cluster, Operation
 from tenants.actor import Actor
-from tenants.models import AuditEvent, Credential, Invitation, MemberGroup, Membership
+from tenants.models import AuditEvent, Credential, Invitation, MemberGroup, Membership, ScimToken, ScimUser
 from tenants.roles import Permission
 
 _ALWAYS, _NO_NAME = Value(True), Value("")
@@ -26,6 +26,8 @@ _NAMED: dict[str, tuple[Any, Any, Any]] = {
     "membergroup": (MemberGroup, F("name"), _ALWAYS),
     "membership": (Membership, F("user__email"), _ALWAYS),
     "operation": (Operation, _NO_NAME, _ALWAYS),
+    "scimtoken": (ScimToken, F("name"), _ALWAYS),
+    "scimuser": (ScimUser, F("user_name"), _ALWAYS),
 }
 # The filters' menus must not grow with the organization's history.
 _MENU_EVENTS = 20_000

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import URLPattern, path
 
-from tenants.api import groups, identity_provider, sign_in_policy, support_access, views
+from tenants.api import groups, identity_provider, scim_tokens, sign_in_policy, support_access, views
 from tenants.api.views import PlanLookup, PlanOf
 from tenants.services.ownership_limit import CountFree
 
@@ -23,6 +23,8 @@ def routes(*, plan_of: PlanOf, count_free: CountFree) -> list[URLPattern]:
         path("members", views.MembersView.as_view()),
         path("members/<uuid:member_id>", views.MemberView.as_view()),
         *identity_provider.urlpatterns,
+        path("scim-tokens", scim_tokens.ScimTokensView.as_view()),
+        path("scim-tokens/<uuid:scim_token_id>", scim_tokens.ScimTokenView.as_view()),
         path("groups", groups.GroupsView.as_view()),
         path("groups/<uuid:group_id>", groups.GroupView.as_view()),
         path("groups/<uuid:group_id>/members/<uuid:member_id>", groups.GroupMemberView.as_view()),

@@ -13,6 +13,7 @@ from tenants.models.organizations import (
     OwnedByOrganization,
 )
 from tenants.models.records import AuditEvent, CacheEntry, IdempotencyRecord
+from tenants.models.scim import ScimToken, ScimUser
 from tenants.models.sign_in import Domain, FormerMember, IdentityProvider
 from tenants.models.trust_rules import TrustRule
 from tenants.models.users import OperatorToken, User, UserManager, all_operator_roles
@@ -40,6 +41,8 @@ __all__ = [
     "Organization",
     "OutgoingMail",
     "OwnedByOrganization",
+    "ScimToken",
+    "ScimUser",
     "SigningKey",
     "TrustRule",
     "User",

@@ -102,6 +102,8 @@ class MemberGroup(OwnedByOrganization):
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_GROUP_NAME_LENGTH)
+    # Its id in the directory that keeps it by SCIM.
+    external_id = models.CharField(max_length=255, default="", db_default="", editable=False)
     limits = models.JSONField(null=True, editable=False)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
 

@@ -8,13 +8,17 @@ from allauth.account.models import EmailAddress
 from allauth.usersessions.models import UserSession
 
 from tenants import tokens
-from tenants.models import AuditEvent, Domain, FormerMember, Membership
+from tenants.models import AuditEvent, Domain, FormerMember, Membership, ScimUser
 
 
 def bar_member(membership: Membership) -> None:
     """End the provider's sessions of a member who is about to be removed, and remember not to admit them."""
     organization_id = membership.organization_id
     end_provider_sessions(organization_id, user_id=membership.user_id)
+    ScimUser.objects.for_organization(organization_id).filter(user=membership.user_id).update(
+        former_access={name: getattr(membership, name) for name in ("role", "limits", "group_limits")},
+        group_ids=list(membership.places.values_list("group", flat=True)),
+    )
     if Domain.objects.for_organization(organization_id).exists():
         addresses = EmailAddress.objects.filter(user_id=membership.user_id, verified=True)
         for name in {membership.user.email, membership.subject_digest, *(row.email for row in addresses)} - {""}:

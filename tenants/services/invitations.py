@@ -45,7 +45,7 @@ def invite_member(
         NotPermitted.
     """
     actor.require(Permission.MEMBERS_WRITE)
-    address = _clean_address(email)
+    address = clean_address(email)
     new_role = grantable_role(actor, role)
     organization = lock_organization(actor.organization)
     _require_new_address(organization, address)
@@ -180,7 +180,8 @@ def _join(invitation: Invitation, actor: Actor) -> None:
     )
 
 
-def _clean_address(email: str) -> str:
+def clean_address(email: str) -> str:
+    """Return the address in lower case. Raises `InvalidMember`."""
     address = email.strip().lower()
     try:
         validate_email(address)

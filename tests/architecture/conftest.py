@@ -19,6 +19,7 @@ from provisioning.services import access
 from tenants import services as tenancy
 from tenants.models import Organization
 from tenants.services import groups
+from tenants.services.scim_tokens import create_token
 from tests.automation import make_login, make_rule, make_webhook
 from tests.billing.budget_rows import make_calendar, make_question
 from tests.billing.invoice_rows import make_invoice
@@ -84,6 +85,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     make_provider(owner)
     ids = {
         "domain_id": str(make_domain(owner.organization, "other.example").pk),
+        "scim_token_id": str(create_token(actor=owner.actor, name=unique("directory"))[0].pk),
         "group_id": str(group.pk),
         "cluster_id": str(operation.cluster_id),
         "operation_id": str(operation.pk),

@@ -48,6 +48,8 @@ def all_routes(prefix: str = "/") -> list[Route]:
     No team can call the operator API, so it is only listed by its own prefix: see tests/operator_site/test_api.py.
     """
     routes = [route for route in _walk(get_resolver().url_patterns, "/") if route.pattern.startswith(prefix)]
+    # SCIM has its own tokens and protocol: see tests/tenants/test_scim.py.
+    routes = [route for route in routes if not route.pattern.startswith("/scim/v2/")]
     return [route for route in routes if prefix == OPERATOR_API or not route.pattern.startswith(OPERATOR_API)]
 
 

@@ -146,6 +146,8 @@ FORMS: dict[str, dict[str, Any]] = {
     "/organization/support-access": {"hours": 1},
     "/organization/close": {"typed_name": "Acorn"},
     "/organizations/new": {"name": "Elm"},
+    "/scim-tokens": {"name": "more", "role": "viewer"},
+    "/scim-tokens/<uuid:scim_token_id>": {"name": "renamed", "role": "viewer"},
 }
 
 

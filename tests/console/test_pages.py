@@ -13,6 +13,7 @@ from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
 from tenants.services import groups
+from tenants.services.scim_tokens import create_token
 from tests.automation import make_login, make_rule, make_webhook
 from tests.billing.invoice_rows import make_invoice
 from tests.conftest import WebClient
@@ -134,6 +135,7 @@ def test_another_organizations_objects_return_404(
         "wait_key": 1,
         "verb": "complete",
         "domain_id": make_domain(alice.organization).pk,
+        "scim_token_id": create_token(actor=alice.actor, name="directory")[0].pk,
         "group_id": groups.create_group(actor=alice.actor, name="sales").pk,
         "name": "no-such-page",
     }

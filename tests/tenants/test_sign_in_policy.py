@@ -36,6 +36,7 @@ def test_a_member_is_led_to_a_factor_and_needs_it_in_each_session(acorn, birch, 
     assert (refusal.status_code, "/accounts/2fa/needed/" in refusal.text) == (403, True)
     assert session.get("/api/v1/clusters", headers={"X-Organization": str(birch.pk)}).status_code == 200
     assert "/accounts/2fa/totp/activate/" in session.get("/accounts/2fa/needed/").text
+    session.post("/accounts/reauthenticate/", {"password": PASSWORD})
     secret = session.get("/accounts/2fa/totp/activate/").context["form"].secret
     session.post("/accounts/2fa/totp/activate/", code_of(secret))
     assert [it.get("/clusters").status_code for it in (session, older)] == [200, 403]

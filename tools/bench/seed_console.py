@@ -46,6 +46,7 @@ from tenants.roles import Permission, Role, permissions_of  # noqa: E402
 from tenants.services import device_codes, trust_rules  # noqa: E402
 from tenants.services.domains import add_domain  # noqa: E402
 from tenants.services.groups import create_group  # noqa: E402
+from tenants.services.scim_tokens import create_token  # noqa: E402
 from tenants.services.webhooks.subscriptions import create_webhook  # noqa: E402
 from tools.bench.api_inside.inputs import make_callers  # noqa: E402
 from tools.bench.seed_organization import fill  # noqa: E402
@@ -113,6 +114,7 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
         "cluster_id": backup.cluster_id,
         "invoice_id": _add_billing(actor),
         "domain_id": add_domain(actor=actor, name="corp.example").pk,
+        "scim_token_id": create_token(actor=actor, name="Directory")[0].pk,
         "group_id": create_group(actor=actor, name="Sales").pk,
         "hook_id": webhook.pk,
         "login_id": device_codes.confirm(actor=actor, request=device).pk,

@@ -27,6 +27,7 @@ from tenants.models import (
     Invitation,
     Organization,
     OutgoingMail,
+    ScimUser,
     User,
 )
 from tenants.services.accounts import end_all_sessions
@@ -91,6 +92,7 @@ def erase_account(closure: Closure, user: User) -> None:
     audit.record(SYSTEM, action="account.closed", target=user)
     whole = f"^{pattern}$"
     Invitation.objects.filter(email__iregex=whole).delete()
+    ScimUser.objects.filter(user=None, address__iregex=whole).delete()
     OutgoingMail.objects.filter(address__iregex=whole).delete()
     # Invoices then go to the owner and the members with the billing role.
     BillingAccount.objects.filter(email__iregex=whole).update(email="")

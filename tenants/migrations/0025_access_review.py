@@ -15,7 +15,7 @@ $$
 
 
 class Migration(migrations.Migration):
-    dependencies = [("tenants", "0022_credential_parents")]
+    dependencies = [("tenants", "0024_automation")]
 
     operations = [
         migrations.AddField(

@@ -1,0 +1,148 @@
+"""Connects scim2-server, which speaks the protocol, to the services."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable
+from contextlib import suppress
+from typing import Any
+from uuid import UUID
+
+from django.conf import settings
+from django.db.models import Q, QuerySet
+from django.http import HttpRequest
+from scim2_models import Resource, ResourceType, SCIMException, SearchRequest
+from scim2_server.handler import ScimHandler
+from scim2_server.requests import ScimRequest
+from scim2_server.responses import ScimResponse
+from scim2_server.service import ScimService
+from scim2_server.storage import ScimStorage, SearchPage
+
+from common.errors import InvalidRequest, NotFound
+from tenants.api.scim.schema import MAX_RESULTS, PROVIDER, Group, User
+from tenants.services import groups, scim_groups, scim_users
+from tenants.services.scim_users import Directory
+
+_SERVICE = ScimService(PROVIDER)
+_ID = re.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
+# The filters with which directories look for each user and group. The database narrows these down.
+_EQUALITY = re.compile(r'([\w.]+) eq "([\w .@+\'#-]*)"', re.ASCII)
+_LOOKUPS = {
+    ("User", "username"): "user_name__iexact",
+    ("User", "externalid"): "attributes__externalId__iexact",
+    ("User", "emails.value"): "attributes__emails__icontains",
+    ("Group", "displayname"): "name__iexact",
+    ("Group", "externalid"): "external_id__iexact",
+}
+
+
+def serve(directory: Directory, request: HttpRequest, resource: str, body: bytes) -> ScimResponse:
+    """Answer a request. The services' errors pass through."""
+    if b"\\u0000" in body.replace(b"\\\\", b""):
+        raise InvalidRequest("A text contains the character U+0000. Remove it.")
+    if request.method == "PATCH":
+        body = _remove_members_by_id(body)
+    query = {name: str(value) for name, value in request.GET.items()}
+    asked = ScimRequest(
+        str(request.method), f"{settings.PUBLIC_URL}/scim/v2", f"/{resource.strip('/')}", query, request.headers, body
+    )
+    try:
+        return ScimHandler(_SERVICE, _Storage(directory)).handle(asked)
+    except SCIMException as error:
+        return _SERVICE.error_response(error)
+
+
+def _remove_members_by_id(body: bytes) -> bytes:
+    """Keep only the ids of members to remove. With Entra ID's `"$ref": null`, the library would match nobody."""
+
+    def simplify(part: dict[str, Any]) -> dict[str, Any]:
+        is_removal = [str(part.get(name)).lower() for name in ("op", "path")] == ["remove", "members"]
+        return (
+            part | {"value": [{"value": it["value"]} for it in part["value"]]}
+            if is_removal and "value" in part
+            else part
+        )
+
+    # The library explains what is wrong with any other body.
+    with suppress(ValueError, TypeError, KeyError, RecursionError):
+        return json.dumps(json.loads(body, object_hook=simplify)).encode()
+    return body
+
+
+class _Storage(ScimStorage):
+    """One organization's users and groups. They have no versions, because a write holds the organization's lock."""
+
+    def __init__(self, directory: Directory) -> None:
+        self._directory, self._actor = directory, directory.actor
+
+    def get(self, resource_type: ResourceType, resource_id: str, **_: Any) -> Resource[Any]:
+        return self._represent(resource_type, [self._find(resource_type, resource_id)])[0]
+
+    def search(self, resource_types: list[ResourceType], search_request: SearchRequest[Any], **_: Any) -> SearchPage:
+        wanted, total = search_request.filter, 0
+        skipped = (search_request.start_index or 1) - 1
+        count = MAX_RESULTS if search_request.count is None else search_request.count
+        page: list[Resource[Any]] = []
+        for kind in resource_types:
+            rows, start = self._rows(kind).order_by("created_at", "pk"), max(skipped - total, 0)
+            window = slice(start, start + count - len(page))
+            if wanted is None:
+                total += rows.count()
+                page += self._represent(kind, rows[window]) if skipped < total else []
+            else:
+                found = [
+                    it for it in self._represent(kind, rows.filter(_narrow(kind, str(wanted)))) if wanted.match(it)
+                ]
+                total += len(found)
+                page += found[window]
+        return SearchPage(total, page)
+
+    def create(self, resource_type: ResourceType, resource: Resource[Any]) -> Resource[Any]:
+        return self._save(resource_type, None, resource)
+
+    def update(self, resource_type: ResourceType, resource: Resource[Any], **_: Any) -> Resource[Any]:
+        return self._save(resource_type, self._find(resource_type, str(resource.id)), resource)
+
+    def delete(self, resource_type: ResourceType, resource_id: str, **_: Any) -> None:
+        row = self._find(resource_type, resource_id)
+        if resource_type.name == "User":
+            scim_users.delete_user(actor=self._actor, row=row)
+        else:
+            groups.delete_group(actor=self._actor, group_id=row.pk)
+
+    def _rows(self, kind: ResourceType) -> QuerySet[Any]:
+        return scim_users.users_of(self._actor) if kind.name == "User" else scim_groups.groups_of(self._actor)
+
+    def _find(self, kind: ResourceType, key: str) -> Any:
+        if not _ID.fullmatch(key) or (row := self._rows(kind).filter(pk=key).first()) is None:
+            raise NotFound(f"There is no such {kind.name} in this organization.")
+        return row
+
+    def _save(self, kind: ResourceType, row: Any, resource: Resource[Any]) -> Resource[Any]:
+        values = {name: it for name, it in resource.model_dump().items() if name not in ("id", "meta", "schemas")}
+        if kind.name == "User":
+            row = scim_users.save_user(directory=self._directory, row=row, attributes=values)
+        else:
+            ids = {UUID(it["value"]) for it in values.get("members", ()) if _ID.fullmatch(it.get("value", ""))}
+            names = {"name": values.get("displayName", ""), "external_id": values.get("externalId", "")}
+            row = scim_groups.save_group(actor=self._actor, group=row, user_ids=ids, **names)
+        return self._represent(kind, [row])[0]
+
+    def _represent(self, kind: ResourceType, rows: Iterable[Any]) -> list[Resource[Any]]:
+        heads = {it: {"id": str(it.pk), "meta": {"resourceType": kind.name, "created": it.created_at}} for it in rows}
+        if kind.name == "User":
+            return [User.model_validate(row.attributes | head) for row, head in heads.items()]
+        users = scim_groups.users_in(self._actor, [row.pk for row in heads])
+        return [Group.model_validate(_group_attributes(row, users[row.pk]) | head) for row, head in heads.items()]
+
+
+def _group_attributes(row: Any, user_ids: set[UUID]) -> dict[str, Any]:
+    members = [{"value": str(it), "$ref": f"{settings.PUBLIC_URL}/scim/v2/Users/{it}"} for it in sorted(user_ids)]
+    return {"displayName": row.name, "externalId": row.external_id or None, "members": members or None}
+
+
+def _narrow(kind: ResourceType, text: str) -> Q:
+    if (found := _EQUALITY.fullmatch(text)) and (lookup := _LOOKUPS.get((str(kind.name), found[1].lower()))):
+        return Q(**{lookup: found[2]})
+    return Q()

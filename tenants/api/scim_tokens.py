@@ -1,0 +1,95 @@
+"""REST views for the tokens of an organization's directory."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from drf_spectacular.utils import extend_schema
+from rest_framework import serializers, status
+from rest_framework.request import Request
+from rest_framework.response import Response
+
+from tenants.api.base import StrictSerializer, actor_in, page_response, page_serializer, read_body
+from tenants.api.fields import NameField, one_of
+from tenants.api.idempotency import idempotent
+from tenants.api.queries import NameQuery
+from tenants.api.serializers import Shape
+from tenants.api.strict import StrictView, accepts
+from tenants.paging import slice_newest_first
+from tenants.roles import Role
+from tenants.services import scim_tokens
+
+
+class ScimTokenBody(StrictSerializer):
+    """A new token for `/scim/v2`."""
+
+    name = NameField()
+    role = one_of(it for it in Role if it is not Role.OWNER)(
+        required=False, help_text="The role of the members whom it adds. At first `viewer`."
+    )
+
+
+class ScimTokenChangeBody(ScimTokenBody):
+    """A token's changes. Existing members keep their roles."""
+
+    name = NameField(required=False)
+
+
+class ScimTokenShape(Shape):
+    """A token for `/scim/v2`, which is valid until it is revoked."""
+
+    id = serializers.UUIDField()
+    name = serializers.CharField()
+    role = serializers.CharField()
+    created_at = serializers.DateTimeField()
+    last_used_at = serializers.DateTimeField(allow_null=True)
+
+
+class NewScimTokenShape(ScimTokenShape):
+    """A token with its secret, which is shown only once."""
+
+    token = serializers.CharField(allow_null=True)
+
+
+class ScimTokensView(StrictView):
+    """The organization's SCIM tokens."""
+
+    @extend_schema(operation_id="list_scim_tokens", responses=page_serializer("ScimToken", ScimTokenShape))
+    @accepts(NameQuery)
+    def get(self, request: Request) -> Response:
+        """List SCIM tokens, newest first."""
+        rows = slice_newest_first(scim_tokens.tokens_of(actor_in(request)), self.page)
+        return page_response(rows, lambda row: dict(ScimTokenShape(row).data))
+
+    @extend_schema(operation_id="create_scim_token", request=ScimTokenBody, responses={201: NewScimTokenShape})
+    @idempotent(secret_fields=("token",))
+    def post(self, request: Request) -> Response:
+        """Create a SCIM token. To rotate one, create another and then revoke the first."""
+        row, secret = scim_tokens.create_token(actor=actor_in(request), **read_body(ScimTokenBody, request))
+        return Response({**ScimTokenShape(row).data, "token": secret}, status=status.HTTP_201_CREATED)
+
+
+class ScimTokenView(StrictView):
+    """One SCIM token."""
+
+    volatile = ("last_used_at",)
+
+    @extend_schema(operation_id="get_scim_token", responses=ScimTokenShape)
+    def get(self, request: Request, scim_token_id: UUID) -> Response:
+        """Get the SCIM token, without its secret."""
+        return Response(ScimTokenShape(scim_tokens.get_token(actor_in(request), scim_token_id)).data)
+
+    @extend_schema(operation_id="update_scim_token", request=ScimTokenChangeBody, responses=ScimTokenShape)
+    @idempotent()
+    def patch(self, request: Request, scim_token_id: UUID) -> Response:
+        """Rename the SCIM token, or change the role of future members."""
+        body = read_body(ScimTokenChangeBody, request)
+        row = scim_tokens.update_token(actor=actor_in(request), token_id=scim_token_id, **body)
+        return Response(ScimTokenShape(row).data)
+
+    @extend_schema(operation_id="revoke_scim_token", request=None, responses={204: None})
+    @idempotent()
+    def delete(self, request: Request, scim_token_id: UUID) -> Response:
+        """Revoke the SCIM token at once. Members and groups stay."""
+        scim_tokens.revoke_token(actor=actor_in(request), token_id=scim_token_id)
+        return Response(status=status.HTTP_204_NO_CONTENT)
