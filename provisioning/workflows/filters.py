@@ -26,6 +26,8 @@ def check_filter(release: str, wanted: Mapping[str, Any], request: str) -> None:
     for name, member in members_of(request).items():
         if name in wanted and "since" in member:
             policy.enforce(policy.release_refusal(release, member["since"], f"has no filter “{name}”"))
+        if "several_since" in member and isinstance(given := wanted.get(name), list) and len(given) > 1:
+            policy.enforce(policy.release_refusal(release, member["several_since"], f"takes only one “{name}”"))
 
 
 def read_conditions(wanted: Mapping[str, Any]) -> list[VariableCondition]:

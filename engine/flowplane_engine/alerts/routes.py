@@ -52,7 +52,8 @@ route = Router[_Request]()
 def list_alerts(request: _Request, query: schemas.AlertQuery) -> Page[Alert]:
     """List alerts, the newest first."""
     listing = Listing("alerts", ("id", "id"), is_descending=True)
-    listing.filter("CASE WHEN closed_at IS NULL THEN 'open' ELSE 'closed' END = ?", query.state)
+    listing.filter_any("CASE WHEN closed_at IS NULL THEN 'open' ELSE 'closed' END", query.state)
+    listing.filter_time("opened_at", query.opened_after, query.opened_before)
     page = listing.read(request.database, query, "SELECT ? AS id")
     return {**page, "items": [request.view.alerts.evaluator.describe(item["id"]) for item in page["items"]]}
 
@@ -241,7 +242,8 @@ def list_deliveries(request: _Request, query: schemas.DeliveryQuery) -> Page[sch
     """List the deliveries to webhooks."""
     listing = Listing("deliveries", ("id", "id"), is_descending=True)
     listing.filter("webhook = ?", query.webhook)
-    listing.filter("state = ?", query.state)
+    listing.filter_any("state", query.state)
+    listing.filter_time("created_at", query.created_after, query.created_before)
     return listing.read(request.database, query, _DELIVERY)
 
 

@@ -10,7 +10,7 @@ from flowplane_engine.connectors.registry import CHANNELS, DEFAULT_CHANNEL
 from flowplane_engine.contract.changes import (
     make_change,
 )
-from flowplane_engine.contract.types import Input, Opaque, PageQuery, Pausable, about
+from flowplane_engine.contract.types import ANY_OF, Before, From, Input, Opaque, PageQuery, Pausable, about
 from flowplane_engine.stalls.stall import Reason
 
 _ProcessId: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
@@ -23,14 +23,18 @@ _Kind: TypeAlias = Annotated[
 class AlertQuery(PageQuery, kw_only=True):
     """Filters for alerts."""
 
-    state: Literal["", "open", "closed"] = ""
+    state: Annotated[list[Literal["open", "closed"]], ANY_OF] = []
+    opened_after: From | None = None
+    opened_before: Before | None = None
 
 
 class DeliveryQuery(PageQuery, kw_only=True):
     """Filters for deliveries."""
 
     webhook: Annotated[str, about("A webhook's id.")] = ""
-    state: Literal["", "pending", "succeeded", "failed"] = ""
+    state: Annotated[list[Literal["pending", "succeeded", "failed"]], ANY_OF] = []
+    created_after: From | None = None
+    created_before: Before | None = None
 
 
 class NewWebhook(Input, kw_only=True):

@@ -19,10 +19,16 @@ def about(description: str | None = None, **keywords: Any) -> msgspec.Meta:
         max_bytes: how large the files of a list may be together.
         labels: the display text of each choice.
         since: the first release that has it.
+        several_since: the first release that takes more than one value.
         in_query: it is a parameter there, and not in the body.
         internal: clients cannot give it.
     """
     return msgspec.Meta(description=description, extra_json_schema=keywords)
+
+
+ANY_OF = about("Repeat it for several.", several_since="1.7.0")
+From: TypeAlias = Annotated[datetime, about("This time or later.", since="1.7.0")]
+Before: TypeAlias = Annotated[datetime, about("Earlier than this time.", since="1.7.0")]
 
 
 def list_public_fields(kind: type[msgspec.Struct]) -> list[str]:

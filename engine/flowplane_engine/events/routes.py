@@ -53,6 +53,7 @@ def list_events(request: _Request, query: schemas.EventQuery) -> Page[schemas.Ev
     listing.filter("source = ?" if query.id else "+source = ?", query.source)
     listing.filter("subject = ?", query.subject)
     listing.filter("id = ?", query.id)
+    listing.filter_time("received_at", query.received_after, query.received_before)
     page = listing.read(store.database, query, _EVENT)
     for item in page["items"]:
         item["time"] = item.pop("time_at")

@@ -4,7 +4,7 @@ from datetime import datetime
 from typing import Annotated, Any, Final, NotRequired, TypedDict
 
 from flowplane_engine.contract.routes import Since
-from flowplane_engine.contract.types import PageQuery, about
+from flowplane_engine.contract.types import Before, From, PageQuery, about
 
 FIRST_EVENTS: Final = Since("1.6.0", "takes no outside events and has no monitors")
 
@@ -16,6 +16,8 @@ class EventQuery(PageQuery, kw_only=True):
     source: Annotated[str, about("The event's `source`.")] = ""
     subject: Annotated[str, about("The event's `subject`.")] = ""
     id: Annotated[str, about("The `id` that the sender gave it.")] = ""
+    received_after: From | None = None
+    received_before: Before | None = None
 
 
 class Event(TypedDict):

@@ -15,6 +15,7 @@ from flowplane_engine.queries.tokens import describe_tokens
 from flowplane_engine.queries.variable_filters import compile_condition
 from flowplane_engine.queries.variable_names import read_column
 from flowplane_engine.support.key_paths import clean_path
+from flowplane_engine.support.times import to_ms
 
 if TYPE_CHECKING:
     pass
@@ -26,6 +27,7 @@ SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definiti
 FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
 _ENDED: Final = ("completed", "canceled", "unknown")
 _STATES: Final = {"": ("active", *_ENDED), "ended": _ENDED, "incident": ("active",), "stuck": ("active",)}
+_HAS_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
 _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
@@ -33,17 +35,20 @@ _FEW: Final = 5000
 route = Router[ViewRequest]()
 
 
-def select_instances(request: ViewRequest, wanted: parameters.InstanceQuery) -> Listing:
-    """Return the listing of the instances that match, the newest first. Raises `Refused`."""
+def select_instances(request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str]) -> Listing:
+    """Return the instances that match and are in `any_of` these states, the newest first. Raises `Refused`."""
     is_open = wanted.element or wanted.stall
-    states = _STATES.get(wanted.state, (wanted.state,))
+    states = sorted({state for name in any_of or {""} for state in _STATES.get(name, (name,))})
     variants = [f"state = '{state}'" for state in states if state == "active" or not is_open]
     listing = Listing("instances", ("started_at", "key"), is_descending=True, variants=variants)
     listing.filter("definition = ?", wanted.definition)
     listing.filter("process_id = ?" if wanted.definition is None else "+process_id = ?", wanted.process)
-    listing.filter("started_at >= ?", wanted.started_after)
-    listing.filter("started_at < ?", wanted.started_before)
-    for keys, values, test in _list_subsets(request, wanted):
+    listing.filter_time("started_at", wanted.started_after, wanted.started_before)
+    if len(any_of) > 1 and "active" in states and "active" not in any_of:
+        stuck, stalls = request.view.stalls.select_instances(request.now) if "stuck" in any_of else ("", [])
+        incident = _HAS_INCIDENT if "incident" in any_of else "0"
+        listing.require(f"(+state != 'active' OR {incident} OR +key IN ({stuck}))", *stalls)
+    for keys, values, test in _list_subsets(request, wanted, any_of):
         (count,) = request.database.execute(f"SELECT count(*) FROM ({keys} LIMIT {_FEW})", values).fetchone()
         if count < _FEW:
             listing.table = "instances NOT INDEXED"
@@ -67,16 +72,22 @@ def select_incidents(request: ViewRequest, wanted: parameters.InstanceQuery) -> 
     return (" AND ".join(["ended_at IS NULL", *conditions]), values) if conditions else None
 
 
-def _list_subsets(request: ViewRequest, wanted: parameters.InstanceQuery) -> list[tuple[str, list[Any], str]]:
+def _list_subsets(
+    request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str]
+) -> list[tuple[str, list[Any], str]]:
     """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
     subsets: list[tuple[str, list[Any], str]] = []
-    if wanted.state == "incident":
-        test = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
-        subsets.append(("SELECT instance FROM incidents WHERE ended_at IS NULL", [], test))
+    if isinstance(wanted, parameters.InstanceListQuery) and (wanted.ended_after or wanted.ended_before):
+        bounds = {sign: to_ms(at) for sign, at in ((">=", wanted.ended_after), ("<", wanted.ended_before)) if at}
+        within = " AND ".join(f"ended_at {sign} ?" for sign in bounds)
+        ended = f"SELECT key FROM instances WHERE state IN {_ENDED} AND {within}"
+        subsets.append((ended, list(bounds.values()), f"+({within})"))
+    if any_of == {"incident"}:
+        subsets.append(("SELECT instance FROM incidents WHERE ended_at IS NULL", [], _HAS_INCIDENT))
     if wanted.element:
         steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
         subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
-    if wanted.stall or wanted.state == "stuck":
+    if wanted.stall or any_of == {"stuck"}:
         subsets.append((*request.view.stalls.select_instances(request.now, wanted.stall), ""))
     if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
         subsets.append((f"SELECT instance FROM incidents WHERE {incidents[0]}", incidents[1], ""))
@@ -105,7 +116,9 @@ def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) ->
         request.require(Scope.READ_VARIABLES)
     with refusing_invalid():
         paths = list(map(clean_path, query.column))
-    page: Page[schemas.Instance] = select_instances(request, query).read(request.database, query, INSTANCE)
+    page: Page[schemas.Instance] = select_instances(request, query, set(query.state)).read(
+        request.database, query, INSTANCE
+    )
     for item in page["items"]:
         show_identity(request, item)
         if paths:

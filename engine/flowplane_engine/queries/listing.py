@@ -48,6 +48,16 @@ class Listing:
         if value is not None and value != "":
             self.require(condition, to_ms(value) if isinstance(value, datetime) else value)
 
+    def filter_any(self, expression: str, values: Sequence[str]) -> None:
+        """Add the condition that an expression has one of these values, if any is given."""
+        if distinct := sorted(set(values)):
+            self.require(f"{expression} IN ({', '.join('?' * len(distinct))})", *distinct)
+
+    def filter_time(self, column: str, after: datetime | None, before: datetime | None) -> None:
+        """Add the conditions of a time range, which includes only its start."""
+        self.filter(f"{column} >= ?", after)
+        self.filter(f"{column} < ?", before)
+
     def filter_place(self, step: str, process_id: str, element_id: str) -> None:
         """Add the condition that a column is a step of this process or element, if any is given."""
         if process_id or element_id:

@@ -5,8 +5,9 @@ from typing import Annotated, Literal, TypeAlias
 
 import msgspec
 
-from flowplane_engine.contract.types import Input, Key, PageQuery, about
+from flowplane_engine.contract.types import ANY_OF, Before, From, Input, Key, PageQuery, about
 
+InstanceState: TypeAlias = Literal["active", "incident", "stuck", "ended", "completed", "canceled", "unknown"]
 _Keys: TypeAlias = Annotated[list[Key], msgspec.Meta(max_length=1000)]
 
 
@@ -25,7 +26,6 @@ class ProcessQuery(Input, kw_only=True):
 class InstanceQuery(PageQuery, kw_only=True):
     """Which instances are wanted."""
 
-    state: Literal["", "active", "incident", "stuck", "ended", "completed", "canceled", "unknown"] = ""
     process: Annotated[str, about("A process id.")] = ""
     definition: Annotated[Key, about("The key of one version of a process.")] | None = None
     element: Annotated[str, about("The id of an element at which the instance has a token.")] = ""
@@ -48,6 +48,9 @@ class InstanceQuery(PageQuery, kw_only=True):
 class InstanceListQuery(InstanceQuery, kw_only=True):
     """Which instances are wanted, and which of their variables."""
 
+    state: Annotated[list[InstanceState], ANY_OF] = []
+    ended_after: From | None = None
+    ended_before: Before | None = None
     column: Annotated[
         list[str],
         msgspec.Meta(max_length=5),
@@ -75,7 +78,7 @@ class JobQuery(FailureQuery, kw_only=True):
     """Filters for jobs."""
 
     type: Annotated[str, about("A job type.")] = ""
-    state: Literal["", "ready", "activated", "retrying", "blocked"] = ""
+    state: Annotated[list[Literal["ready", "activated", "retrying", "blocked"]], ANY_OF] = []
     worker: Annotated[str, about("The name of the worker that last activated the job.")] = ""
     user_tasks: Annotated[Literal["", "excluded"], about("They are listed by default.", since="1.7.0")] = ""
 
@@ -91,6 +94,8 @@ class SubscriptionQuery(PlaceQuery, kw_only=True):
 class MessageQuery(PageQuery, kw_only=True):
     """Filters for messages."""
 
-    state: Literal["", "buffered", "received", "late", "unmatched"] = ""
+    state: Annotated[list[Literal["buffered", "received", "late", "unmatched"]], ANY_OF] = []
+    published_after: From | None = None
+    published_before: Before | None = None
     name: Annotated[str, about("The message's name.")] = ""
     correlation_key: Annotated[str, about("The exact correlation key.")] = ""

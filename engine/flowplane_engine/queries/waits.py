@@ -67,7 +67,7 @@ def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.
     listing.filter("name = ?", query.type)
     if query.user_tasks:
         listing.require("name NOT IN (?, ?)", NATIVE_USER_TASK_TYPE, USER_TASK_TYPE)
-    listing.filter("state = ?", query.state)
+    listing.filter_any("state", query.state)
     listing.filter(f"(SELECT worker FROM {_OF_JOB}) = ?", query.worker)
     listing.filter(f"contains_text((SELECT failure FROM {_OF_JOB}), ?)", query.message)
     return _read(request, listing, query, _JOB)
@@ -94,10 +94,11 @@ def list_subscriptions(request: ViewRequest, query: parameters.SubscriptionQuery
 @route("GET", "messages")
 def list_messages(request: ViewRequest, query: parameters.MessageQuery) -> Page[schemas.Message]:
     """List published messages."""
-    variants = [f"state = '{state}'" for state in _MESSAGE_STATES if query.state in ("", state)]
+    variants = [f"state = '{state}'" for state in _MESSAGE_STATES if state in query.state or not query.state]
     listing = Listing("messages", ("published_at", "key"), is_descending=True, variants=variants)
     listing.filter("name = ?", query.name)
     listing.filter("correlation_key = ?", query.correlation_key)
+    listing.filter_time("published_at", query.published_after, query.published_before)
     return listing.read(request.database, query, _MESSAGE)
 
 

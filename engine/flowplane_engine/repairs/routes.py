@@ -143,7 +143,7 @@ def _select(request: RepairRequest, wanted: schemas.InstanceFilter) -> list[int]
     if not given or any(value in (None, []) or not str(value).strip() for value in given.values()):
         detail = 'The filter or one of its members is empty. For every running instance, give {"state": "active"}.'
         raise Refused(detail)
-    listing = select_instances(request, wanted)
+    listing = select_instances(request, wanted, {wanted.state})
     listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
     found = listing.find(request.database, PageQuery(order="asc"), MAX_INSTANCES + 1)
     if len(found) > MAX_INSTANCES:
@@ -159,9 +159,11 @@ def _describe(request: RepairRequest, repair: int) -> schemas.Repair:
 
 
 @route("GET", "repairs")
-def list_repairs(request: RepairRequest, query: PageQuery) -> Page[schemas.Repair]:
+def list_repairs(request: RepairRequest, query: schemas.RepairQuery) -> Page[schemas.Repair]:
     """List repairs, the newest first."""
-    return Listing("repairs", ("id", "id"), is_descending=True).read(request.database, query, _REPAIR)
+    listing = Listing("repairs", ("id", "id"), is_descending=True)
+    listing.filter_time("created_at", query.created_after, query.created_before)
+    return listing.read(request.database, query, _REPAIR)
 
 
 @route("GET", "repairs/{repair_id}")
@@ -176,7 +178,7 @@ def list_outcomes(request: RepairRequest, query: schemas.OutcomeQuery) -> Page[s
     _describe(request, request.key)
     listing = Listing("repair_items", ("instance", "rowid"))
     listing.require("repair = ?", request.key)
-    listing.filter(f"{_OUTCOME} = ?", query.state)
+    listing.filter_any(_OUTCOME, query.state)
     return listing.read(request.database, query, _ITEM)
 
 

@@ -5,8 +5,8 @@ from typing import Annotated, Final, Literal, NotRequired, TypedDict
 
 import msgspec
 
-from flowplane_engine.contract.types import Input, Key, PageQuery, about
-from flowplane_engine.queries.parameters import InstanceQuery
+from flowplane_engine.contract.types import ANY_OF, Before, From, Input, Key, PageQuery, about
+from flowplane_engine.queries.parameters import InstanceQuery, InstanceState
 from flowplane_engine.queries.schemas import Instance
 from flowplane_engine.repairs.actions import AnyAction
 
@@ -16,6 +16,7 @@ MAX_INSTANCES: Final = 100_000
 class InstanceFilter(InstanceQuery, kw_only=True):
     """Which instances are meant. All conditions have to match."""
 
+    state: Literal["", InstanceState] = ""
     # A request with one of these is refused.
     limit: Annotated[int, about(internal=True)] = 0
     cursor: Annotated[str, about(internal=True)] = ""
@@ -46,10 +47,17 @@ class NewRepair(Input, kw_only=True):
     requested_by: Annotated[str, msgspec.Meta(max_length=300), about(internal=True)] = ""
 
 
+class RepairQuery(PageQuery, kw_only=True):
+    """Filters for repairs."""
+
+    created_after: From | None = None
+    created_before: Before | None = None
+
+
 class OutcomeQuery(PageQuery, kw_only=True):
     """Filters for the instances of a repair."""
 
-    state: Literal["", "pending", "succeeded", "failed", "skipped"] = ""
+    state: Annotated[list[Literal["pending", "succeeded", "failed", "skipped"]], ANY_OF] = []
 
 
 class Repair(TypedDict):

@@ -37,7 +37,8 @@ def list_decision_results(request: ViewRequest, query: schemas.DecisionResultQue
     if not query.decision:
         listing.require("(decision = root_decision OR failure NOT NULL)")
     listing.filter("id = ?", query.decision)
-    listing.filter(f"{_STATE} = ?", query.state)
+    listing.filter_any(_STATE, query.state)
+    listing.filter_time("evaluated_at", query.evaluated_after, query.evaluated_before)
     listing.filter("instance = ?", query.instance)
     if query.step is not None:
         listing.require(

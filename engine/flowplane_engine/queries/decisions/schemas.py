@@ -5,7 +5,7 @@ from typing import Annotated, Literal, NotRequired, TypedDict
 
 import msgspec
 
-from flowplane_engine.contract.types import Input, Key, PageQuery, about
+from flowplane_engine.contract.types import ANY_OF, Before, From, Input, Key, PageQuery, about
 
 
 class DecisionQuery(PageQuery, kw_only=True):
@@ -18,7 +18,9 @@ class DecisionResultQuery(PageQuery, kw_only=True):
     """Filters for the results of decisions."""
 
     decision: Annotated[str, about("A decision's id. It also matches where another decision has required it.")] = ""
-    state: Literal["", "evaluated", "failed"] = ""
+    state: Annotated[list[Literal["evaluated", "failed"]], ANY_OF] = []
+    evaluated_after: From | None = None
+    evaluated_before: Before | None = None
     instance: Annotated[Key, about("An instance's key.")] | None = None
     step: Annotated[Key, about("The key of a business rule task's element instance.")] | None = None
 
