@@ -10,7 +10,12 @@ from provisioning.domain.enums import ConditionType, Phase, is_true
 from provisioning.domain.releases import Feature, supports
 from provisioning.selectors import ClusterDetail
 
-_RUNNING = Label("Running", "runs")
+_LABELS = {
+    "running": Label("Running", "runs"),
+    "not_running": Label("Not running", "stops"),
+    "stopped": Label("Stopped"),
+    "unknown": Label("Unknown"),
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,8 +23,13 @@ class NodeRow:
     """A node, with the partitions that it is known to lead."""
 
     number: int
-    state: Label
+    code: str
     leads: Collection[int] = ()
+
+    @property
+    def state(self) -> Label:
+        """The `code` of its state, for people."""
+        return _LABELS[self.code]
 
 
 @dataclass(frozen=True, slots=True)
@@ -32,20 +42,18 @@ class NodeTable:
 
 
 def node_table(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None = None) -> NodeTable | None:
-    """Return what the engine has said of its nodes, or without that what the cluster's conditions imply.
+    """Return the overview's table. A release that cannot be asked has none."""
+    return describe_nodes(cluster, leadership) if supports(cluster.row.release_id, Feature.NODE_LIST) else None
 
-    A release that cannot be asked has no table.
-    """
-    if not supports(cluster.row.release_id, Feature.NODE_LIST):
-        return None
+
+def describe_nodes(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None) -> NodeTable:
+    """Return what the engine has said of its nodes, or without that what the cluster's conditions imply."""
     numbers, partitions = range(cluster.row.size.nodes), range(1, cluster.row.partitions + 1)
     if leadership is None:
         state, summary = _infer(cluster)
         return NodeTable([NodeRow(number, state) for number in numbers], partitions, summary)
     rows = [
-        NodeRow(number, _RUNNING, leadership[number])
-        if number in leadership
-        else NodeRow(number, Label("Not running", "stops"))
+        NodeRow(number, "running", leadership[number]) if number in leadership else NodeRow(number, "not_running")
         for number in sorted({*numbers, *leadership})
     ]
     has_leaders = set(partitions) <= set().union(*leadership.values())
@@ -53,11 +61,11 @@ def node_table(cluster: ClusterDetail, leadership: Mapping[int, set[int]] | None
     return NodeTable(rows, partitions, summary)
 
 
-def _infer(cluster: ClusterDetail) -> tuple[Label, str]:
+def _infer(cluster: ClusterDetail) -> tuple[str, str]:
     # Flowplane stores no state of single nodes. It knows that all are healthy when nothing is left to do.
     if cluster.is_available and is_true(cluster.conditions, ConditionType.UP_TO_DATE):
-        return _RUNNING, "All are healthy."
+        return "running", "All are healthy."
     if cluster.phase is Phase.SUSPENDED:
-        return Label("Stopped"), "The cluster is suspended."
+        return "stopped", "The cluster is suspended."
     summary = "Every partition has a leader." if cluster.is_available else "Not all are known to be healthy."
-    return Label("Unknown"), summary
+    return "unknown", summary

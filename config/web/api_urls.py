@@ -21,6 +21,7 @@ urlpatterns = [
     path("", include("tenants.api.logins")),
     path("", include("tenants.api.webhooks")),
     path("", include("provisioning.api.trust_rules")),
+    path("", include("console.api.urls")),
     path("billing/", include("billing.api.urls")),
     path("openapi.json", OpenApiView.as_view(), name="openapi"),
     path("operator/", include("provisioning.api.operator.urls")),

@@ -20,7 +20,7 @@ from django.urls import is_valid_path
 _VIEW = re.compile(r"/clusters/+([^/]*)/+view\b")
 # Also a misspelt word before a cluster's id, and an engine's own paths, which a client may send here by mistake.
 _BELOW_CLUSTER = re.compile(r"/clusters?/.|[0-9a-f]{4}-[0-9a-f]{12}.|/v2/|/view/", re.IGNORECASE | re.DOTALL)
-_FINDER = "/find"
+_FINDERS = ("/find", "/api/v1/find")
 _RETURN_PAGE = "after-sign-in"
 _RETURN_COOKIE = "return_to"
 _RETURN_SECONDS = 900
@@ -41,7 +41,7 @@ def is_below_cluster(path: str) -> bool:
 
 def is_private(path: str) -> bool:
     """Return whether a request for this path may name workflow state."""
-    if path == _FINDER or cluster_of(path) is not None:
+    if path.rstrip("/") in _FINDERS or cluster_of(path) is not None:
         return True
     return is_below_cluster(path) and not is_valid_path(path)
 

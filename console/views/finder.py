@@ -47,6 +47,9 @@ class FinderEntry:
     url: str
     identifier: str = ""
     keywords: str = ""
+    # What the REST API calls a match in a view, and its id there.
+    kind: str = ""
+    id: str = ""
 
     def matches(self, words: list[str]) -> bool:
         """Return whether each word occurs. An ID needs eight characters, or it would match short words by chance."""
@@ -74,7 +77,7 @@ def find_in_cluster(request: HttpRequest, actor: Actor, cluster_id: UUID) -> Htt
 @organization_page
 def find_in_view(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
     """List what one cluster's view has. The browser asks for each by itself, so that a slow one holds up no other."""
-    context = _search_view(actor, cluster_id, request.GET.get("q", "").strip())
+    context = search_view(actor, selectors.cluster(actor, cluster_id), request.GET.get("q", "").strip())
     return render(request, "console/parts/match_items.html", context)
 
 
@@ -84,7 +87,7 @@ def _respond(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None)
     # Only if nothing else matches, so that the way to a page never waits for an engine.
     if not context["matches"] and Permission.WORKFLOWS_READ in actor.permissions:
         if cluster_id:
-            context |= _search_view(actor, cluster_id, query)
+            context |= search_view(actor, selectors.cluster(actor, cluster_id), query)
         if not context["matches"]:
             others = [it for it in selectors.cluster_names(actor) if it[0] != cluster_id]
             context |= {"others": others[:_MAX_SEARCHED_VIEWS], "has_older": len(others) > _MAX_SEARCHED_VIEWS}
@@ -92,8 +95,8 @@ def _respond(request: HttpRequest, actor: Actor, cluster_id: UUID | None = None)
     return render(request, template, context)
 
 
-def _search_view(actor: Actor, cluster_id: UUID, query: str) -> dict[str, object]:
-    detail = selectors.cluster(actor, cluster_id)
+def search_view(actor: Actor, detail: ClusterDetail, query: str) -> dict[str, object]:
+    """Return the `matches` in a cluster's view, with a `reason` if it could not be searched."""
     entries: list[FinderEntry] = []
     try:
         entries.extend(_workflows(actor, detail, query))
@@ -117,15 +120,21 @@ def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[Find
     if _INSTANCE_KEY.fullmatch(query):
         with suppress(NotFound):
             workflows.query(actor, detail, f"instances/{query}")
-            yield FinderEntry(f"Instance {query}", name, _url("view_instance", cluster_id, query))
+            yield FinderEntry(
+                f"Instance {query}", name, _url("view_instance", cluster_id, query), kind="instance", id=query
+            )
             return
     for process in workflows.query(actor, detail, "processes")["items"]:
         url = _url("view_process", cluster_id, process["process_id"])
-        yield FinderEntry(process["name"], f"Process of {name}", url, process["process_id"])
+        yield FinderEntry(
+            process["name"], f"Process of {name}", url, process["process_id"], kind="process", id=process["process_id"]
+        )
     with suppress(NoView):  # its release has no monitors
         for monitor in workflows.query(actor, detail, "monitors")["items"]:
             url = _url("view_monitor", cluster_id, monitor["id"])
-            yield FinderEntry(monitor["name"], f"Monitor of {name}", url, monitor["id"])
+            yield FinderEntry(
+                monitor["name"], f"Monitor of {name}", url, monitor["id"], kind="monitor", id=monitor["id"]
+            )
     if query and Permission.VARIABLES_READ in actor.permissions:
         with suppress(NoView):
             for it in workflows.query(actor, detail, "value-matches", {"value": query})["items"]:
@@ -134,7 +143,14 @@ def _workflows(actor: Actor, detail: ClusterDetail, query: str) -> Iterator[Find
                     it["business_key"] or f"Instance {it['instance_key']}",
                     _url("view_instance", cluster_id, it["instance_key"]),
                 )
-                yield FinderEntry(title, f"{it['process_name']} in {name}{found}", url, keywords=query)
+                yield FinderEntry(
+                    title,
+                    f"{it['process_name']} in {name}{found}",
+                    url,
+                    keywords=query,
+                    kind="instance",
+                    id=it["instance_key"],
+                )
 
 
 def _entries(request: HttpRequest, actor: Actor, query: str) -> Iterator[FinderEntry]:

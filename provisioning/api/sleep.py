@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
+from django.db import transaction
 from drf_spectacular.utils import extend_schema
 from rest_framework import serializers, status
 from rest_framework.request import Request
@@ -13,11 +14,14 @@ from rest_framework.response import Response
 from billing.pricing.hours import WEEKDAYS, format_hours, parse_hours
 from provisioning import selectors
 from provisioning.api.base import ActorView
+from provisioning.api.queries import DryRunQuery
 from provisioning.selectors import sleep as read
 from provisioning.services import sleep_requests
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent
+from tenants.api.serializers import Shape
+from tenants.api.strict import accepts
 from tenants.db_time import database_now
 
 if TYPE_CHECKING:
@@ -39,11 +43,23 @@ class SleepCalendarChange(_Hours):
     )
 
 
+class SleepPreviewSchema(Shape):
+    """What a calendar would mean. `since` and `until` are those of the present or next sleep."""
+
+    hours_asleep = serializers.FloatField(help_text="In a week.")
+    saving = serializers.IntegerField(help_text="In a month, in minor units.")
+    currency = serializers.CharField()
+    since = serializers.DateTimeField()
+    until = serializers.DateTimeField()
+    is_asleep_now = serializers.BooleanField()
+
+
 class SleepCalendarSchema(_Hours):
     """The hours in which a cluster runs. It sleeps at all other times."""
 
     is_active = serializers.BooleanField(help_text="False if the cluster now needs a confirmation that this lacks.")
     confirmed_by = serializers.CharField(allow_null=True)
+    preview = SleepPreviewSchema(required=False, help_text="Only in a dry run.")
 
 
 class SleepCalendarView(ActorView):
@@ -61,16 +77,23 @@ class SleepCalendarView(ActorView):
         request=SleepCalendarChange,
         responses=SleepCalendarSchema,
     )
+    @accepts(DryRunQuery)
     @idempotent()
     def put(self, request: Request, cluster_id: UUID) -> Response:
         """Set the hours in which the cluster runs. Outside them it is suspended, also right now."""
         cluster = selectors.cluster(self.actor, cluster_id).row
         body = read_body(SleepCalendarChange, request)
         hours = parse_hours(body["weekdays"], body["starts"], body["ends"], body["time_zone"])
-        calendar = sleep_requests.save_calendar(
-            actor=self.actor, cluster_id=cluster_id, hours=hours, is_confirmed=body["is_confirmed"], now=database_now()
-        )
-        return Response(_represent(calendar, cluster))
+        now = database_now()
+        with transaction.atomic():
+            calendar = sleep_requests.save_calendar(
+                actor=self.actor, cluster_id=cluster_id, hours=hours, is_confirmed=body["is_confirmed"], now=now
+            )
+            transaction.set_rollback(self.query["dry_run"])
+        result = _represent(calendar, cluster)
+        if self.query["dry_run"]:
+            result["preview"] = SleepPreviewSchema(read.preview_calendar(cluster, hours, now)).data
+        return Response(result)
 
     @extend_schema(operation_id="delete_sleep_calendar", summary="Remove a sleep calendar", responses={204: None})
     @idempotent()

@@ -6,6 +6,7 @@ from django.urls import include, path
 
 from provisioning.api import archives, backups, budgets, closures, files, former, maintenance, moves, sleep, views
 from provisioning.api.audit import AuditDownloadView, AuditEventsView
+from provisioning.api.costs import ClusterCostView
 from provisioning.api.notices import NoticesView
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
@@ -23,6 +24,7 @@ urlpatterns = [
     *(path(f"trust/{view.file_name}", view.as_view()) for view in files.TRUST_VIEWS),
     path("clusters", views.ClustersView.as_view(), name="clusters"),
     path(_CLUSTER, views.ClusterView.as_view(), name="cluster"),
+    path(f"{_CLUSTER}/cost", ClusterCostView.as_view()),
     path(f"{_CLUSTER}/suspend", views.SuspendView.as_view(), name="cluster-suspend"),
     path(f"{_CLUSTER}/resume", views.ResumeView.as_view(), name="cluster-resume"),
     path(f"{_CLUSTER}/maintenance-window", maintenance.MaintenanceWindowView.as_view()),

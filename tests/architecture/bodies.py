@@ -32,6 +32,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/groups"): {"name": "more"},
     ("patch", "/api/v1/groups/<uuid:group_id>"): {"name": "renamed"},
     ("post", "/api/v1/invitations"): {"email": "someone@example.com", "role": "viewer"},
+    ("post", "/api/v1/notifications/read"): {"ids": []},
     ("put", "/api/v1/billing/budget"): {"amount": 50_000},
     ("post", "/api/v1/billing/budget/answer"): {"clusters": []},
     ("patch", "/api/v1/billing/account"): {"legal_name": "Acorn Ltd"},

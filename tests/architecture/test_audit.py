@@ -44,6 +44,7 @@ WITHOUT_EVENT = {
     "/oauth/device_authorization": "belongs to no organization yet",
     "/organizations/switch": "changes nothing but the session",
     "/stripe/events": "only brings a comparison with Stripe forward",
+    "/api/v1/notifications/read": "changes nothing but what the member has read",
     "/notifications/read": "changes nothing but what the member has read",
     "/closures/<uuid:closure_id>": "shows the report",
     "/invitations/<str:token>": "shows the invitation",

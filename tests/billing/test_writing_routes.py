@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.billing.budget_rows import make_question
+from tests.billing.budget_rows import OFFICE_HOURS, make_question
+from tests.billing.rows import make_price_book
 from tests.provisioning.api.conftest import cluster
 from tests.provisioning.conftest import region
 
@@ -47,3 +48,12 @@ def test_billing_details_change_one_by_one(token):
     token.patch(path, {"city": " Köln "}, format="json")
     assert token.patch(path, {"country": "XX"}, format="json").json()["field"] == "country"
     assert token.patch(path, {"country": "de"}, format="json").json().items() >= {("city", "Köln"), ("country", "DE")}
+
+
+def test_cost_and_a_calendars_saving_can_be_read(token, cluster):
+    path = f"/api/v1/clusters/{cluster.pk}"
+    assert token.get(f"{path}/cost").json() == {"currency": None, "monthly": None, "so_far": None}
+    make_price_book()
+    preview = token.put(f"{path}/sleep-calendar?dry_run=true", OFFICE_HOURS, format="json").json()["preview"]
+    assert 0 < preview["saving"] < token.get(f"{path}/cost").json()["monthly"]
+    assert token.get(f"{path}/sleep-calendar").status_code == 404

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from io import StringIO
+from pathlib import Path
 from typing import Any
 
 import jsonschema
@@ -16,6 +17,7 @@ from drf_spectacular.validation import validate_schema
 from rest_framework.test import APIClient
 
 from config.web.openapi import OPERATOR_API
+from console import urls as console_urls
 from provisioning import services
 from provisioning.models import Cluster
 from tenants.roles import API_SCOPES
@@ -87,6 +89,18 @@ def test_every_write_outside_a_view_takes_an_idempotency_key(document: dict[str,
             if handler := getattr(view, method, None):
                 # A key stores the request's digest and its response, and those of a view are workflow state.
                 assert getattr(handler, "is_idempotent", False) is ("/view/" not in path), (method, path)
+
+
+def test_each_console_route_has_rest_operations_or_a_reason(document: dict[str, Any]) -> None:
+    """A line of the table names operations, or gives a reason in parentheses.
+
+    The pages in `console.account_urls` have none: a token must never change a password, an address or a second factor.
+    """
+    lines = (Path(__file__).parents[1] / "architecture/console_routes.txt").read_text().splitlines()
+    table = dict(line.split(": ", 1) for line in lines)
+    assert sorted({route.name for route in console_urls.urlpatterns} ^ table.keys()) == []
+    named = {name for text in table.values() if not text.startswith("(") for name in text.split()}
+    assert named - {it["operationId"] for path in document["paths"].values() for it in path.values()} == set()
 
 
 def test_the_document_is_served(document: dict[str, Any], anonymous: RestClient, db: None) -> None:

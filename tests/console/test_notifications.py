@@ -119,3 +119,16 @@ def test_a_page_reads_nothing_for_its_bell(browser, alice):
     with CaptureQueriesContext(connection) as captured:
         assert f'hx-get="{page("notifications")}"' in text_of(session, page("members"))
     assert not [query for query in captured if re.search("provisioning_(cluster|operation|backup)", query["sql"])]
+
+
+def test_the_api_has_the_same_notifications(api, bearer, browser, alice, healthy):
+    Cluster.objects.update(attention=4)
+    member, path = api(alice), "/api/v1/notifications"
+    (item,) = member.get(path).json()["items"]
+    assert (item["title"], item["severity"], item["is_read"]) == ("orders has a problem", "warning", False)
+    assert bearer(alice, "organization:read", "clusters:read", "workflows:read").get(path).json()["items"] == [item]
+    assert bearer(alice, "organization:read").get(path).json()["items"] == []
+    assert bearer(alice, "organization:read", "workflows:read").get(path).status_code == 200
+    member.post(f"{path}/read", {"ids": [item["id"]]}, format="json")
+    assert member.get(path).json()["items"][0]["is_read"]
+    assert titles(browser(alice), only_unread=True) == []

@@ -170,6 +170,8 @@ class ViewRequests:
                     requests.request(method, address, headers={"Referer": address}, timeout=60)
         finder = f"/find?q={self._names['process_id']}"
         requests.get(root + finder, timeout=60)
+        requests.get(f"{root}/api/v1{finder}", timeout=60)
+        assert any(it["matches"] for it in self._customer.request("GET", finder).json()["items"])
         return "".join([*texts, self._customer.page(finder)])
 
     def ask_as_support(self, operator):

@@ -297,3 +297,18 @@ def test_a_size_that_the_engine_cannot_run_is_marked_unavailable_and_rejected(ap
     assert (response.status_code, response.json()["code"]) == (400, "invalid_spec")
     assert "The replication factor must be 1, 3 or 5." in response.json()["detail"]
     assert client.post("/api/v1/clusters", body | {"plan_type": "resilient"}, format="json").status_code == 202
+
+
+def test_operations_are_filtered_by_several_states_and_by_time(api, alice, cluster):
+    client = api(alice)
+    renamed_at = client.patch(f"{CLUSTERS}/{cluster.pk}", {"name": "new"}, format="json").json()["created_at"]
+
+    def kinds(**filters):
+        return [it["kind"] for it in client.get("/api/v1/operations", filters).json()["items"]]
+
+    assert kinds(state=["pending", "succeeded"]) == ["update", "create"]
+    assert kinds(state=["failed", "succeeded"]) == kinds(created_after=renamed_at) == ["update"]
+    assert kinds(created_before=renamed_at) == ["create"]
+    assert client.get("/api/v1/operations?state=odd").json()["field"] == "state"
+    for path in "backups", "billing/invoices", "billing/payments":
+        assert client.get(f"/api/v1/{path}", {"created_after": renamed_at}).json()["items"] == []

@@ -1,5 +1,6 @@
 """The REST routes of a cluster's view, with a real engine behind them."""
 
+import itertools
 import json
 import re
 
@@ -13,7 +14,7 @@ from joserfc.jwk import KeySet
 
 from common.errors import NotFound, NotPermitted
 from embedded.http_client import wait_for
-from provisioning import selectors, workflows
+from provisioning import selectors, services, workflows
 from provisioning.models import Cluster
 from provisioning.workflows import contract
 from tenants import tokens
@@ -23,6 +24,7 @@ from tenants.roles import VIEW_SCOPES, Role
 from tests.config.schemas import to_strict_schema
 from tests.conftest import set_role
 from tests.factories import make_person, make_user, unique
+from tests.provisioning.conftest import cluster_request
 from tests.views import view_engine
 
 __all__ = ["view_engine"]
@@ -126,9 +128,14 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
         # The view knows each parameter that is documented.
         for parameter in (it for it in operation["parameters"] if it["in"] == "query"):
             kind = parameter["schema"]
-            sample = samples.get(parameter["name"], kind.get("enum", ["1"])[0])
-            value = "2030-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
-            read(client, f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}", **{parameter["name"]: value} | needed)
+            sample = samples.get(parameter["name"], kind.get("items", kind).get("enum", ["1"])[0])
+            value = "2999-01-01T00:00+02:00" if kind.get("format") == "date-time" else sample
+            address = f"{view}/{path.removeprefix(DOCUMENTED).format(**ids)}"
+            filtered = read(client, address, **{parameter["name"]: value} | needed)
+            if parameter["name"].endswith("_after"):
+                assert filtered["items"] == [], path
+            if parameter["name"] == "state":
+                assert read(client, address, state=kind["items"]["enum"])["items"], path
     view_engine.delete_sources()
     view_engine.delete_exports()
     view_engine.delete_monitors()
@@ -145,6 +152,26 @@ def test_filters_and_pages_reach_the_view(client, view, view_engine, process):
     assert [item["key"] for item in search(variable='city = "Köln & Bonn"')["items"]] == keys[:1]
     assert [item["key"] for item in search(limit=1, cursor=search(limit=1)["next_cursor"])["items"]] == keys[:1]
     assert search(started_after="2999-01-01T00:00Z")["items"] == []
+
+
+def test_search_across_clusters_names_those_that_it_could_not_ask(
+    alice, bearer, view, view_engine, process, monkeypatch
+):
+    key, token = view_engine.start(process, order="o-4711"), bearer(alice, "clusters:read", *VIEW_SCOPES)
+    services.create_cluster(actor=alice.actor, request=cluster_request(name="new"))
+    monkeypatch.setattr("console.api.finder.monotonic", itertools.count(step=60).__next__)
+    first = read(token, "/api/v1/find", q="o-4711")
+    assert [(it["cluster_name"], bool(it["error"])) for it in first["items"]] == [("new", True)]
+
+    def find(client, text):
+        (item,) = read(client, "/api/v1/find", q=text, cursor=first["next_cursor"])["items"]
+        return [(it["kind"], it["id"]) for it in item["matches"]]
+
+    wait_until(lambda: find(token, "o-4711") == [("instance", key)])
+    viewer = bearer(alice, "clusters:read", "workflows:read")
+    assert (find(viewer, "o-4711"), find(viewer, process)) == ([], [("process", process)])
+    (node,) = token.get(view.replace("/view", "/nodes")).json()["nodes"]
+    assert (node["state"], 1 in node["leads"]) == ("running", True)
 
 
 def test_a_viewer_sees_instances_but_no_variables_and_repairs_nothing(api, acorn, view, view_engine, process):

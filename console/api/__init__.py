@@ -1,0 +1,1 @@
+"""REST routes for what the console puts together itself: notifications, the search across clusters, and nodes."""

@@ -1,0 +1,45 @@
+"""The route for a cluster's nodes."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from drf_spectacular.utils import extend_schema
+from rest_framework import serializers
+from rest_framework.request import Request
+from rest_framework.response import Response
+
+from console.nodes import describe_nodes
+from provisioning import selectors
+from provisioning.api.base import ActorView
+from provisioning.selectors import topology
+from tenants.api.fields import one_of
+from tenants.api.serializers import Shape
+
+
+class ClusterNodeShape(Shape):
+    """A node. Each has a copy of every partition."""
+
+    id = serializers.IntegerField()
+    state = one_of(("running", "not_running", "stopped", "unknown"))()
+    leads = serializers.ListField(child=serializers.IntegerField(), help_text="The partitions that it leads.")
+
+
+class ClusterNodesShape(Shape):
+    """All nodes of a cluster."""
+
+    is_live = serializers.BooleanField(help_text="If false, the engine gave no answer, and no leader is known.")
+    nodes = ClusterNodeShape(many=True)
+
+
+class NodesView(ActorView):
+    """One cluster's nodes."""
+
+    @extend_schema(operation_id="get_cluster_nodes", summary="Read a cluster's nodes", responses=ClusterNodesShape)
+    def get(self, request: Request, cluster_id: UUID) -> Response:
+        """Return which nodes run, and which partitions they lead."""
+        cluster = selectors.cluster(self.actor, cluster_id)
+        leadership = topology.leadership_of(self.actor, cluster)
+        rows = describe_nodes(cluster, leadership).rows
+        nodes = [{"id": row.number, "state": row.code, "leads": sorted(row.leads)} for row in rows]
+        return Response({"is_live": leadership is not None, "nodes": nodes})

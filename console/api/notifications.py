@@ -1,0 +1,81 @@
+"""The routes for what the console's bell shows."""
+
+from __future__ import annotations
+
+from urllib.parse import urljoin
+
+from django.conf import settings
+from drf_spectacular.utils import extend_schema
+from rest_framework import serializers, status
+from rest_framework.request import Request
+from rest_framework.response import Response
+
+from common.errors import NotPermitted
+from console.notifications.notification import Notification
+from console.notifications.sources import notifications_for
+from provisioning.api.base import ActorView
+from tenants import selectors, services
+from tenants.actor import PrincipalKind
+from tenants.api.base import StrictSerializer, page_response, page_serializer, read_body
+from tenants.api.fields import one_of
+from tenants.api.idempotency import idempotent
+from tenants.api.queries import PageQuery
+from tenants.api.serializers import Shape
+from tenants.api.strict import accepts
+from tenants.paging import slice_list
+from tenants.roles import Permission
+from tenants.services.notifications import MAX_READ_NOTIFICATIONS
+
+_SEVERITIES = {"stops": "error", "waits": "warning"}
+
+
+class NotificationShape(Shape):
+    """Something that the caller should know."""
+
+    id = serializers.UUIDField()
+    title = serializers.CharField()
+    detail = serializers.CharField(allow_blank=True)
+    severity = one_of(("info", *_SEVERITIES.values()))()
+    url = serializers.URLField(allow_null=True, help_text="Its page in the console.")
+    at = serializers.DateTimeField(allow_null=True, help_text="When it happened. Null while it lasts.")
+    is_read = serializers.BooleanField(help_text="Always false for a credential.")
+
+
+class ReadNotificationsBody(StrictSerializer):
+    """The notifications that a member has read."""
+
+    ids = serializers.ListField(child=serializers.UUIDField(), max_length=MAX_READ_NOTIFICATIONS)
+
+
+class NotificationsView(ActorView):
+    """The caller's notifications."""
+
+    @extend_schema(operation_id="list_notifications", responses=page_serializer("Notification", NotificationShape))
+    @accepts(PageQuery)
+    def get(self, request: Request) -> Response:
+        """List what still lasts, and then what has happened in the last days, as far as the caller may read it."""
+        self.actor.require(Permission.ORGANIZATION_READ)
+        read = selectors.read_notifications(self.actor)
+        items = slice_list(notifications_for(self.actor), self.page, lambda it: it.id)
+        return page_response(items, lambda it: _serialize(it) | {"is_read": it.id in read})
+
+
+class ReadNotificationsView(ActorView):
+    """Marks notifications as read."""
+
+    @extend_schema(operation_id="mark_notifications_read", request=ReadNotificationsBody, responses={204: None})
+    @idempotent()
+    def post(self, request: Request) -> Response:
+        """Mark notifications as read, for the calling member only. Those that have ended are skipped."""
+        self.actor.require(Permission.ORGANIZATION_READ)
+        if self.actor.kind is not PrincipalKind.PERSON:
+            raise NotPermitted("Only a member can mark notifications as read. Use a login instead of a credential.")
+        wanted = read_body(ReadNotificationsBody, request)["ids"]
+        ids = [it.id for it in notifications_for(self.actor) if it.id in wanted]
+        services.mark_notifications_read(actor=self.actor, notification_ids=ids)
+        return Response(status=status.HTTP_204_NO_CONTENT)
+
+
+def _serialize(it: Notification) -> dict[str, object]:
+    url, severity = urljoin(settings.PUBLIC_URL, it.url) if it.url else None, _SEVERITIES.get(it.mark, "info")
+    return {"id": it.id, "title": it.title, "detail": it.detail, "severity": severity, "url": url, "at": it.at}
