@@ -36,8 +36,9 @@ def vat_prefix_of(country: str) -> str:
 def clean_details(typed: Mapping[str, str]) -> dict[str, str]:
     """Return a party's details as they are stored. Raises `InvalidRequest`, which names the field."""
     details = {field: _clean_text(field, text) for field, text in typed.items()}
+    details["country"] = details["country"].upper()
     if details["country"] and details["country"] not in list_countries():
-        raise InvalidRequest("Choose a country from the list.", field="country")
+        raise InvalidRequest("Choose a country from the list of ISO 3166 codes, such as DE.", field="country")
     if details["vat_id"]:
         details["vat_id"] = _clean_vat_id(details["vat_id"], details["country"])
     if details.get("iban"):
