@@ -75,6 +75,7 @@ def create_credential(
     _require_writer(actor, audience_id)
     cleaned = clean_name(name)
     if audience_id is None:
+        delegation.refuse_login(actor)
         granted = _clean_api_scopes(actor, scopes)
     else:
         granted = cluster_scopes.choose_scopes(actor, list(scopes), enforces_scopes=enforces_scopes)
@@ -301,9 +302,11 @@ def _require_writer(actor: Actor, audience_id: UUID | None) -> None:
 
 
 def require_rights_of(actor: Actor, credential: Credential, *, enforces_scopes: bool) -> None:
-    """Raise `NotPermitted` unless the actor could have created a cluster's credential, whose use it now extends."""
+    """Raise `NotPermitted` unless the actor could have created the credential, whose use it now extends."""
     if credential.audience_id is not None:
         cluster_scopes.require_grantable(actor, credential.scopes, enforces_scopes=enforces_scopes)
+    else:
+        delegation.refuse_login(actor)
 
 
 def _change_cluster_scopes(credential: Credential, scopes: list[str]) -> bool:

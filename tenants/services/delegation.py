@@ -38,6 +38,15 @@ def require_control(actor: Actor, credential: Credential) -> None:
     actor.require_all(frozenset(scope for scope in API_SCOPES if scope in credential.scopes))
 
 
+def refuse_login(actor: Actor) -> None:
+    """Raise `NotPermitted` for a member's login, which a new or extended API credential would outlive."""
+    if actor.login_scopes is not None:
+        raise NotPermitted(
+            "A login can revoke API credentials, but not create or extend them. Use the console, or an API credential "
+            "with the scope “api_credentials:write”."
+        )
+
+
 def outlives(expires_at: datetime | None, parent: Credential) -> bool:
     """Return whether a credential with this expiry would work for longer than `parent`."""
     return parent.expires_at is not None and (expires_at is None or expires_at > parent.expires_at)

@@ -132,6 +132,10 @@ def test_a_login_reaches_neither_the_account_nor_beyond_its_scopes(alice, browse
     ):
         assert call(granted, path, method).status_code == 403, path
     assert "This login lacks the scope" in call(granted, "clusters").json()["detail"]
+    weaker = f"api-credentials/{make_credential(alice, scopes=['credentials:read']).credential.pk}"
+    assert call(granted, "api-credentials", "post", name="more", scopes=["credentials:read"]).status_code == 403
+    assert call(granted, f"{weaker}/secrets", "post").status_code == 403
+    assert call(granted, weaker, "delete").status_code == 204
 
 
 def test_what_ends_a_login(bob, browser):
