@@ -8,6 +8,7 @@ from provisioning.api import archives, backups, budgets, closures, files, former
 from provisioning.api.audit import AuditDownloadView, AuditEventsView
 from provisioning.api.costs import ClusterCostView
 from provisioning.api.notices import NoticesView
+from provisioning.api.view.metrics import MetricsTargetsView
 
 _CLUSTER = "clusters/<uuid:cluster_id>"
 _CREDENTIAL = f"{_CLUSTER}/credentials/<uuid:credential_id>"
@@ -20,6 +21,7 @@ urlpatterns = [
     path("billing/budget/simulation", budgets.BudgetSimulationView.as_view()),
     path("billing/budget/answer", budgets.BudgetAnswerView.as_view()),
     path("catalogue", views.CatalogueView.as_view(), name="catalogue"),
+    path("metrics/targets", MetricsTargetsView.as_view()),
     path("notices", NoticesView.as_view(), name="notices"),
     *(path(f"trust/{view.file_name}", view.as_view()) for view in files.TRUST_VIEWS),
     path("clusters", views.ClustersView.as_view(), name="clusters"),

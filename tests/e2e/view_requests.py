@@ -159,6 +159,7 @@ class ViewRequests:
         texts = [self.expect(200, "GET", path).text for path in QUESTIONS]
         texts += [self._customer.page(self._address(path)) for path in CONSOLE_PAGES]
         assert self._names["variable"] in str(unzip(self.expect(200, "GET", "download").content))
+        assert self._names["process_id"] in self.expect(200, "GET", "metrics").text
         for alert in self.expect(200, "GET", "alerts").json()["items"]:
             self.expect(200, "GET", f"alerts/{alert['id']}")
         for path, status in REFUSED.items():

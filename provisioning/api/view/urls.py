@@ -6,6 +6,7 @@ from django.urls import path
 
 from provisioning.api.view.alert_mails import AlertMailsView
 from provisioning.api.view.download import InstanceDownloadView, WorkflowDownloadView
+from provisioning.api.view.metrics import MetricsView
 from provisioning.api.view.proxy import make_proxy
 from provisioning.workflows.contract import ROUTES
 
@@ -13,6 +14,7 @@ urlpatterns = [
     path("alert-mails", AlertMailsView.as_view()),
     path("download", WorkflowDownloadView.as_view()),
     path("instances.csv", InstanceDownloadView.as_view()),
+    path("metrics", MetricsView.as_view(), name="cluster-metrics"),
     *(
         path(pattern.replace("{", "<str:").replace("}", ">"), make_proxy(pattern).as_view())
         for pattern in dict.fromkeys(route.path for route in ROUTES.values())

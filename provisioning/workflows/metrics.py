@@ -1,0 +1,108 @@
+"""A cluster's figures as Prometheus metrics. They name processes and job types, so nothing of them is kept."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from datetime import datetime
+from functools import partial
+from typing import Any
+
+from prometheus_client import generate_latest
+from prometheus_client.core import GaugeMetricFamily, Metric
+from prometheus_client.registry import Collector
+
+from provisioning.domain.spec import Lifecycle
+from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
+from provisioning.selectors import ClusterDetail
+from provisioning.workflows.calls import Restarting, ViewTokens
+from provisioning.workflows.contract import Json
+from provisioning.workflows.reads import query
+from tenants.actor import Actor
+
+STATES = ("running", "starting", "suspended", "deleting", "no_history", "unreachable")
+_JOB_STATES = ("ready", "activated", "retrying", "blocked")
+_CAPACITY = {
+    "memory_size": ("node_memory_bytes", "Memory in use"),
+    "memory_limit": ("node_memory_limit_bytes", "Memory that counts as full"),
+    "disk_size": ("node_disk_bytes", "Disk space in use"),
+    "disk_free_size": ("node_disk_free_bytes", "Free disk space"),
+}
+
+
+@dataclass(frozen=True)
+class _Scrape(Collector):
+    metrics: Sequence[Metric]
+
+    def collect(self) -> Sequence[Metric]:
+        return self.metrics
+
+
+def render_metrics(actor: Actor, cluster: ClusterDetail) -> bytes:
+    """Return the text format. A cluster that does not answer has its state, and no figure that could pass for zero."""
+    try:
+        state, figures = "running", list(_read_figures(partial(query, actor, cluster, view_tokens=ViewTokens())))
+    except ViewUnavailable as error:
+        state, figures = _state_after(error, cluster), []
+    backed_up_at = cluster.backed_up_at.timestamp() if cluster.backed_up_at else None
+    known = [
+        _by(["state"], "state", "Whether the cluster answered, or why not", {(it,): it == state for it in STATES}),
+        _by(["release", "size"], "info", "What it runs on", {(cluster.row.release_id, cluster.row.size_id): 1}),
+        _one("available", "Whether all partitions were healthy at Flowplane's last check", cluster.is_available),
+        _one("last_backup_timestamp_seconds", "When the newest completed backup started", backed_up_at),
+    ]
+    return generate_latest(_Scrape([*known, *figures]))
+
+
+def _state_after(error: ViewUnavailable, cluster: ClusterDetail) -> str:
+    if (lifecycle := cluster.situation.lifecycle) is not Lifecycle.RUNNING:
+        return "deleting" if lifecycle is Lifecycle.DELETED else "suspended"
+    if isinstance(error, NoView):
+        return "no_history"
+    return "starting" if isinstance(error, Restarting | EngineNotRunning) else "unreachable"
+
+
+def _read_figures(read: Callable[[str], Json]) -> Iterator[Metric]:
+    overview = read("overview")
+    age_ms = overview["view"]["age_ms"]
+    yield _one("history_lag_seconds", "How old the figures about workflows are", age_ms and age_ms / 1000)
+    yield _one("active_instances", "Active instances", overview["open_count"])
+    yield _one("incidents", "Open incidents", overview["incident_count"])
+    yield _one("stuck_instances", "Instances that have a problem", overview["stalls"]["stuck_count"])
+    # The overview has only the first items of these lists.
+    processes, stalls = (
+        (overview[it] if len(overview[it]["items"]) == overview[it]["total"] else read(it))["items"]
+        for it in ("processes", "stalls")
+    )
+    active = {(it["process_id"],): it["open_count"] for it in processes}
+    yield _by(["process"], "process_active_instances", "Active instances of a process", active)
+    incidents = {(it["process_id"],): it["incident_count"] for it in processes}
+    yield _by(["process"], "process_incidents", "Open incidents of a process", incidents)
+    yield _by(["reason"], "problems", "Open problems", Counter((it["reason"],) for it in stalls))
+    yield from _describe_jobs(read("job-types")["items"])
+    with suppress(NoView):  # an earlier release has all the rest
+        capacity = read("capacity")
+        for member, (name, text) in _CAPACITY.items():
+            yield _one(name, f"{text}, on the node that answered", capacity[member])
+
+
+def _describe_jobs(types: list[Json]) -> Iterator[Metric]:
+    jobs = {(it["type"], state): it[f"{state}_count"] for it in types for state in _JOB_STATES}
+    yield _by(["type", "state"], "jobs", "Open jobs", jobs)
+    workers = {(it["type"],): sum(worker["is_connected"] for worker in it["workers"]) for it in types}
+    yield _by(["type"], "workers", "Connected workers with different names", workers)
+    since = {(it["type"],): datetime.fromisoformat(at).timestamp() for it in types if (at := it["oldest_ready_at"])}
+    yield _by(["type"], "oldest_ready_job_timestamp_seconds", "Since when a job has waited for a worker", since)
+
+
+def _one(name: str, text: str, value: float | None) -> Metric:
+    return _by([], name, text, {} if value is None else {(): value})
+
+
+def _by(labels: list[str], name: str, text: str, values: Mapping[Any, float]) -> Metric:
+    family = GaugeMetricFamily(f"flowplane_cluster_{name}", text, labels=labels)
+    for key, value in values.items():
+        family.add_metric(key, value)
+    return family
