@@ -22,10 +22,11 @@ from provisioning.api.base import (
     describe_action,
 )
 from provisioning.api.queries import BackupQuery, DryRunQuery
+from provisioning.domain.enums import BackupState
 from tenants.api.base import page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.serializers import EmptyBody
-from tenants.api.strict import accepts
+from tenants.api.strict import KEEP_POLLING, accepts
 
 _BACKUP_PAGE = page_serializer("Backup", schemas.BackupSchema)
 
@@ -85,14 +86,15 @@ class BackupView(WriteView):
     @extend_schema(operation_id="get_backup", summary="Read a backup", responses=schemas.BackupSchema)
     def get(self, request: Request, backup_id: UUID) -> Response:
         """Return the backup's metadata. Its data stays in the backup store and never passes through this API."""
-        return Response(schemas.BackupSchema.build(selectors.backup(self.actor, backup_id)))
+        body = schemas.BackupSchema.build(selectors.backup(self.actor, backup_id))
+        return Response(body, headers=KEEP_POLLING if body["state"] == BackupState.REMOVING else None)
 
     @extend_schema(
         operation_id="delete_backup",
         summary="Delete a backup",
         request=None,
         responses={
-            202: OpenApiResponse(schemas.BackupSchema, "Accepted. The backup is being removed from the store."),
+            202: OpenApiResponse(schemas.BackupSchema, "Accepted. `Location` gives 404 once the backup is removed."),
             200: PREVIEW,
         },
     )
@@ -104,7 +106,7 @@ class BackupView(WriteView):
             preview = services.preview_backup_deletion(actor=self.actor, backup_id=backup_id)
             return Response(schemas.PreviewSchema.build(preview))
         services.delete_backup(actor=self.actor, backup_id=backup_id)
-        return Response(schemas.BackupSchema.build(selectors.backup(self.actor, backup_id)), status.HTTP_202_ACCEPTED)
+        return Response(self.get(request, backup_id).data, status.HTTP_202_ACCEPTED, headers={"Location": request.path})
 
 
 class DrillView(WriteView):

@@ -1,0 +1,133 @@
+"""What each route that writes needs in order to succeed."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from billing.models import Budget, Coupon
+from provisioning import services
+from provisioning.domain.enums import OperationState
+from provisioning.models import Channel, Cluster, Operation, Release
+from provisioning.services.closing.requests import close
+from tenants.models import IdentityProvider
+from tenants.services.support_access import grant_access
+from tests.architecture.conftest import TenantResources
+from tests.architecture.routes import Route
+from tests.engine_releases import LATER_RELEASE
+from tests.factories import unique
+from tests.provisioning.rows import make_healthy, offer_downgrade, offer_other_region, put_on_former_engine
+from tests.views import ViewEngine
+
+# These need a DNS server: see tests/sign_in/test_provider_settings.py.
+VERIFYING = ("/api/v1/domains/<uuid:domain_id>/verify", "/domains/<uuid:domain_id>/verify")
+# These need Stripe: see tests/billing/payments/test_console.py.
+PAYING = ("/payment/card", "/payment/pay", "/api/v1/billing/pay")
+
+
+BODIES: dict[tuple[str, str], dict[str, Any]] = {
+    ("put", "/api/v1/organizations/current/sign-in-policy"): {"requires_second_factor": True},
+    ("patch", "/api/v1/api-credentials/<uuid:credential_id>"): {"is_disabled": True},
+    ("patch", "/api/v1/clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"): {"is_disabled": True},
+}
+
+
+def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, method: str = "post") -> dict[str, str]:
+    """Put the cluster in a state that allows the change, and return the ids that the route needs."""
+    actor, cluster_id = acorns.owner.actor, acorns.cluster.pk
+    ids, action = acorns.ids_for(route.pattern), route.pattern.rpartition("/")[2]
+    if "/view/" in route.pattern:
+        engine.serve(Cluster.objects.get(pk=cluster_id))
+        engine.wait_for_view()  # an earlier route may have rebuilt it
+        if "/repairs/<" in route.pattern:
+            repair = engine.request("POST", "/view/v1/repairs", json={"action": {"type": "cancel"}, "instances": [1]})
+            ids |= dict.fromkeys(("repair_id", "key"), str(repair.json()["id"]))
+        if "/webhooks" in route.pattern or "deliver" in route.pattern:
+            ids |= engine.add_webhook()
+        engine.delete_exports()
+        if "/decisions/" in route.pattern:
+            ids |= dict.fromkeys(("decision_key", "key"), engine.add_decision()["decision_key"])
+        if "export_id" in route.pattern:
+            ids |= engine.add_export("events")
+        if "<str:erasure_id>" in route.pattern:
+            Cluster.objects.filter(pk=cluster_id).update(archive_days=0, cleanup_due_at=None)
+            acorns.cluster.backups.update(state="removed")
+            ids |= engine.add_erasure(waits=True)
+        if "monitor" in route.pattern:
+            ids |= engine.add_monitor()
+        if "/view/tasks/" in route.pattern:
+            ids |= dict.fromkeys(("task_key", "key"), engine.add_task_with_form())
+        if "/resources/" in route.pattern:
+            ids |= dict.fromkeys(("resource_key", "key"), engine.deploy("unused"))
+        if "wait_key" in route.pattern or action == "instances":
+            engine.deploy("orders")
+            ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
+        if "draft_id" in route.pattern:
+            ids |= engine.add_draft()
+        if "secret_name" in route.pattern:
+            engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
+        if "source_id" in route.pattern:
+            engine.delete_sources()
+            ids |= engine.add_source()
+        if "/repairs/new/" in route.pattern or "process" in route.pattern or action == "cancel-instances":
+            engine.deploy("orders")
+            engine.start("orders")
+    elif action == "force" or route.pattern.endswith("/<uuid:cluster_id>/restore"):
+        operation = services.request_deletion(actor=actor, cluster_id=cluster_id, purge=action == "force")
+        Operation.objects.filter(pk=operation.pk).update(error_code="region_unreachable")
+        ids |= {"operation_id": str(operation.pk)}
+    elif action in ("resume", "cancel"):
+        operation = services.suspend_cluster(actor=actor, cluster_id=cluster_id)
+        ids |= {"operation_id": str(operation.pk)}
+    elif action == "closure" or route.pattern.startswith("/organization/close"):
+        # Each cluster that stops or resumes would add its own event.
+        services.suspend_cluster(actor=actor, cluster_id=cluster_id)
+        is_undo, is_account = method == "delete" or action == "undo", "/me/" in route.pattern
+        if is_undo or is_account:
+            close(actor=actor, kind="organization", typed_name="Acorn")
+        if is_undo and is_account:
+            close(actor=actor, kind="account", typed_name=actor.label)
+    elif method == "put" and "/groups/" in route.pattern:
+        ids |= {"member_id": str(acorns.owner.membership.pk)}
+    elif action == "disarm":
+        Budget.objects.update(armed_at=acorns.cluster.created_at)
+    elif method == "post" and route.pattern.endswith("current/identity-provider"):
+        IdentityProvider.objects.all().delete()
+    elif action == "retry":
+        Operation.objects.filter(pk=ids["operation_id"]).update(state=OperationState.FAILED, error_code="internal")
+    elif action in ("upgrade", "apply"):
+        Channel.objects.get(pk="stable").releases.add(Release.objects.get(pk=LATER_RELEASE))
+    elif action in ("move", "recover"):
+        offer_other_region(is_own_lost=action == "recover")
+    elif action == "downgrade":
+        offer_downgrade()
+    elif action in ("start-on-new-engine", "stop-former-engine", "delete-former-data"):
+        put_on_former_engine(Cluster.objects.get(pk=cluster_id), former_engine_runs=False)
+    return ids
+
+
+def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
+    """Return the fields of a route that creates a webhook, an export or a source. Its server must be the test's own."""
+    # Tests share the engine, and it refuses a source that it has already.
+    if route.pattern.endswith("sources"):
+        return {"kafka": engine.kafka, "topics": [unique("orders")]}
+    if route.pattern.endswith("sources/new"):
+        return engine.kafka | {"tls": "on", "topics": unique("orders"), "start": "latest"}
+    if route.pattern.endswith("source_id>/edit"):
+        return engine.kafka | {"tls": "on", "topics": "orders", "time_to_live_seconds": 60}
+    if route.pattern.endswith("exports"):
+        return {"destination": engine.destination}
+    if route.pattern.endswith("exports/new"):
+        return engine.destination
+    is_webhook = "/view/" in route.pattern and route.pattern.endswith(("webhooks", "webhooks/new"))
+    return {"url": engine.webhook_url, "name": "more"} if is_webhook else {}
+
+
+@pytest.fixture
+def ready(resources: TenantResources) -> TenantResources:
+    """Return Acorn's resources, with a healthy cluster."""
+    make_healthy(resources.cluster)
+    Coupon.objects.create(code="WELCOME20", percent_off=20, months=1)
+    grant_access(actor=resources.owner.actor, hours=2)
+    return resources
