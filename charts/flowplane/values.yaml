@@ -361,6 +361,9 @@ networkPolicy:
   oidc: {peers: [], port: 443}
   # api.stripe.com, if stripe.enabled is true.
   stripe: {peers: [], port: 443}
+  # Lets web and clock reach public addresses, for organizations' webhooks, token issuers and identity providers. List
+  # your own public networks under except. A private one needs extraEgress and FLOWPLANE_OUTBOUND_PRIVATE_NETWORKS.
+  outbound: {enabled: true, ports: [443], except: []}
   # The clusters' own addresses, where web asks their views: the edge proxies of all regions. For node ports, endPort
   # makes port the first of a range.
   engines: {peers: [], port: 443, endPort: 0}

@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
+from tenants.outbound import addresses
 from tests.charts.cases import Object, Values, assert_matches_golden, find_ignored_values, get_object, run_helm
 from tests.charts.product_cases import (
     ALL,
@@ -388,6 +389,7 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
         objects = rendered[name]
         policies = [obj for obj in objects if obj["kind"] == "NetworkPolicy"]
         closed = get_object(objects, "NetworkPolicy", "default-deny")["spec"]
+        policies.remove(get_object(objects, "NetworkPolicy", "outbound"))  # see the next test
         assert closed.keys() == {"podSelector", "policyTypes"}
         reach: dict[str, set[int]] = {}
         for component, _ in pods(objects):
@@ -412,6 +414,14 @@ def test_network_policies_allow_only_required_traffic(rendered: dict[str, list[O
         assert all(reach[component] == {53, 5353} for component in reach if component.startswith("trial-"))
         opened = {obj["metadata"]["name"] for obj in policies if "ingress" in obj["spec"]}
         assert opened == {"web", "status-web"} | ({"trial-postgres", "trial-redis"} if name == "trial" else set())
+
+
+def test_web_and_clock_may_reach_the_addresses_that_flowplane_accepts(rendered: dict[str, list[Object]]) -> None:
+    policy = get_object(rendered["external"], "NetworkPolicy", "outbound")["spec"]
+    assert [term["values"] for term in policy["podSelector"]["matchExpressions"]] == [["web", "clock"]]
+    (rule,) = policy["egress"]
+    assert rule["ports"] == [{"port": 443, "protocol": "TCP"}]
+    assert {it for peer in rule["to"] for it in peer["ipBlock"]["except"]} == set(map(str, addresses._NOT_PUBLIC))
 
 
 @pytest.mark.parametrize("ports", [{"port": 8443}, {"port": 30000, "endPort": 32767}])

@@ -115,6 +115,39 @@ spec:
         - {port: {{ $port }}, protocol: TCP}
 {{- end }}
 {{- end }}
+{{- if ($policy.outbound).enabled }}
+{{- /* Flowplane itself refuses the same ranges. */}}
+{{- $closed := list
+  "0.0.0.0/8" "10.0.0.0/8" "100.64.0.0/10" "127.0.0.0/8" "168.63.129.16/32" "169.254.0.0/16" "172.16.0.0/12"
+  "192.0.0.0/24" "192.0.2.0/24" "192.88.99.0/24" "192.168.0.0/16" "198.18.0.0/15" "198.51.100.0/24" "203.0.113.0/24"
+  "224.0.0.0/3" "2001::/23" "2001:db8::/32" "2002::/16" "3fff::/20"
+}}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" "outbound") | nindent 2 }}
+spec:
+  podSelector:
+    {{- include "flowplane.componentPods" (dict "root" $root "components" (list "web" "clock")) | nindent 4 }}
+  policyTypes: [Egress]
+  egress:
+    - to:
+        {{- range $all := list "0.0.0.0/0" "2000::/3" }}
+        - ipBlock:
+            cidr: {{ $all | quote }}
+            except:
+              {{- range concat $closed ($policy.outbound.except | default list) | uniq }}
+              {{- if eq (contains ":" .) (contains ":" $all) }}
+              - {{ . | quote }}
+              {{- end }}
+              {{- end }}
+        {{- end }}
+      ports:
+        {{- range $policy.outbound.ports | default (list 443) }}
+        - {port: {{ int . }}, protocol: TCP}
+        {{- end }}
+{{- end }}
 {{- $destinations := list (dict "name" "kubernetes-api" "target" $policy.kubernetesApi "from" (list "worker" "clock" "watch")) (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) -}}
 {{- if or .Values.backupStore.enabled .Values.backupStore.regionsSecret }}
 {{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "web" "worker" "clock")) }}
