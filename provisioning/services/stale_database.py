@@ -19,6 +19,7 @@ from provisioning.services.operations import open_operation, supersede_operation
 from tenants import audit
 from tenants import selectors as tenancy_read
 from tenants.actor import SYSTEM, Actor
+from tenants.models import Login
 from tenants.services import closures
 
 logger = logging.getLogger(__name__)
@@ -142,6 +143,8 @@ def mark_stale(record: Mapping[str, Any] | None = None) -> None:
     )
     _forget_moves()
     hold_numbers()
+    # Revoked logins and used refresh tokens would work again.
+    Login.objects.all().delete()
     row.refresh_from_db()
     audit.record(SYSTEM, action="installation.set_back", target=row)
 

@@ -8,6 +8,7 @@ from django.db import connection
 from django.db.models.functions import Now
 from django.test.utils import CaptureQueriesContext
 
+from provisioning.services.stale_database import mark_stale
 from tenants import tokens
 from tenants.api import throttling
 from tenants.api.token_views import DEVICE_GRANT
@@ -154,6 +155,7 @@ def test_what_ends_a_login(bob, browser):
         lambda _: change_account(password="!"),
         lambda _: change_account(is_active=False),
         lambda _: end_all_sessions(user=bob.user),
+        lambda _: mark_stale(),
         grow_old,
         lambda _: bob.membership.delete(),
     ):
@@ -171,3 +173,15 @@ def test_members_see_their_own_logins_and_admins_all(alice, bob, browser, api):
     assert alice.user.email not in browser(bob).get("/logins").text
     browser(alice).post(f"/logins/{his['id']}/revoke")
     assert [call(it).status_code for it in granted] == [200, 401]
+    assert AuditEvent.objects.get(action="login.revoked").actor_label == alice.user.email
+
+
+def test_a_login_through_the_provider_needs_its_link_and_lasts_a_day(bob, browser):
+    granted = log_in(browser(bob))
+    Organization.objects.update(requires_provider=True)
+    Login.objects.update(subject_digest="linked")
+    assert call(granted).status_code == 401
+    Membership.objects.filter(pk=bob.membership.pk).update(subject_digest="linked")
+    assert call(refresh(granted)).status_code == 200
+    login = Login.objects.get()
+    assert login.expires_at - login.created_at == timedelta(days=1)
