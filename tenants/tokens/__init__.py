@@ -17,7 +17,7 @@ from tenants.tokens.secret_values import (
     seal,
     unseal,
 )
-from tenants.tokens.verifying import verify_api_token
+from tenants.tokens.verifying import load_credential_actor, verified_claims
 
 __all__ = [
     "ALGORITHM",
@@ -30,6 +30,7 @@ __all__ = [
     "invitation_token",
     "issue_token",
     "issue_view_token",
+    "load_credential_actor",
     "new_client_id",
     "new_operator_token",
     "new_secret",
@@ -38,5 +39,5 @@ __all__ = [
     "rotate_signing_key",
     "seal",
     "unseal",
-    "verify_api_token",
+    "verified_claims",
 ]

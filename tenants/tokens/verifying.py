@@ -27,19 +27,16 @@ from tenants.tokens.standing import CLOSING, live_secrets, suspension_of
 _KEY_ID = re.compile(r"[0-9a-f]{32}")
 
 
-def verify_api_token(token: str, *, source_address: str = "", request_id: str = "") -> Actor:
-    """Return the actor for a REST API access token. One query, plus one statement to set the scope.
+def load_credential_actor(
+    claims: Mapping[str, Any], kid: str, *, source_address: str = "", request_id: str = ""
+) -> Actor:
+    """Return the actor for the `verified_claims` of a credential. One query, plus one statement to set the scope.
 
     The key, credential and secret are looked up on every call, so revocation is immediate. Needs a transaction.
 
     Raises:
-        InvalidToken: forged, expired, for another audience, or its credential is no longer active.
+        InvalidToken: expired, or its credential is no longer active.
     """
-    return load_credential_actor(*verified_claims(token), source_address=source_address, request_id=request_id)
-
-
-def load_credential_actor(claims: Mapping[str, Any], kid: str, *, source_address: str, request_id: str) -> Actor:
-    """Do the rest of `verify_api_token` after `verified_claims`."""
     secret = _load_secret(claims, kid)
     if secret is None or secret.credential.audience_id is not None:
         raise InvalidToken("The credential of this access token was revoked, disabled or has expired.")

@@ -277,7 +277,7 @@ def test_revoking_a_secret_invalidates_its_tokens(alice: Person, bearer: Any) ->
 def test_engine_token_is_rejected_by_the_api(client: WebClient, worker: NewSecret) -> None:
     token = request_token(client, grant(worker)).json()["access_token"]
     with pytest.raises(InvalidToken, match="for another audience"):
-        tokens.verify_api_token(token)
+        tokens.load_credential_actor(*tokens.verified_claims(token))
 
 
 def forged(claims: dict[str, Any], header: dict[str, Any], key: RSAKey) -> str:
@@ -486,7 +486,7 @@ def test_a_token_of_a_revoked_key_is_refused_at_once(alice: Person) -> None:
     token = tokens.issue_token(
         client_id=created.credential.client_id, client_secret=created.secret, audience="", source_address=""
     ).access_token
-    assert tokens.verify_api_token(token).principal_id == str(created.credential.pk)
+    assert tokens.load_credential_actor(*tokens.verified_claims(token)).principal_id == str(created.credential.pk)
     SigningKey.objects.update(retires_at=timezone.now() - timedelta(seconds=1))
     with pytest.raises(InvalidToken):
-        tokens.verify_api_token(token)
+        tokens.load_credential_actor(*tokens.verified_claims(token))
