@@ -22,7 +22,7 @@ from tenants.services.webhooks import subscriptions
 from tenants.services.webhooks.outbox import Event
 
 
-class WebhookForm(forms.Form):
+class OrganizationWebhookForm(forms.Form):
     """A new webhook."""
 
     name = name_field(placeholder="on-call")
@@ -34,7 +34,7 @@ class WebhookForm(forms.Form):
     )
 
 
-class WebhookChangeForm(WebhookForm):
+class OrganizationWebhookChangeForm(OrganizationWebhookForm):
     """Changes to a webhook."""
 
     url = forms.CharField(label="New URL", required=False, help_text="Leave empty to keep the current one.")
@@ -46,7 +46,7 @@ class WebhookChangeForm(WebhookForm):
 @organization_page
 def webhook_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List the webhooks. On POST, create one and show its secret."""
-    rows, form = subscriptions.list_webhooks(actor, Page()), WebhookForm(request.POST or None)
+    rows, form = subscriptions.list_webhooks(actor, Page()), OrganizationWebhookForm(request.POST or None)
     create = partial(subscriptions.create_webhook, actor=actor)
     if form.is_valid() and (created := call_service(form, partial(create, **form.cleaned_data))):
         return _show_secret(request, *created)
@@ -60,7 +60,7 @@ def webhook_page(request: HttpRequest, actor: Actor, hook_id: UUID) -> HttpRespo
     """Show a webhook's deliveries. On POST, change it."""
     webhook = subscriptions.get_webhook(actor, hook_id)
     initial = {name: getattr(webhook, name) for name in ("name", "events", "is_paused")}
-    form = WebhookChangeForm(request.POST or None, initial=initial)
+    form = OrganizationWebhookChangeForm(request.POST or None, initial=initial)
     if form.is_valid():
         fields = {name: value for name, value in form.cleaned_data.items() if value != ""}
         if call_service(form, partial(subscriptions.update_webhook, actor=actor, webhook_id=hook_id, **fields)):

@@ -11,6 +11,7 @@ from tests.closing.steps import unzip
 from tests.e2e.notice_pages import check_notice_pages, check_token_pages
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.rare_pages import check_former_engine_pages, check_second_factor_pages
+from tests.receiver import serve
 from tools.screenshots.tour import PASSWORD, PHASE_TIMEOUT_MILLISECONDS, BrowserUser, browser
 
 pytestmark = [pytest.mark.browser, pytest.mark.engine, pytest.mark.timeout(900)]
@@ -80,6 +81,24 @@ def test_pages_of_a_cluster(ada, checker, cluster_id):
     cluster = f"/clusters/{cluster_id}"
     checker.crawl(cluster, f"{cluster}/upgrade", follows=lambda link: link.startswith(cluster))
     assert {"/clusters/*/view/monitors", "/clusters/*/credentials/*/revoke"} <= checker.checked
+
+
+def test_pages_for_automation(ada, checker):
+    page, device = ada.page, {"client_id": "flowplane-cli"}
+    started = page.request.post(f"{ada.public_url}/oauth/device_authorization", form=device).json()
+    page.goto(started["verification_uri_complete"])
+    checker.check()
+    page.get_by_role("button", name="Confirm login").click()
+    expect(page.get_by_role("button", name="Revoke login")).to_be_visible()
+    with serve() as receiver:
+        ada.open("/webhooks")
+        page.get_by_label("Name").fill("on-call")
+        page.get_by_label("URL").fill(receiver.url)
+        page.get_by_label("Invoice overdue").check()
+        page.get_by_role("button", name="Create webhook").click()
+        page.get_by_role("link", name="Done").click()
+        page.get_by_role("button", name="Send a test").click()
+        expect(page.locator("#live")).to_contain_text("Delivered", timeout=PHASE_TIMEOUT_MILLISECONDS)
 
 
 def test_pages_of_an_organization_and_an_account(ada, checker, cluster_id):
