@@ -94,7 +94,7 @@ class BackupView(WriteView):
         summary="Delete a backup",
         request=None,
         responses={
-            202: OpenApiResponse(schemas.BackupSchema, "Accepted. `Location` gives 404 once the backup is removed."),
+            202: OpenApiResponse(schemas.BackupSchema, "Accepted. Poll `Location` until the backup is `removed`."),
             200: PREVIEW,
         },
     )
