@@ -32,7 +32,7 @@ def await_events(customer, client_name, count):
 def check_open_calls_end(variables, token, revoke):
     """Revoke while a job stream and both kinds of long poll wait, and print how long they went on."""
     trust = grpc.ssl_channel_credentials(Path(variables["GRPC_DEFAULT_SSL_ROOTS_FILE_PATH"]).read_bytes())
-    job = {"type": "never", "timeout": 1000}
+    job = {"type": "never", "worker": "waiting", "timeout": 1000}
     poll, options = {**job, "maxJobsToActivate": 1, "requestTimeout": 120_000}, {"timeout": 120}
     options["metadata"] = [("authorization", f"Bearer {token}")]
     with grpc.secure_channel(variables["ZEEBE_ADDRESS"], trust) as channel, ThreadPoolExecutor() as pool:
