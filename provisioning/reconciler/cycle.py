@@ -206,6 +206,7 @@ def _act(
 ) -> ActionResult:
     if not isinstance(action, Wait):
         services.record_action()
+    engine_access.collect_before(action, inputs.row, backend, observed)
     metering.read_before(action, inputs, backend, observed)
     if _begins_growth(action, inputs):
         begin_growth(inputs.row)

@@ -24,6 +24,7 @@ from provisioning.backends.engine.client import NodeClient
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.models import Cluster
+from provisioning.planner import Action, RemoveCluster, StopEngine
 from provisioning.workflows.audit_rules import RULES
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
@@ -90,7 +91,17 @@ def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster)
     if behind:
         Audience.objects.filter(pk=row.audience_id, delivery_due_at=None).update(delivery_due_at=Now())
     for node in observed.nodes:
-        if node.unaudited_changes:
+        # A sealed node is about to be left behind, and its status may be seconds old.
+        if node.unaudited_changes or (node.is_sealed and node.revoked_through is not None):
+            _collect_changes(row, backend.reach_node(row.pk, node.node_id), deadline)
+
+
+def collect_before(action: Action, row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
+    """Ask the nodes that this action stops or removes, because their status may be seconds old."""
+    deadline = time.monotonic() + SYNC_SECONDS
+    for node in observed.nodes:
+        ends = isinstance(action, RemoveCluster) or (isinstance(action, StopEngine) and node.node_id in action.node_ids)
+        if ends and node.revoked_through is not None and not node.stopping:
             _collect_changes(row, backend.reach_node(row.pk, node.node_id), deadline)
 
 

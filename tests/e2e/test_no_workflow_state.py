@@ -203,7 +203,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         view.ask_as_support(operator)
         call_webhook(variables, canaries["request text"])
         secret = f"view/v1/secrets/{canaries['request text']}"
-        assert ask_engine(variables, token, "PUT", secret, {"value": canaries["request text"]}).ok
+        assert ask_engine(variables, token, "PUT", secret, {"value": f"{canaries['request text']}!"}).ok
         fill_in_marked_forms(view, customer, cluster_id, canaries["request text"])
         work_on_task(view, customer, cluster_id, SampleShop(variables), canaries["request text"])
         try_decision(view, customer, cluster_id, canaries)

@@ -15,6 +15,7 @@ from joserfc import jws
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.domain.spec import ObservedCluster, ObservedNode
 from provisioning.models import Cluster
+from provisioning.planner import RemoveCluster
 from provisioning.reconciler import engine_access
 from provisioning.workflows.audit_rules import RULES
 from tenants import tokens
@@ -165,3 +166,11 @@ def test_a_change_is_audited_once_and_without_the_nodes_text(owner, cluster, reg
         {"made_at", "confirmed"},
         [],
     )
+
+
+def test_a_node_is_asked_before_it_goes_whatever_its_status_said(cluster, region, node):
+    texts = {"operation": "create_export", "setting_id": "", "client_id": ""}
+    node.changes = [{"id": uuid4().hex, "at": 0, "is_confirmed": True, **texts}]
+    observed = ObservedCluster(nodes=(ObservedNode(0, revoked_through=0),))
+    engine_access.collect_before(RemoveCluster(), cluster, region, observed)
+    assert AuditEvent.objects.filter(action="cluster.export_created").count() == 1
