@@ -11,7 +11,7 @@ from tenants import audit, selectors
 from tenants.actor import Actor
 from tenants.errors import InvalidMember
 from tenants.limits import KEPT_WHILE_LIMITED, MAX_CLUSTERS, STAGES, Limits, StoredLimits, summarize
-from tenants.models import Audience, AuditEvent, Credential, Invitation, MemberGroup, Membership
+from tenants.models import Audience, AuditEvent, Credential, Invitation, MemberGroup, Membership, User
 from tenants.roles import Permission, Role
 from tenants.services.delegation import require_rights_of
 from tenants.services.organizations import lock_member, lock_organization
@@ -63,9 +63,15 @@ def save_limits(
 
 
 def starting_limits(organization_id: UUID, user_id: UUID) -> StoredLimits | None:
-    """Return the limits of a member who joins without an invitation. Leaving and joining again must lift none."""
+    """Return the limits of a member whom a provider admits. Neither leaving nor ignoring an invitation lifts any."""
     removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
-    return Limits().to_json() if removals.filter(changes__limited_account__0=str(user_id)).exists() else None
+    invitations = Invitation.objects.for_organization(organization_id).filter(accepted_at=None, limits__isnull=False)
+    invitation = invitations.filter(email__iexact=User.objects.get(pk=user_id).email).order_by("created_at").last()
+    if invitation and not invitation.revoked_at:
+        stored: StoredLimits | None = invitation.limits
+        return stored
+    was_limited = invitation or removals.filter(changes__limited_account__0=str(user_id)).exists()
+    return Limits().to_json() if was_limited else None
 
 
 def _validate(organization_id: UUID, limits: Limits) -> None:

@@ -22,9 +22,9 @@ from tenants.actor import SYSTEM, PrincipalKind
 from tenants.limits import STAGES, Limits
 from tenants.models import Credential, GroupMember, Invitation, OutgoingMail
 from tenants.roles import OperatorRole, Permission, Role
-from tenants.services.limits import limit_member
+from tenants.services.limits import limit_member, starting_limits
 from tests.architecture.conftest import rolled_back
-from tests.factories import make_audience, make_person
+from tests.factories import make_audience, make_invitation, make_person
 from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.rows import make_backup, make_healthy
@@ -197,3 +197,10 @@ def test_mails_and_tasks_reach_only_those_who_can_see_the_cluster(resources, tri
     check_assignee(alice.actor, cluster.pk, inside.user.email)
     with pytest.raises(InvalidRequest, match="limits"):
         check_assignee(alice.actor, cluster.pk, tester.user.email)
+
+
+def test_joining_through_a_provider_lifts_no_limits(acorn, tester, charlie, api):
+    send(api(tester), "delete", f"members/{tester.membership.pk}", 204)
+    assert [starting_limits(acorn.pk, it.user.pk) for it in (tester, charlie)] == [NOTHING, None]
+    make_invitation(acorn, email=charlie.user.email, limits=TEST, expires_at=timezone.now())
+    assert starting_limits(acorn.pk, charlie.user.pk) == TEST
