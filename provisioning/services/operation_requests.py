@@ -152,7 +152,7 @@ def _lock_operation(actor: Actor, operation_id: UUID, control: Control) -> Opera
     actor.require(Permission.CLUSTERS_WRITE)
     rows = Operation.objects.for_actor(actor).filter(pk=operation_id)
     clusters = Cluster.objects.for_actor(actor).filter(pk__in=rows.values("cluster_id"))
-    if not clusters.select_for_update(no_key=True).values_list("pk", flat=True):
+    if not clusters.select_for_update(of=("self",), no_key=True).values_list("pk", flat=True):
         raise NotFound("There is no such operation in this organization.")
     locked = rows.select_for_update(of=("self",), no_key=True)
     operation = locked.select_related("cluster__audience", "cluster__region").get()
