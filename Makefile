@@ -17,7 +17,7 @@ PYTEST := $(BIN)/python -m tools.testbench -- $(BIN)/python -m pytest
 # With FLOWPLANE_TEST_KUBECONFIG set, tests run on that cluster instead of the testbed.
 PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST)
 RUN_SUITES := exec $(BIN)/python -m tests.runner
-MANUAL := $(EMBEDDED) detached -- env PYTHONPATH=engine $(BIN)/python -m tools.manual
+MANUAL := $(EMBEDDED) detached -- env PYTHONPATH=engine:client $(BIN)/python -m tools.manual
 COVERAGE := $(BIN)/python -m coverage
 UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
 	--no-emit-index-url --no-emit-find-links
@@ -58,9 +58,10 @@ kafka: setup-servers ## Run a Kafka broker on loopback until Ctrl-C, for the exa
 engine-release: setup ## Install the engine's release under FLOWPLANE_CACHE, and print its folder
 	@exec $(EMBEDDED) engine-release $(ARGS)
 
-wheel: setup ## Build Flowplane's wheel into dist/
-	@rm -f dist/flowplane-*.whl
+wheel: setup ## Build the wheels of Flowplane and its client into dist/
+	@rm -f dist/flowplane-*.whl dist/flowplane_client-*.whl
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m hatchling build --target wheel
+	cd client && ../$(BIN)/python -m hatchling build --target wheel --directory ../dist
 
 contract: setup-development ## Export the routes that the engine declares below /view/v1 to the control plane
 	@mkdir -p build
@@ -91,7 +92,7 @@ check-engine-types:
 	cd engine && ../$(BIN)/mypy
 
 check-structure:
-	PYTHONPATH=engine $(BIN)/lint-imports
+	PYTHONPATH=engine:client $(BIN)/lint-imports
 	$(BIN)/actionlint .github/workflows/*.yml
 
 check-migrations:
@@ -101,7 +102,7 @@ check-migrations:
 check-manual:
 	$(MANUAL) --check
 
-docs: setup-development ## Generate docs/reference from the code, and build the manual's site into build/manual/site
+docs: setup-development ## Generate docs/reference and the client's operations from the code, and build the manual's site into build/manual/site
 	$(MANUAL)
 
 docs-serve: docs ## Serve that site on loopback until Ctrl-C (PORT=8000)
@@ -273,7 +274,7 @@ format: setup-development ## Format the code and apply lint fixes
 	$(BIN)/ruff check --fix .
 
 lock: setup-development lock-programs ## Regenerate the lock files (UPGRADE=1: with the newest versions)
-	for name in engine log-server conformance runtime embedded development bench peers; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
+	for name in engine log-server conformance client runtime embedded development bench peers; do $(UV_COMPILE) $(if $(UPGRADE),--upgrade) \
 		requirements/$$name.in --output-file requirements/$$name.txt || exit 1; done
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m tools.front_end
 

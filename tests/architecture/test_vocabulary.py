@@ -8,7 +8,7 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 PRODUCT = ("billing", "common", "config", "console", "provisioning", "tenants")
-FOLDERS = (*PRODUCT, "charts", "docs", "embedded", "engine", "examples", "flowplane", "tests", "tools")
+FOLDERS = (*PRODUCT, "charts", "client", "docs", "embedded", "engine", "examples", "flowplane", "tests", "tools")
 SUFFIXES = {".py", ".html", ".txt", ".md", ".yaml", ".tpl", ".json", ".js", ".css", ".sql", ".service", ".go"}
 # Migrations, generated files, caches, and the files that list avoided words.
 EXEMPT = r"/migrations/|/golden|(?<!docs)/build/|/\.|rest-schemas|external_names|test_vocabulary"
@@ -56,6 +56,7 @@ BARE_NAME = re.compile(
     r"|beginAnew|letGo|\.brokers|brokers[:=]|withdraw=|Flowplane[A-Z]\w+|bench-doors|ClockSetBack|clock_set_back"
 )
 EXTERNAL_NAMES_IN = {
+    "client/flowplane_client/cli/clusters.py": {"plan type"},
     "engine/flowplane_engine/node/background.py": {"wakeup"},
     "engine/tests/bpmn/test_graph.py": {"lane"},
     "provisioning/sql.py": {"deaths"},

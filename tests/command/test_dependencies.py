@@ -1,4 +1,4 @@
-"""The dependencies of both wheels follow their imports and their lock files."""
+"""The dependencies of all wheels follow their imports and their lock files."""
 
 from __future__ import annotations
 
@@ -25,6 +25,7 @@ from tools.front_end import LICENCES
 PROJECTS = {
     ".": (["embedded"], ["billing", "common", "config", "console", "embedded", "flowplane", "provisioning", "tenants"]),
     "engine": (["engine", "log-server", "conformance"], ["flowplane_engine"]),
+    "client": (["client"], ["flowplane_client"]),
 }
 # A checkout's virtual environment comes with pip.
 ONLY_IN_THE_WHEEL = {"pip"}
@@ -97,7 +98,7 @@ def test_no_later_python_is_refused(project: str) -> None:
     assert list(SpecifierSet(read_project(project)["requires-python"]).filter(versions)) == versions
 
 
-@pytest.mark.parametrize("name", ["engine", "log-server", "conformance", "runtime", "embedded"])
+@pytest.mark.parametrize("name", ["engine", "log-server", "conformance", "client", "runtime", "embedded"])
 def test_the_tests_run_on_the_versions_that_are_shipped(name: str) -> None:
     assert read_locked(name).items() - read_locked("development").items() == set()
 

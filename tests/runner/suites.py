@@ -34,7 +34,7 @@ class Suite:
 
 
 QUICK = Suite("quick", "every test without a suite's marker")
-KUBERNETES = Suite("kubernetes", "charts and engines in pods; needs root", (README, *PURE_ENGINE))
+KUBERNETES = Suite("kubernetes", "charts and engines in pods; needs root", (README, "/client/", *PURE_ENGINE))
 # A test with several markers belongs to the last of them.
 FURTHER = (
     Suite("product", "longer journeys, the wheel, and every route and generated case"),

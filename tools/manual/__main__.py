@@ -21,7 +21,7 @@ def main() -> None:
     django.setup()
     from tools.manual.reference import find_outdated  # noqa: PLC0415 - it needs Django's apps
 
-    outdated = find_outdated(ROOT / "docs" / "reference")
+    outdated = find_outdated(ROOT)
     if is_check and outdated:
         sys.exit(f"The code no longer matches {', '.join(path.name for path in outdated)}. Run `make docs`.")
     for path, text in outdated.items():

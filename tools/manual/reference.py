@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from tools.manual import engine, engine_routes, errors, feel, rest, settings
+from tools.manual import client, engine, engine_routes, errors, feel, rest, settings
 
 NOTICE = "<!-- Generated from the code by `make docs`. Do not edit. -->"
 PAGES = {
     "bpmn.md": engine.describe_elements,
+    "cli.md": client.describe_commands,
     "engine-options.md": engine.describe_options,
     "engine-routes.md": engine_routes.describe_routes,
     "errors.md": errors.describe_errors,
@@ -19,7 +20,9 @@ PAGES = {
 }
 
 
-def find_outdated(folder: Path) -> dict[Path, str]:
-    """Return the right text of each page that is missing from the folder, or differs."""
+def find_outdated(root: Path) -> dict[Path, str]:
+    """Return the right text of each generated file that is missing from the checkout, or differs."""
+    folder = root / "docs" / "reference"
     texts = {folder / name: "\n\n".join(filter(None, [NOTICE, *describe()])) + "\n" for name, describe in PAGES.items()}
+    texts[root / client.OPERATIONS_FILE] = client.describe_operations()
     return {path: text for path, text in texts.items() if not path.exists() or path.read_text("utf-8") != text}

@@ -16,7 +16,8 @@ _Node = dict[str, Any]
 
 
 @cache
-def _load_document() -> Any:
+def load_document() -> Any:
+    """Return the OpenAPI document."""
     return SchemaGenerator().get_schema(public=True)  # type: ignore[no-untyped-call]
 
 
@@ -28,7 +29,7 @@ def describe_routes() -> Iterator[str]:
         "under *View* [itself](../run/view-api.md) too, below `/view/v1`."
     )
     sections: dict[str, list[str]] = defaultdict(list)
-    for path, operations in _load_document()["paths"].items():
+    for path, operations in load_document()["paths"].items():
         for method, operation in operations.items():
             sections[operation["tags"][0]] += _describe_operation(f"{method.upper()} {path}", operation)
     for tag, blocks in sorted(sections.items()):
@@ -58,7 +59,7 @@ def describe_schemas() -> Iterator[str]:
     """Yield the page of request and response bodies."""
     yield "# REST API objects"
     yield "These are the bodies of [the routes](rest-api.md). Bold fields are always present, or required."
-    for name, schema in _load_document()["components"]["schemas"].items():
+    for name, schema in load_document()["components"]["schemas"].items():
         if "properties" not in schema:
             continue
         yield f"## {name}"
@@ -81,7 +82,7 @@ def _meaning(node: _Node) -> str:
 def _type_name(schema: _Node) -> str:
     if "$ref" in schema:
         name = schema["$ref"].rpartition("/")[2]
-        target = _load_document()["components"]["schemas"][name]
+        target = load_document()["components"]["schemas"][name]
         text = f"[{name}](rest-schemas.md#{name.lower()})" if "properties" in target else _type_name(target)
     elif choices := schema.get("oneOf") or schema.get("anyOf") or schema.get("allOf"):
         text = " or ".join(dict.fromkeys(map(_type_name, choices)))

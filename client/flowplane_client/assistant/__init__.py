@@ -1,0 +1,1 @@
+"""The MCP server. Only `flowctl mcp` loads it."""

@@ -1,0 +1,108 @@
+"""Commands for a cluster's models, instances and problems."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import click
+
+from flowplane_client.changes import list_findings, preview_deployment, preview_retry
+from flowplane_client.cli import common, output
+from flowplane_client.cli.common import cluster_argument, get_client
+from flowplane_client.errors import InvalidRequest, OperationFailed
+from flowplane_client.transport import read_content
+
+_SUFFIXES = (".bpmn", ".dmn", ".form")
+
+
+def _find_models(path: Path) -> list[Path]:
+    if not path.is_dir():
+        return [path]
+    visible = (it for it in path.rglob("*") if not any(part[0] == "." for part in it.relative_to(path).parts))
+    if found := sorted(it for it in visible if it.suffix.lower() in _SUFFIXES and it.is_file()):
+        return found
+    raise InvalidRequest(f"{path} has no file that ends in {', '.join(_SUFFIXES)}.")
+
+
+def _format_deployment(preview: dict[str, Any]) -> Iterator[str]:
+    for file in preview["files"]:
+        for model in file["models"]:
+            effect = "stays at" if model["version"] == model["latest_version"] else "gets"
+            yield f"{file['name']}: {model['id']} {effect} version {model['version']}"
+            yield from (f"  {it['change']}: {it['name'] or it['element_id']}" for it in model["changes"])
+    yield from (f"Warning: {warning}" for warning in list_findings(preview, "warnings"))
+
+
+@click.command()
+@cluster_argument
+@click.argument("paths", nargs=-1, required=True, type=click.Path(exists=True, path_type=Path))
+@common.dry_run_option
+def deploy(cluster: str, paths: tuple[Path, ...]) -> None:
+    """Deploy BPMN, DMN and form files or their folders, all or none."""
+    client = get_client()
+    files = {it.resolve(): (it.name, it.read_bytes()) for path in paths for it in _find_models(path)}
+    change = preview_deployment(client, client.find_cluster_id(cluster), files.values())
+    common.show_preview(change, _format_deployment(change.preview))
+    output.print_list(read_content(change.send())["items"], "id kind version new=is_new key=resource_key")
+
+
+@click.command()
+@cluster_argument
+@click.argument("process_id")
+@click.option("--variables", metavar="JSON", help="An object, @FILE, or - for standard input.")
+@click.option("--business-key", help="Your own name for the instance, such as an order number.")
+@click.option("--request-id", help="For 24 hours, the same command with this id starts no second instance.")
+def start(cluster: str, variables: str | None, **fields: Any) -> None:
+    """Start a process's latest version, and print the instance's key."""
+    if variables is not None:
+        fields["variables"] = common.read_json_text(variables, "--variables")
+    client = get_client()
+    started = client.start_instance(cluster_id=client.find_cluster_id(cluster), body=common.drop_unset(fields))
+    output.print_result(started, [started["instance_key"]])
+
+
+@click.command()
+@cluster_argument
+def problems(cluster: str) -> None:
+    """List what is stuck, why, and what to do."""
+    client = get_client()
+    cluster_id = client.find_cluster_id(cluster)
+    page = client.list_stalls(cluster_id=cluster_id)
+    if page["view"]["state"] != "current":
+        output.tell(f"Warning: The history is not current ({page['view']['state']}), so problems may be missing.")
+    found = page["items"]
+    if page.get("next_cursor"):
+        found += client.iterate("list_stalls", cluster_id=cluster_id, cursor=page["next_cursor"])
+    fields = "problem=summary id process=process_id count since=since_at why=explanation advice"
+    lines = [line for each in found for line in (" ", *output.format_fields(each, fields))]
+    output.print_result(found, lines[1:] or ["No problems."])
+
+
+@click.command()
+@cluster_argument
+@click.option("--problem", "stall", metavar="ID", help="Only this one of `flowctl problems`.")
+@click.option("--process", metavar="ID", help="Only this process.")
+@click.option("--instance", multiple=True, metavar="KEY", help="Only this instance.")
+@click.option("--message", help="Only incidents whose message contains this.")
+@common.change_options
+def retry(cluster: str, instance: tuple[str, ...], **filters: Any) -> None:
+    """Retry the instances that have an incident."""
+    client = get_client()
+    cluster_id = client.find_cluster_id(cluster)
+    change = preview_retry(client, cluster_id, key=instance or None, **filters)
+    count, samples = change.preview["instance_count"], change.preview["samples"]
+    table = output.format_table(samples, "sample=key process=process_id business_key") if samples else ()
+    common.show_preview(change, [f"Instances to retry: {count}", *table, *change.preview.get("warnings", ())])
+    if not count:
+        counts = {f"{name}_count": 0 for name in ("succeeded", "failed", "skipped", "pending")}
+        output.print_result({"id": None, "state": "done", **counts}, [])
+        return
+    common.confirm("Retry them?")
+    try:
+        result = common.follow(change.send())
+    except OperationFailed as error:
+        details = f"flowctl api list_outcomes cluster_id={cluster_id} repair_id={error.problem['operation']['id']}"
+        raise OperationFailed(f"{error} `{details}` has the reasons.", error.problem) from None
+    output.print_result(result, output.format_fields(result, "id state succeeded_count skipped_count"))

@@ -1,0 +1,121 @@
+"""What `flowctl` reads and prints, and what it refuses."""
+
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+import flowplane_client
+from flowplane_client.assistant.tools import PREVIEW_SECONDS, ChangingTools
+from flowplane_client.cli import env_files
+from flowplane_client.cli.main import main
+from flowplane_client.cli.output import format_money
+from flowplane_client.errors import InvalidRequest
+from flowplane_client.operations import OPERATIONS
+from provisioning.domain.envfile import FORMATS
+from tenants.cluster_scopes import WORKER_SCOPES
+
+ID = "00000000-0000-4000-8000-000000000001"
+
+
+@pytest.fixture
+def flowctl(server, pauses):
+    runner = CliRunner(env={"FLOWPLANE_URL": server.url, "FLOWPLANE_TOKEN": "t"}, catch_exceptions=False)
+    return lambda line, **options: runner.invoke(main, line, **options)
+
+
+def test_the_client_agrees_with_the_server():
+    assert set(env_files.FORMATS) == set(FORMATS)
+    assert set(env_files.WORKER_SCOPES.split()) == set(WORKER_SCOPES)
+    source = "".join(path.read_text() for path in Path(flowplane_client.__file__).parent.rglob("*.py"))
+    named = re.findall(r'(?:iterate|change_cluster|_read|preview_call)\((?:get_client\(\), )?"(\w+)"', source)
+    assert set() < set(named) <= set(OPERATIONS)
+
+
+def test_names_cannot_control_the_terminal(flowctl, server):
+    items = [{"name": "注文\x1b[2J\x9b\u202e\n"}]
+    server.answers += [(200, {"items": items})] * 2
+    table, text = (flowctl(line, color=True).stdout for line in ("clusters list", "--json clusters list"))
+    assert r"注文\u001b[2J\u009b\u202e\u000a" in table
+    assert text.replace("\n", "").isprintable()
+    assert json.loads(text) == items
+
+
+def test_completion_offers_no_name_that_a_shell_would_interpret(flowctl, server):
+    assert "_FLOWCTL_COMPLETE" in flowctl("completion zsh").stdout
+    server.answers.append((200, {"items": [{"name": "a-1"}, {"name": "a; b", "id": ID}, {"name": "b"}]}))
+    env = {"_FLOWCTL_COMPLETE": "bash_complete", "COMP_WORDS": "flowctl problems a", "COMP_CWORD": "2"}
+    assert flowctl("", env=env).stdout.split() == ["plain,a-1", f"plain,{ID}"]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+def test_variables_keep_every_digit(flowctl, server, encoding):
+    text = '{"größe": 0.10000000000000000001}\r\n'
+    server.answers.append((201, {"instance_key": "7"}))
+    assert flowctl(f"start {ID} p --variables -", input=text.encode(encoding)).stdout == "7\n"
+    assert json.loads(server.seen[0].body)["variables"] == text
+
+
+@pytest.mark.parametrize(
+    ("line", "message"),
+    [
+        (f"start {ID} p --variables a=1", "takes a JSON object"),
+        (f"api delete_cluster cluster_id={ID}", "Add --yes"),
+        (f"env {ID} --new-credential a --file missing/a.env", "Cannot write"),
+        ("api list_cluster", "list_clusters"),
+        ("--context '' whoami", "empty"),
+    ],
+)
+def test_a_mistake_sends_nothing(flowctl, server, line, message):
+    result = flowctl(line, input="y\n")
+    assert (result.exit_code, result.stdout, server.seen) == (2, "", [])
+    assert message in result.stderr
+
+
+@pytest.mark.parametrize(("answer", "code", "requests"), [(b"\n", 1, 0), (b"y\n", 0, 1)])
+def test_a_terminal_is_asked(server, answer, code, requests):
+    server.answers += [(200, {})] * requests
+    env = {
+        "FLOWPLANE_URL": server.url,
+        "FLOWPLANE_TOKEN": "t",
+        "PYTHONPATH": Path(flowplane_client.__file__).parents[1],
+    }
+    argv = [sys.executable, "-m", "flowplane_client", "api", "delete_backup", "backup_id=1"]
+    keyboard, terminal = os.openpty()
+    with os.fdopen(keyboard, "wb", 0) as keys, os.fdopen(terminal) as stdin:
+        keys.write(answer)
+        assert subprocess.run(argv, env=env, stdin=stdin, check=False).returncode == code
+    assert len(server.seen) == requests
+
+
+def test_a_purge_does_not_choose_between_clusters_of_one_name(flowctl, server):
+    server.answers.append((200, {"items": [{"id": it, "lifecycle": it, "phase": it} for it in ("running", "deleted")]}))
+    assert flowctl("clusters delete orders --purge --yes").exit_code == 6
+
+
+def test_a_credential_whose_secret_was_lost_is_revoked(flowctl, server, tmp_path):
+    (file := tmp_path / "a.env").write_text("before")
+    server.answers += ["lost", (201, {"id": "new", "env_files": None}), (200, {})]
+    assert flowctl(f"env {ID} --new-credential a --file {file} --yes").exit_code == 7
+    assert server.seen[2].path.endswith("/credentials/new")
+    assert file.read_text() == "before"
+
+
+def test_amounts_have_their_currencys_decimals():
+    assert [format_money(1250, it) for it in ("EUR", "JPY", "KWD")] == ["12.50 EUR", "1250 JPY", "1.250 KWD"]
+
+
+@pytest.mark.parametrize(("age", "suffix"), [(PREVIEW_SECONDS + 1, ""), (0, " as a test")])
+def test_an_assistant_cannot_apply_an_old_or_misnamed_preview(api, server, monkeypatch, age, suffix):
+    server.answers.append((200, {"definition_key": "1", "name": "p", "version": 1}))
+    tools = ChangingTools(api)
+    kept, later = tools.preview_start(cluster=ID, process_id="p"), time.time() + age
+    monkeypatch.setattr(time, "time", lambda: later)
+    with pytest.raises(InvalidRequest):
+        tools.apply_change(change_id=kept["change_id"], summary=kept["summary"] + suffix)
