@@ -11,10 +11,10 @@ from collections.abc import Iterable
 from typing import Any, Final
 
 from flowplane_engine.contract.requests import Scope
-from flowplane_engine.projection.database import INDEXED_VALUE
 from flowplane_engine.projection.rows import to_json
 from flowplane_engine.queries.request import ViewRequest
 from flowplane_engine.queries.schemas import Instance
+from flowplane_engine.queries.variable_filters import compile_value_test
 from flowplane_engine.support.key_paths import find_key, split_path
 
 OWN_VALUE: Final = "SELECT value FROM variables WHERE (instance, scope, name) = (?1, ?1, ?2)"
@@ -57,8 +57,7 @@ def _identify(request: ViewRequest, instance: int) -> tuple[str | None, str | No
 def compile_key_test(key: str) -> tuple[str, list[str]]:
     """Return the condition that a whole variable is this key, which an index answers, and its values."""
     forms = [to_json(key), *([key, f"{key}.0"] if re.fullmatch("-?[0-9.]+", key) else [])]
-    marks, starts = ", ".join("?" * len(forms)), ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))
-    return f"{INDEXED_VALUE} IN ({starts}) AND value IN ({marks})", forms * 2
+    return compile_value_test(forms)
 
 
 def select_by_business_key(request: ViewRequest, key: str) -> tuple[str, list[Any]]:

@@ -45,6 +45,13 @@ def compile_condition(text: str) -> tuple[str, list[Any]]:
     return f"{test} AND +instance NOT IN (SELECT instance FROM variables WHERE {equal})", [*values, *its_values]
 
 
+def compile_value_test(forms: list[str]) -> tuple[str, list[Any]]:
+    """Return the condition that a whole variable is one of these JSON texts, which an index answers, and its values."""
+    marks, starts = ", ".join("?" * len(forms)), ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))
+    # Without the plus, SQLite substitutes a single form for `value` in the indexed expression, and loses the index.
+    return f"{INDEXED_VALUE} IN ({starts}) AND +value IN ({marks})", forms * 2
+
+
 def excludes_any(database: sqlite3.Connection, condition: VariableCondition) -> bool:
     """Return whether some running instance has the variable with a value that does not match."""
     test, values = _compile(condition)
@@ -65,9 +72,8 @@ def _compile(condition: VariableCondition) -> tuple[str, list[Any]]:
     if not condition.members and condition.operator == "exists":
         return "name = ?", [name]
     if not condition.members and condition.operator == "=":
-        forms = _list_json_forms(condition)
-        marks, starts = ", ".join("?" * len(forms)), ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))
-        return f"name = ? AND {INDEXED_VALUE} IN ({starts}) AND value IN ({marks})", [name, *forms, *forms]
+        test, values = compile_value_test(_list_json_forms(condition))
+        return f"name = ? AND {test}", [name, *values]
     json_path = _to_json_path(condition)
     test, values = _compile_test(condition)
     # A value that was cut off is not valid JSON.
