@@ -18,6 +18,8 @@ PYTEST := $(BIN)/python -m tools.testbench -- $(BIN)/python -m pytest
 PYTEST_ON_KUBERNETES = $(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around -- )$(PYTEST)
 RUN_SUITES := exec $(BIN)/python -m tests.runner
 MANUAL := $(EMBEDDED) detached -- env PYTHONPATH=engine:client $(BIN)/python -m tools.manual
+PLUGINS ?= $(HOME)/.terraform.d/plugins
+PROVIDER_VERSION := 0.1.0
 COVERAGE := $(BIN)/python -m coverage
 UV_COMPILE := $(BIN)/uv pip compile --quiet --universal --generate-hashes --python-version 3.11 --no-header \
 	--no-emit-index-url --no-emit-find-links
@@ -27,7 +29,7 @@ unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
 .PHONY: help demo demo-down backup restore shell setup check test screenshots bench
-.PHONY: chaos-moves drill-region contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
+.PHONY: chaos-moves drill-region terraform-provider contract wheel engine kafka engine-release chaos-engine test-engine test-kubernetes test-kubernetes-long testbed-up testbed-down testbed-status
 .PHONY: test-all test-changed test-product test-faults test-servers test-browser coverage lock-programs bench-first-demo bench-first-work bench-releases
 .PHONY: docs docs-serve testbed-build chaos-kills chaos-cases chaos-product chaos-nodes chaos-releases chaos-waves chaos-samples
 .PHONY: bench-product bench-queue bench-engine bench-growth bench-view bench-events bench-billing bench-operator bench-doors bench-installation bench-k8s bench-k8s-fleet \
@@ -63,6 +65,10 @@ wheel: setup ## Build the wheels of Flowplane and its client into dist/
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m hatchling build --target wheel
 	cd client && ../$(BIN)/python -m hatchling build --target wheel --directory ../dist
 
+terraform-provider: setup-provider ## Build the provider for Terraform and OpenTofu, and install it for this user
+	cd terraform && CGO_ENABLED=0 ../$(BIN)/go build -trimpath -buildvcs=false -gcflags=all=-dwarf=false -o \
+		"$(PLUGINS)/flowplane.local/flowplane/flowplane/$(PROVIDER_VERSION)/$$(../$(BIN)/go env GOOS)_$$(../$(BIN)/go env GOARCH)/"
+
 contract: setup-development ## Export the routes that the engine declares below /view/v1 to the control plane
 	@mkdir -p build
 	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file > build/contract.json
@@ -93,6 +99,7 @@ check-engine-types:
 
 check-structure:
 	PYTHONPATH=engine:client $(BIN)/lint-imports
+	! "$$($(BIN)/go env GOROOT)/bin/gofmt" -l terraform 2>&1 | grep .
 	$(BIN)/actionlint .github/workflows/*.yml
 
 check-migrations:

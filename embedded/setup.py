@@ -90,8 +90,9 @@ WITH_GO = (*Needs.linked, "go")
 PURPOSES = {
     "embedded": Needs("embedded", ("node",)),
     "wheels": Needs("embedded", ()),
+    "provider": Needs("embedded", ("go",)),
     "development": Needs(),
-    "check": Needs(linked=(*Needs.linked, "actionlint")),
+    "check": Needs(linked=(*WITH_GO, "actionlint")),
     "product": Needs(tools=PDF_LIBRARIES),
     "faults": Needs(tools=(FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES)),
     "browser": Needs(tools=(CHROMIUM, *PDF_LIBRARIES)),

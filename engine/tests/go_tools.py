@@ -9,8 +9,8 @@ from pathlib import Path
 GO = Path(sys.executable).with_name("go")
 
 
-def build_go_tool(module: Path) -> Path:
-    """Return the program that is named as its module's folder, from Go's cache. The first build takes a minute."""
+def build_go_tool(module: Path, name: str = "") -> Path:
+    """Return the program, by default named as its module's folder, from Go's cache. The first build takes a minute."""
     assert GO.exists(), "This needs Go: run `make setup-servers`."
     # With the testbed's flags, all builds and checkouts share Go's compiled library.
     flags = "-mod=readonly -buildvcs=false -trimpath -gcflags=all=-dwarf=false"
@@ -19,6 +19,6 @@ def build_go_tool(module: Path) -> Path:
     with Path(__file__).open() as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         output = subprocess.check_output(
-            [GO, "tool", "-n", module.name], cwd=module, env=environment, text=True, timeout=600
+            [GO, "tool", "-n", name or module.name], cwd=module, env=environment, text=True, timeout=600
         )
     return Path(output.strip())

@@ -1,0 +1,171 @@
+"""OpenTofu manages the provider's example on the demo's stack. Each test goes on from the one before it."""
+
+import json
+import re
+import shutil
+import subprocess
+
+import pytest
+
+from embedded import conda
+from embedded.http_client import wait_for
+from embedded.setup import CHECKOUT
+from engine.tests.go_tools import build_go_tool
+from tenants.roles import API_SCOPES
+
+pytestmark = [pytest.mark.servers, pytest.mark.engine]
+
+PROGRAM = "terraform-provider-flowplane"
+NAMES = {
+    "cluster": "orders",
+    "cluster_credential": "worker",
+    "api_credential": "pipeline",
+    "member": "developer",
+    "budget": "monthly",
+    "webhook": "failures",
+}
+
+
+class Project:
+    def __init__(self, program, folder, environment):
+        self.program, self.folder, self.environment, self.overrides = program, folder, environment, {}
+
+    def run(self, *arguments, status=0, **environment):
+        result = subprocess.run(
+            [self.program, *arguments, "-no-color"],
+            cwd=self.folder,
+            env=self.environment | environment,
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        assert result.returncode == status, result.stdout + result.stderr
+        return " ".join((result.stdout + result.stderr).split())
+
+    def apply(self, **options):
+        return self.run("apply", "-auto-approve", **options)
+
+    def change(self, kind, **attributes):
+        self.overrides.setdefault(f"flowplane_{kind}", {NAMES[kind]: {}})[NAMES[kind]].update(attributes)
+        (self.folder / "override.tf.json").write_text(json.dumps({"resource": self.overrides}))
+
+    def state(self, kind):
+        resources = json.loads((self.folder / "terraform.tfstate").read_text())["resources"]
+        return next(it["instances"][0]["attributes"] for it in resources if it["type"] == f"flowplane_{kind}")
+
+
+@pytest.fixture(scope="module")
+def owner(stack):
+    return stack.customer()
+
+
+@pytest.fixture(scope="module")
+def colleague(stack):
+    return stack.customer()
+
+
+@pytest.fixture(scope="module")
+def project(stack, owner, colleague, tmp_path_factory):
+    folder, program = tmp_path_factory.mktemp("tofu"), conda.provide_prefix(stack.home.cache, "opentofu") / "bin/tofu"
+    platform = json.loads(subprocess.check_output([program, "version", "-json"]))["platform"]
+    plugins = folder / ".terraform.d/plugins/flowplane.local/flowplane/flowplane/0.1.0" / platform
+    plugins.mkdir(parents=True)
+    shutil.copy(build_go_tool(CHECKOUT / "terraform", PROGRAM), plugins / PROGRAM)
+    shutil.copy(CHECKOUT / "terraform/example/main.tf", folder)
+    (folder / "ca.pem").write_text(owner.page("/api/v1/trust/ca-bundle.pem"))
+    credential = owner.api("POST", "/api-credentials", {"name": "terraform", "scopes": sorted(API_SCOPES)})
+    environment = {
+        "HOME": folder,
+        "FLOWPLANE_URL": stack.api_url,
+        "FLOWPLANE_CA_BUNDLE": folder / "ca.pem",
+        "FLOWPLANE_CLIENT_ID": credential["client_id"],
+        "FLOWPLANE_CLIENT_SECRET": credential["client_secret"],
+        "TF_VAR_developer": colleague.api("GET", "/me")["label"].upper(),
+        "TF_VAR_webhook_url": "https://hooks.invalid/failures",
+    }
+    project = Project(program, folder, environment)
+    project.run("init")
+    return project
+
+
+def test_apply_creates_everything_and_the_second_plan_is_empty(project, owner):
+    assert "6 added" in project.apply()
+    (cluster,) = owner.api("GET", "/clusters")["items"]
+    assert (cluster["phase"], cluster["backups_kept"], cluster["tags"]) == ("healthy", 10, {"team": "payments"})
+    assert project.state("cluster")["grpc_address"] == cluster["endpoint"]["grpc"]
+    worker = project.state("cluster_credential")
+    assert worker["client_secret"] in worker["env_files"]["shell"]
+    assert "No changes" in project.run("plan")
+
+
+def test_changes_happen_in_place_and_keep_their_spelling(project, owner, colleague):
+    project.change("cluster", name=" Cafe\u0301 ", plan_type="small-plus", is_protected=True)
+    project.change("cluster_credential", scopes=["jobs:work"], expires_at="2099-01-01T01:00:00+01:00")
+    project.change("member", role="viewer")
+    project.change("budget", amount=12_000_000)
+    output = project.apply()
+    assert "Clients are disconnected" in output
+    assert "0 added, 4 changed, 0 destroyed" in output
+    assert [(it["name"], it["plan_type"]) for it in owner.api("GET", "/clusters")["items"]] == [("Café", "small-plus")]
+
+    mailbox = f"/mailbox?to={project.state('member')['email'].lower()}"
+    link = wait_for(lambda: re.search(r"/invitations/(\w+)", colleague.page(mailbox)), seconds=60, what="The mail")
+    colleague.api("POST", "/invitations/accept", {"token": link[1]})
+    assert "No changes" in project.apply()
+    assert owner.api("GET", f"/members/{project.state('member')['member_id']}")["role"] == "viewer"
+
+
+def test_drift_is_found_and_undone(project, owner):
+    cluster = f"/clusters/{project.state('cluster')['id']}"
+    drift = {
+        cluster: {"tags": {}},
+        f"/members/{project.state('member')['member_id']}": {"role": "developer", "limits": None},
+        f"/api-credentials/{project.state('api_credential')['id']}": {"limits": None},
+        f"/webhooks/{project.state('webhook')['id']}": {"url": "https://other.invalid/"},
+    }
+
+    def read():
+        found = [owner.api("GET", path) for path in drift]
+        return [it.get(name) for it in found for name in ("tags", "role", "limits", "origin")]
+
+    before = read()
+    for path, changes in drift.items():
+        owner.api("PATCH", path, changes)
+    for path in ("/billing/budget", f"{cluster}/credentials/{project.state('cluster_credential')['id']}"):
+        assert owner.request("DELETE", path).ok
+    assert "2 added, 4 changed, 0 destroyed" in project.apply()
+    assert read() == before
+
+
+def test_mistakes_lose_nothing(project):
+    assert "invalid_client" in project.apply(status=1, FLOWPLANE_CLIENT_SECRET="wrong")
+    project.change("cluster", region="elsewhere")
+    assert 'Set region back to "local"' in project.apply(status=1)
+    project.change("cluster", region="local")
+
+
+def test_a_lost_state_is_imported(project):
+    ids = {kind: project.state(kind).get("id") for kind in NAMES} | {"member": project.state("member")["email"]}
+    ids["cluster_credential"] = f"{ids['cluster']}/{ids['cluster_credential']}"
+    (project.folder / "terraform.tfstate").unlink()
+    assert "has a budget already" in project.run("apply", "-auto-approve", "-target=flowplane_budget.monthly", status=1)
+
+    blocks = (f'import {{\n to = flowplane_{kind}.{NAMES[kind]}\n id = "{it}"\n}}\n' for kind, it in ids.items())
+    (project.folder / "imports.tf").write_text("".join(blocks))
+    # The changes are two spellings, and the URL that cannot be read.
+    assert "6 imported, 0 added, 3 changed, 0 destroyed" in project.apply()
+    assert "No changes" in project.run("plan")
+    (project.folder / "imports.tf").unlink()
+
+
+def test_destroy_respects_protection_and_can_be_undone(project, owner):
+    cluster_id = project.state("cluster")["id"]
+    assert "is protected" in project.run("destroy", "-auto-approve", status=1)
+    assert owner.api("GET", f"/clusters/{cluster_id}/credentials")["items"], "its workers must keep working"
+
+    owner.api("PATCH", f"/clusters/{cluster_id}", {"is_protected": False})
+    assert "6 destroyed" in project.run("destroy", "-auto-approve")
+    assert [len(owner.api("GET", it)["items"]) for it in ("/members", "/api-credentials", "/webhooks")] == [1, 1, 0]
+    assert owner.request("GET", "/billing/budget").status_code == 404
+    assert owner.api("GET", f"/clusters/{cluster_id}")["delete_after"]
+    owner.delete_cluster(cluster_id)
