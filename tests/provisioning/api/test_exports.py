@@ -180,7 +180,8 @@ def test_each_form_changes_only_what_a_member_touches(exports, view_engine, brow
         saved, stale = (client.post(f"{address}/edit", form | typed) for _ in range(2))
         assert (saved.status_code, "Somebody has changed" in stale.text) == (302, True), body
         after = view_engine.read_stored(section, created["id"])
-        assert str(after | {"revision": ""}) == str(before).replace(*replacement)
+        assert (before.pop("changed_by"), after.pop("changed_by")) == ("client", bob.actor.principal_id)
+        assert str(after | {"revision": ""}) == str(before | {"revision": ""}).replace(*replacement)
         for is_paused in ("true", "false"):
             listed = client.post(f"{address}/pause", {"is_paused": is_paused}, follow=True).text
             assert (">Paused<" in listed, f"{address}/rotate" in listed) == (is_paused == "true", "secret" in created)
