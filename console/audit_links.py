@@ -8,6 +8,8 @@ from urllib.parse import urlencode
 from django.urls import reverse
 
 from provisioning.selectors.audit_targets import AuditedCluster
+from tenants.actor import Actor
+from tenants.roles import Permission
 
 # A target's kind -> its noun, and the page that shows all of that kind.
 KINDS = {
@@ -17,10 +19,13 @@ KINDS = {
     "budget": ("Budget", "budget"),
     "cluster": ("Cluster", "clusters"),
     "credential": ("Credential", "api_credentials"),
+    "domain": ("Domain", "company_sign_in"),
+    "identityprovider": ("Identity provider", "company_sign_in"),
     "invitation": ("Invitation", "members"),
     "invoice": ("Invoice", "invoices"),
     "leftover": ("Orphan", "clusters"),
     "limitexception": ("Limits", "organization"),
+    "login": ("Login", "logins"),
     "membergroup": ("Group", "groups"),
     "membership": ("Member", "members"),
     "operation": ("Operation", "operations"),
@@ -33,6 +38,7 @@ KINDS = {
     "scimuser": ("Directory user", "scim"),
     "subscription": ("Plan", "organization"),
     "user": ("Account", "members"),
+    "webhook": ("Webhook", "webhooks"),
 }
 # The kinds whose objects each have a page, for as long as they exist.
 _OWN_PAGES = {
@@ -42,17 +48,18 @@ _OWN_PAGES = {
     "invoice": "invoice",
     "membergroup": "group",
     "operation": "operation",
+    "webhook": "webhook",
 }
 
 
 class TargetLink(NamedTuple):
-    """A target. `url` is "" if it has no page any more."""
+    """A target. `url` is "" if it has no page that the reader can open."""
 
     text: str
     url: str
 
 
-def link_target(event: Any, found: tuple[str, bool] | None, cluster: AuditedCluster | None) -> TargetLink:
+def link_target(actor: Actor, event: Any, found: tuple[str, bool] | None, cluster: AuditedCluster | None) -> TargetLink:
     """Describe an event's target, given its entry in `target_names` and its cluster."""
     kind = event.target_kind
     name, has_page = found or ("", False)
@@ -62,5 +69,7 @@ def link_target(event: Any, found: tuple[str, bool] | None, cluster: AuditedClus
         page, arguments = _OWN_PAGES[kind] if has_page else "", [event.target_id]
     if page and cluster and kind == "credential":
         page, arguments = "" if cluster.deleted_at else "credential", [cluster.id, event.target_id]
+    if page == "scim" and Permission.SIGN_IN_WRITE not in actor.permissions:
+        page = ""
     url = reverse(f"console:{page}", args=arguments) if page else ""
     return TargetLink(text, f"{url}?{urlencode({'search': name})}" if kind == "membership" and name else url)

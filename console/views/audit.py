@@ -90,7 +90,11 @@ def _render(request: HttpRequest, actor: Actor, form: AuditFilterForm) -> HttpRe
     context = {
         "form": form,
         "events": [
-            (it, link_target(it, names.get(it.target_id), clusters.get(it.target_id)), clusters.get(it.target_id))
+            (
+                it,
+                link_target(actor, it, names.get(it.target_id), clusters.get(it.target_id)),
+                clusters.get(it.target_id),
+            )
             for it in events
         ],
         "next_cursor": events.next_cursor,

@@ -12,7 +12,17 @@ from django.db.models import F, Q, Value
 from billing.models import Invoice
 from provisioning.models import Backup, Cluster, Operation
 from tenants.actor import Actor
-from tenants.models import AuditEvent, Credential, Invitation, MemberGroup, Membership, ScimToken, ScimUser
+from tenants.models import (
+    AuditEvent,
+    Credential,
+    Domain,
+    Invitation,
+    MemberGroup,
+    Membership,
+    ScimToken,
+    ScimUser,
+    Webhook,
+)
 from tenants.roles import Permission
 
 _ALWAYS, _NO_NAME = Value(True), Value("")
@@ -21,6 +31,7 @@ _NAMED: dict[str, tuple[Any, Any, Any]] = {
     "backup": (Backup, _NO_NAME, _ALWAYS),
     "cluster": (Cluster, F("name"), Q(deleted_at=None)),
     "credential": (Credential, F("name"), Q(revoked_at=None)),
+    "domain": (Domain, F("name"), _ALWAYS),
     "invitation": (Invitation, F("email"), _ALWAYS),
     "invoice": (Invoice, F("number"), _ALWAYS),
     "membergroup": (MemberGroup, F("name"), _ALWAYS),
@@ -28,6 +39,7 @@ _NAMED: dict[str, tuple[Any, Any, Any]] = {
     "operation": (Operation, _NO_NAME, _ALWAYS),
     "scimtoken": (ScimToken, F("name"), _ALWAYS),
     "scimuser": (ScimUser, F("user_name"), _ALWAYS),
+    "webhook": (Webhook, F("name"), _ALWAYS),
 }
 # The filters' menus must not grow with the organization's history.
 _MENU_EVENTS = 20_000
@@ -63,14 +75,16 @@ def audited_clusters(actor: Actor, events: Iterable[AuditEvent]) -> dict[str, Au
 def target_names(actor: Actor, events: Iterable[AuditEvent]) -> dict[str, tuple[str, bool]]:
     """Return the name of each target that still exists, and whether it has a page, by its id. One query."""
     actor.require(Permission.AUDIT_READ)
-    first, *others = (
+    queries = [
         model.objects.for_organization(actor.organization)
         .filter(pk__in=[it.target_id for it in events if it.target_kind == kind])
         .annotate(shown=name, has_page=has_page)
         .values_list("pk", "shown", "has_page")
         for kind, (model, name, has_page) in _NAMED.items()
-    )
-    return {str(pk): (name or "", has_page) for pk, name, has_page in first.union(*others)}
+        if any(it.target_kind == kind for it in events)
+    ]
+    rows = queries[0].union(*queries[1:]) if queries else ()
+    return {str(pk): (name or "", has_page) for pk, name, has_page in rows}
 
 
 def all_clusters(actor: Actor) -> list[AuditedCluster]:

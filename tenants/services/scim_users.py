@@ -23,7 +23,13 @@ from tenants.services.accounts import find_owner
 from tenants.services.domains import domain_of, is_verified_address, verified_domains
 from tenants.services.former_members import bar_address
 from tenants.services.groups import add_to_group
-from tenants.services.invitations import MemberLimit, clean_address, require_seat, revoke_invitation
+from tenants.services.invitations import (
+    MemberLimit,
+    clean_address,
+    pending_invitations,
+    require_seat,
+    revoke_invitation,
+)
 from tenants.services.limits import starting_limits
 from tenants.services.organizations import remove_member
 
@@ -78,6 +84,9 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     # A mere change of attributes does not bring back somebody whom an admin has removed.
     elif row.address and not (was_active and old_address) and not member.exists():
         _join(directory, row)
+    if old_address and row.address != old_address:
+        # A first sign-in with the new address would create a second member, without this one's role and limits.
+        bar_address(actor.organization, row.address)
     _copy_name(actor, row)
     return row
 
@@ -142,7 +151,8 @@ def _leave(actor: Actor, row: ScimUser, old_address: str) -> None:
     accounts = EmailAddress.objects.filter(email__in=addresses, verified=True).values("user")
     # An address may have passed to another of the directory's users.
     others = users_of(actor).filter(is_active=True, user__isnull=False).exclude(pk=row.pk).values("user")
-    for member in _members(actor).filter(Q(user=row.user_id) | Q(user__in=accounts)).exclude(user__in=others):
+    is_theirs = Q(user=row.user_id) | Q(user__in=accounts) & ~Q(role=Role.OWNER)
+    for member in _members(actor).filter(is_theirs).exclude(user__in=others):
         remove_member(actor=actor, membership_id=member.pk)
     invitations = Invitation.objects.for_organization(actor.organization).filter(accepted_at=None, revoked_at=None)
     own = EmailAddress.objects.filter(user=row.user_id, verified=True).values("email")
@@ -164,7 +174,7 @@ def _join(directory: Directory, row: ScimUser) -> None:
     access = row.former_access or _first_access(directory, user)
     member = _members(actor).filter(user=user).first()
     if is_new := member is None:
-        require_seat(row.organization, directory.member_limit, pending=0)
+        require_seat(row.organization, directory.member_limit, pending=pending_invitations(actor.organization).count())
     member = member or Membership.objects.create(
         organization_id=actor.organization, user=user, role=access["role"], limits=access["limits"]
     )
@@ -181,8 +191,11 @@ def _join(directory: Directory, row: ScimUser) -> None:
 
 
 def _first_access(directory: Directory, user: User) -> dict[str, Any]:
-    """Return what a new user gets. Deleting and creating a user again gives them no more than they had."""
+    """Return what a new user gets: what their invitation offers, and otherwise no more than they once had."""
     organization_id, role = directory.actor.organization, directory.role
+    if invitation := pending_invitations(organization_id).filter(email__iexact=user.email).first():
+        revoke_invitation(actor=directory.actor, invitation_id=invitation.pk)
+        return {"role": invitation.role, "limits": invitation.limits, "group_limits": None}
     removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
     if removal := removals.filter(changes__email__0=user.email).order_by("at").last():
         former = Role(removal.changes["role"][0])

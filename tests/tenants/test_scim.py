@@ -2,6 +2,7 @@
 
 import json
 import re
+from types import SimpleNamespace
 
 import httpx2
 import pytest
@@ -13,11 +14,12 @@ from scim2_tester import Status, check_server
 from billing.models import Plan
 from tenants import services
 from tenants.limits import Limits
-from tenants.models import Domain, Invitation, Membership, Organization, ScimUser, User
+from tenants.models import Domain, Invitation, Login, Membership, Organization, ScimUser, User
 from tenants.services import groups, scim_tokens
-from tenants.services.former_members import is_barred
+from tests.automation import make_login
 from tests.conftest import WebClient, set_role
-from tests.factories import make_invitation, make_person, make_user
+from tests.factories import make_actor, make_invitation, make_person, make_user
+from tests.sign_in.saml_provider import enter, make_provider
 
 pytestmark = pytest.mark.django_db
 CORE = "urn:ietf:params:scim:schemas:core:2.0:"
@@ -144,11 +146,10 @@ def test_a_deactivation_ends_access_and_a_return_widens_nothing(directory, api, 
     limits = Limits(stages=frozenset({"dev"}))
     group = groups.create_group(actor=alice.actor, name="Juniors", limits=limits)
     groups.add_to_group(actor=alice.actor, group_id=group.pk, membership_id=ada.membership.pk)
-    make_invitation(acorn, email=ADA)
     user, session = directory.add(ADA), api(ada)
+    make_invitation(acorn, email=ADA)
     assert session.get("/api/v1/clusters").status_code == 200
     directory.activate(user, False)
-    assert is_barred(acorn.pk, ADA, "")
     assert Invitation.objects.get().revoked_at
     assert session.get("/api/v1/clusters").status_code in (403, 404)
     directory.activate(user, True)
@@ -164,6 +165,26 @@ def test_a_deactivation_ends_access_and_a_return_widens_nothing(directory, api, 
     directory.send("DELETE", user)
     directory.add(ADA)
     assert (member().role, member().effective_limits) == ("viewer", Limits())
+
+
+def test_sessions_and_logins_end_and_no_sign_in_brings_a_person_back(directory, acorn, alice):
+    Domain.objects.all().delete()
+    provider, session = make_provider(alice), WebClient()
+    make_invitation(acorn, email=ADA, role="billing")
+    user = directory.add(ADA)
+    directory.add("never@corp.example", active=False)
+    enter(provider, ADA, session)
+    assert session.get("/members").status_code == 200
+    make_login(SimpleNamespace(actor=make_actor(member())))
+    directory.patch(user, ("replace", "userName", "new@corp.example"))
+    assert enter(provider, "new@corp.example").status_code == 403
+    directory.patch(user, ("replace", "userName", ADA), ("replace", "active", False))
+    assert not Login.objects.exists()
+    assert [enter(provider, it).status_code for it in (ADA, "never@corp.example")] == [403, 403]
+    directory.activate(user, True)
+    assert (session.get("/members").status_code, member().role) == (302, "billing")
+    enter(provider, ADA, session)
+    assert session.get("/members").status_code == 200
 
 
 def test_accounts_the_owner_and_other_organizations_are_out_of_reach(directory, acorn, alice, charlie):

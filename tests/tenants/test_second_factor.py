@@ -13,7 +13,7 @@ from django.db import connection
 from django.test import Client
 
 from tenants.models import CacheEntry, OutgoingMail, User
-from tests.factories import make_user
+from tests.factories import make_membership, make_organization, make_user
 from tests.tenants.accounts import PASSWORD, actions_of, code_of
 from tests.tenants.transactions import committed
 
@@ -92,3 +92,26 @@ def test_wrong_passwords_are_counted_exactly_across_connections(user: User) -> N
     assert sum(b"not correct" in response.content for response in responses) == 5
     assert sum(b"Too many" in response.content for response in responses) == 3
     assert CacheEntry.objects.filter(cache_key__contains="login_failed").exists()
+
+
+def test_a_member_is_led_to_a_required_factor_and_needs_it_in_each_session(user: User) -> None:
+    committed(lambda: make_membership(make_organization(requires_second_factor=True), user=user))
+    other = committed(lambda: make_membership(make_organization(), user=user).organization)
+    session, older = enter_password(user), enter_password(user)
+    refusal = session.get("/members")
+    assert (refusal.status_code, "/accounts/2fa/needed/" in refusal.text) == (403, True)
+    assert session.get("/api/v1/clusters", headers={"X-Organization": str(other.pk)}).status_code == 200
+    assert "/accounts/2fa/totp/activate/" in session.get("/accounts/2fa/needed/").text
+    session.post("/accounts/reauthenticate/", {"password": PASSWORD})
+    secret = session.get("/accounts/2fa/totp/activate/").context["form"].secret
+    session.post("/accounts/2fa/totp/activate/", code_of(secret))
+    assert [it.get("/members").status_code for it in (session, older)] == [200, 403]
+
+    # The password alone must not replace the factor.
+    asked = older.post("/accounts/2fa/totp/deactivate/", follow=True).request["PATH_INFO"]
+    assert asked == "/accounts/2fa/reauthenticate/"
+    older.post(asked, code_of(secret))
+    assert older.get("/members").status_code == 200
+
+    session.post("/accounts/2fa/totp/deactivate/")
+    assert [it.get("/members").status_code for it in (session, older)] == [403, 403]

@@ -1,12 +1,8 @@
 """An organization that requires a second factor, and the review of its members."""
 
 import pytest
-from allauth.mfa.totp.internal import auth as totp
 
-from tenants.models import Organization
-from tests.conftest import WebClient
-from tests.factories import make_membership, make_user, sign_in_with_factor
-from tests.tenants.accounts import PASSWORD, code_of
+from tests.factories import sign_in_with_factor
 
 pytestmark = pytest.mark.django_db
 POLICY, REQUIRED = "/api/v1/organizations/current/sign-in-policy", {"requires_second_factor": True}
@@ -21,34 +17,6 @@ def test_only_an_owner_who_has_shown_a_factor_can_require_one(api, bearer, alice
     assert member.get("/api/v1/clusters").json()["code"] == "second_factor_required"
     assert owner.post("/sign-in-policy").status_code == 302
     assert member.get("/api/v1/clusters").status_code == 200
-
-
-def test_a_member_is_led_to_a_factor_and_needs_it_in_each_session(acorn, birch, alice, charlie, monkeypatch):
-    monkeypatch.setattr(totp, "yield_hotp_counters_from_time", lambda: [1])
-    user = make_user(password=PASSWORD)
-    for organization in (acorn, birch):
-        make_membership(organization, user=user)
-    Organization.objects.filter(pk=acorn.pk).update(**REQUIRED)
-    session, older = WebClient(), WebClient()
-    for client in (session, older):
-        client.post("/accounts/login/", {"login": user.email, "password": PASSWORD})
-    refusal = session.get("/clusters")
-    assert (refusal.status_code, "/accounts/2fa/needed/" in refusal.text) == (403, True)
-    assert session.get("/api/v1/clusters", headers={"X-Organization": str(birch.pk)}).status_code == 200
-    assert "/accounts/2fa/totp/activate/" in session.get("/accounts/2fa/needed/").text
-    session.post("/accounts/reauthenticate/", {"password": PASSWORD})
-    secret = session.get("/accounts/2fa/totp/activate/").context["form"].secret
-    session.post("/accounts/2fa/totp/activate/", code_of(secret))
-    assert [it.get("/clusters").status_code for it in (session, older)] == [200, 403]
-
-    # The password alone must not replace the factor.
-    asked = older.post("/accounts/2fa/totp/deactivate/", follow=True).request["PATH_INFO"]
-    assert asked == "/accounts/2fa/reauthenticate/"
-    older.post(asked, code_of(secret))
-    assert older.get("/clusters").status_code == 200
-
-    session.post("/accounts/2fa/totp/deactivate/")
-    assert [it.get("/clusters").status_code for it in (session, older)] == [403, 403]
 
 
 def test_members_show_name_last_sign_in_and_factor(api, browser, alice, bob):

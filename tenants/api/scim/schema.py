@@ -16,7 +16,7 @@ class Email(scim.ComplexAttribute):
     primary: bool | None = None
 
 
-class User(scim.Resource[Any]):
+class UserResource(scim.Resource[Any]):
     """A person. The first of the primary address, the other addresses and the user name in a verified domain counts."""
 
     __schema__ = scim.User.__schema__
@@ -32,10 +32,10 @@ class Member(scim.ComplexAttribute):
     """A user in a group. Groups cannot be nested."""
 
     value: str | None = None
-    ref: scim.Reference["User"] | None = Field(None, serialization_alias="$ref", validation_alias="$ref")
+    ref: scim.Reference[scim.User] | None = Field(None, serialization_alias="$ref", validation_alias="$ref")
 
 
-class Group(scim.Resource[Any]):
+class GroupResource(scim.Resource[Any]):
     """A group of members."""
 
     __schema__ = scim.Group.__schema__
@@ -45,7 +45,7 @@ class Group(scim.Resource[Any]):
 
 
 PROVIDER = scim.ScimProvider(
-    [User, Group],
+    [UserResource, GroupResource],
     config=scim.ServiceProviderConfig(
         patch=scim.Patch(supported=True),
         bulk=scim.Bulk(supported=False, max_operations=0, max_payload_size=0),

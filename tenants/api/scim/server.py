@@ -20,7 +20,7 @@ from scim2_server.service import ScimService
 from scim2_server.storage import ScimStorage, SearchPage
 
 from common.errors import InvalidRequest, NotFound
-from tenants.api.scim.schema import MAX_RESULTS, PROVIDER, Group, User
+from tenants.api.scim.schema import MAX_RESULTS, PROVIDER, GroupResource, UserResource
 from tenants.services import groups, scim_groups, scim_users
 from tenants.services.scim_users import Directory
 
@@ -132,9 +132,11 @@ class _Storage(ScimStorage):
     def _represent(self, kind: ResourceType, rows: Iterable[Any]) -> list[Resource[Any]]:
         heads = {it: {"id": str(it.pk), "meta": {"resourceType": kind.name, "created": it.created_at}} for it in rows}
         if kind.name == "User":
-            return [User.model_validate(row.attributes | head) for row, head in heads.items()]
+            return [UserResource.model_validate(row.attributes | head) for row, head in heads.items()]
         users = scim_groups.users_in(self._actor, [row.pk for row in heads])
-        return [Group.model_validate(_group_attributes(row, users[row.pk]) | head) for row, head in heads.items()]
+        return [
+            GroupResource.model_validate(_group_attributes(row, users[row.pk]) | head) for row, head in heads.items()
+        ]
 
 
 def _group_attributes(row: Any, user_ids: set[UUID]) -> dict[str, Any]:
