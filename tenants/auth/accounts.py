@@ -102,9 +102,9 @@ class AccountAdapter(DefaultAccountAdapter):
         return super().get_login_redirect_url(request)
 
     def get_reauthentication_methods(self, user: AbstractBaseUser | AnonymousUser) -> list[dict[str, Any]]:
-        """Leave out the password while an operator's session has to show the second factor."""
+        """Leave out the password while a session has to show the second factor."""
         methods: list[dict[str, Any]] = super().get_reauthentication_methods(user)
-        if second_factor.can_be_shown(self.request):
+        if second_factor.can_be_shown(self.request) or second_factor.is_owed_to_organization(self.request):
             return [method for method in methods if method["id"] != "reauthenticate"]
         return methods
 

@@ -55,7 +55,8 @@ def can_be_shown(request: HttpRequest) -> bool:
     return is_missing(request) and has_factor(request)
 
 
-def _is_owed_to_organization(request: HttpRequest) -> bool:
+def is_owed_to_organization(request: HttpRequest) -> bool:
+    """Return whether the session has not shown the account's factor, which one of its organizations requires."""
     if not (settings.SIGN_IN.has_mfa and has_factor(request)) or shown_factors(request).exists():
         return False
     with transaction.atomic():
@@ -102,7 +103,7 @@ class SecondFactorMiddleware:
         is_guarded = view.__module__.startswith("allauth.") and page not in _OPEN_PAGES
         if is_guarded and (can_be_shown(request) or needs_new_sign_in(request)):
             return ask_for_it(request.get_full_path())
-        if is_guarded and _is_owed_to_organization(request):
+        if is_guarded and is_owed_to_organization(request):
             return redirect_to_login(request.get_full_path(), "member_second_factor")
         return None
 

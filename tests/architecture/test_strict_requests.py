@@ -115,7 +115,7 @@ def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
         # An engine applies the filters of its view: see tests/provisioning/api/test_view.py.
         if "limit" not in schemas or "/view/" in path:
             continue
-        address = path.format(**resources.ids)
+        address = path.format(**resources.ids_for(path))
         items = client.get(address).json()["items"]
         if path.endswith("/audit-events"):  # the others compare no field: see tests/tenants/test_audit_trail.py
             schemas = {name: schemas[name] for name in ("action", "actor_id", "target_id")}

@@ -110,6 +110,7 @@ def test_a_member_is_led_to_a_required_factor_and_needs_it_in_each_session(user:
     # The password alone must not replace the factor.
     asked = older.post("/accounts/2fa/totp/deactivate/", follow=True).request["PATH_INFO"]
     assert asked == "/accounts/2fa/reauthenticate/"
+    cache.clear()  # the set-up has spent the only code
     older.post(asked, code_of(secret))
     assert older.get("/members").status_code == 200
 

@@ -44,6 +44,8 @@ class GroupResource(scim.Resource[Any]):
     members: list[Member] | None = None
 
 
+# The library publishes these names.
+UserResource.__name__, GroupResource.__name__ = "User", "Group"
 PROVIDER = scim.ScimProvider(
     [UserResource, GroupResource],
     config=scim.ServiceProviderConfig(
