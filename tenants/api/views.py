@@ -155,7 +155,7 @@ class MembersView(StrictView):
     def get(self, request: Request) -> Response:
         """List members, newest first."""
         items = selectors.members_of(actor_in(request), self.page)
-        return page_response(items, lambda member: dict(shapes.MemberShape(member).data))
+        return page_response(items, shapes.MemberShape().to_representation)
 
 
 class MemberView(StrictView):
