@@ -93,7 +93,7 @@ def webhook_test(request: HttpRequest, actor: Actor, hook_id: UUID) -> HttpRespo
 def webhook_rotate(request: HttpRequest, actor: Actor, hook_id: UUID) -> HttpResponse:
     """Ask for confirmation, then show a new secret. Reloading that page asks again."""
     webhook = subscriptions.get_webhook(actor, hook_id)
-    rotation = str(webhook.previous_secret_expires_at or "")
+    rotation = str(webhook.overlap_ends_at or "")
     if request.method == "POST" and request.POST.get("rotation", "") == rotation:
         return _show_secret(request, *subscriptions.rotate_secret(actor=actor, webhook_id=hook_id))
     return render(request, "console/webhooks/rotate.html", {"webhook": webhook, "rotation": rotation})

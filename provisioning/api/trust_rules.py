@@ -51,7 +51,7 @@ class TrustRuleShape(Shape):
     claims = serializers.DictField(child=serializers.CharField())
     jwks = serializers.DictField(allow_null=True)
     created_at = serializers.DateTimeField()
-    last_used_at = serializers.DateTimeField(source="secret.last_used_at", allow_null=True)
+    last_used_at = serializers.DateTimeField(source="stand_in.last_used_at", allow_null=True)
 
 
 _PAGE = page_serializer("TrustRule", TrustRuleShape)

@@ -12,7 +12,7 @@ security = import_module("tenants.migrations.0002_row_level_security")
 # Table -> what may be seen. The secrets' own policy applies within the subquery.
 SEEN = {
     "tenants_login": f"{security.OWNED} OR family_digest = {security.PRESENTED}",
-    "tenants_trustrule": f"{security.OWNED} OR EXISTS (SELECT FROM tenants_credentialsecret s WHERE s.id = secret_id)",
+    "tenants_trustrule": f"{security.OWNED} OR EXISTS (SELECT FROM tenants_credentialsecret WHERE id = stand_in_id)",
     "tenants_webhook": security.OWNED,
     "tenants_webhookdelivery": security.OWNED,
 }
@@ -94,7 +94,7 @@ class Migration(migrations.Migration):
             name="TrustRule",
             fields=[
                 (
-                    "secret",
+                    "stand_in",
                     models.OneToOneField(
                         on_delete=django.db.models.deletion.CASCADE,
                         primary_key=True,
@@ -131,7 +131,7 @@ class Migration(migrations.Migration):
                 ("url_sealed", models.BinaryField()),
                 ("secret_sealed", models.BinaryField()),
                 ("previous_secret_sealed", models.BinaryField(null=True)),
-                ("previous_secret_expires_at", models.DateTimeField(null=True)),
+                ("overlap_ends_at", models.DateTimeField(null=True)),
                 (
                     "events",
                     django.contrib.postgres.fields.ArrayField(base_field=models.CharField(max_length=40), size=None),

@@ -10,9 +10,9 @@ from tenants.models.organizations import OwnedByOrganization
 
 
 class TrustRule(OwnedByOrganization):
-    """Stands in for a secret, and has a `CredentialSecret` without a digest. Its tokens are revoked like a secret's."""
+    """A `CredentialSecret` without a digest stands in for each rule, so its tokens are revoked like a secret's."""
 
-    secret = models.OneToOneField(CredentialSecret, primary_key=True, on_delete=models.CASCADE, related_name="rule")
+    stand_in = models.OneToOneField(CredentialSecret, primary_key=True, on_delete=models.CASCADE, related_name="rule")
     issuer = models.TextField()
     audience = models.TextField()
     claims = models.JSONField()

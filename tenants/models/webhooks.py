@@ -22,7 +22,7 @@ class Webhook(OwnedByOrganization):
     url_sealed = models.BinaryField()
     secret_sealed = models.BinaryField()
     previous_secret_sealed = models.BinaryField(null=True)
-    previous_secret_expires_at = models.DateTimeField(null=True)
+    overlap_ends_at = models.DateTimeField(null=True)
     events = ArrayField(models.CharField(max_length=40))
     is_paused = models.BooleanField(default=False)
     is_slow = models.BooleanField(default=False)

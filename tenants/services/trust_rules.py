@@ -64,7 +64,9 @@ def exchange_token(
 
 def rules_of(credential: Credential) -> QuerySet[TrustRule]:
     """Return a credential's rules."""
-    return TrustRule.objects.filter(secret__credential=credential, secret__revoked_at=None).select_related("secret")
+    return TrustRule.objects.filter(stand_in__credential=credential, stand_in__revoked_at=None).select_related(
+        "stand_in"
+    )
 
 
 def find_rule(credential: Credential, rule_id: UUID) -> TrustRule:
@@ -80,7 +82,7 @@ def add_rule(*, actor: Actor, credential: Credential, **fields: Any) -> TrustRul
         raise CredentialLimit(f"A credential can have {MAX_RULES} trust rules. Delete one first.", limit=MAX_RULES)
     rule = TrustRule(organization_id=credential.organization_id, **fields)
     _clean(rule)
-    rule.secret = credential.secrets.create(
+    rule.stand_in = credential.secrets.create(
         organization_id=rule.organization_id, prefix=f"rule {tokens.random_text(7)}"
     )
     rule.save(force_insert=True)

@@ -122,7 +122,7 @@ def test_the_console_tests_rotates_pauses_and_deletes(alice, browser, receiver, 
     delivery.trim_logs()
     assert not delivery.has_due()
     console.post(path, WEBHOOK | {"url": f"{receiver.url}/new"})
-    Webhook.objects.update(previous_secret_expires_at=Now())
+    Webhook.objects.update(overlap_ends_at=Now())
     delivery.deliver_due()
     assert [it["data"].get("number") for it in receiver.messages(second)] == [None, 1, 2]
     with pytest.raises(WebhookVerificationError):

@@ -133,7 +133,7 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
 def _sign(attempt: _Attempt, body: bytes) -> dict[str, str]:
     """Return the headers that Standard Webhooks defines."""
     webhook, message_id, seconds = attempt.webhook, str(attempt.delivery.pk), int(time.time())
-    overlaps = webhook.previous_secret_expires_at and webhook.previous_secret_expires_at > attempt.started_at
+    overlaps = webhook.overlap_ends_at and webhook.overlap_ends_at > attempt.started_at
     sealed = (webhook.secret_sealed, webhook.previous_secret_sealed if overlaps else None)
     keys = [base64.b64decode(tokens.unseal(it).removeprefix("whsec_")) for it in sealed if it]
     digests = [hmac.digest(key, f"{message_id}.{seconds}.".encode() + body, "sha256") for key in keys]

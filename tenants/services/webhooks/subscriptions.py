@@ -90,7 +90,7 @@ def rotate_secret(*, actor: Actor, webhook_id: UUID) -> tuple[Webhook, str]:
     """Return the webhook and its new secret."""
     webhook, secret = _lock(actor, webhook_id), _new_secret()
     webhook.previous_secret_sealed, webhook.secret_sealed = webhook.secret_sealed, tokens.seal(secret)
-    webhook.previous_secret_expires_at = database_now() + ROTATION_OVERLAP
+    webhook.overlap_ends_at = database_now() + ROTATION_OVERLAP
     webhook.save()
     audit.record(actor, action="webhook.secret_rotated", target=webhook)
     return webhook, secret
