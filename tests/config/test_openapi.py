@@ -32,6 +32,7 @@ from tests.provisioning.api.conftest import cluster_body
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.rows import make_backup
+from tests.sign_in.saml_provider import make_provider
 
 # Serves the document itself.
 UNDOCUMENTED = {"/api/v1/openapi.json"}
@@ -119,6 +120,7 @@ def test_responses_match_their_schemas(
     services.drill_backup(actor=alice.actor, backup_id=verified.pk)
     make_calendar(alice, cluster)
     make_question(alice)
+    make_provider(alice)
     make_invoice(alice.organization)
     client = api(alice)
     operation = client.get(f"/api/v1/clusters/{cluster.pk}/operations").json()["items"][0]
