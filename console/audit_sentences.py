@@ -38,6 +38,7 @@ SENTENCES: dict[str, str] = {
     "account.identity_linked": "Linked company sign-in",
     "account.password_changed": "Changed their password",
     "account.password_reset": "Reset their password",
+    "account.provider_linked": "Linked an organization’s identity provider",
     "account.password_set": "Set a password",
     "account.recovery_codes_generated": "Generated new recovery codes",
     "account.signed_in": "Signed in",

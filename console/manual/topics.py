@@ -42,7 +42,7 @@ TOPICS = {
         "view_sample",
     ),
     "docs/run/monitors.md": ("view_monitor",),
-    "docs/run/sign-in.md": ("company_", "sso_"),
+    "docs/run/sign-in.md": ("company_",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit", "sign_in_policy"),
     "docs/run/scim.md": ("scim",),
     "docs/run/tasks.md": ("form_", "view_task", "tasks", "group"),

@@ -5,14 +5,16 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Callable
+from contextlib import suppress
 
 from django.db import transaction
 
 from tenants import audit, tokens
 from tenants.actor import Actor
-from tenants.errors import SignInRefused
+from tenants.errors import InvalidName, SignInRefused
 from tenants.federation.claims import Claims, address_in, claims_refusal, values_of
 from tenants.models import GroupMember, IdentityProvider, MailKind, MemberGroup, Membership, User
+from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_name
 from tenants.scoping import scope
 from tenants.services import accounts, invitations
 from tenants.services.domains import is_verified_address
@@ -53,7 +55,7 @@ def admit(
         if not members.filter(user=user).first():
             _join(actor, current, user, subject, member_limit)
         member = members.get(user=user)
-        _link(member, subject)
+        _link(actor, member, subject, min(values_of(claims, "name"), default=""))
     _update_groups(actor, current, member, claims)
     audit.record(actor, action="member.signed_in", target=member, changes={"provider": (None, current.name)})
     return member
@@ -112,7 +114,7 @@ def _join(actor: Actor, provider: IdentityProvider, user: User, subject: str, me
     audit.record(actor, action="member.joined", target=member, changes=changes)
 
 
-def _link(member: Membership, subject: str) -> None:
+def _link(actor: Actor, member: Membership, subject: str, name: str) -> None:
     user = member.user
     if member.subject_digest:
         raise SignInRefused(
@@ -120,7 +122,10 @@ def _link(member: Membership, subject: str) -> None:
             "Ask an admin to remove that member and to invite you."
         )
     member.subject_digest = subject
-    member.save(update_fields=["subject_digest"])
+    with suppress(InvalidName):
+        member.display_name = member.display_name or clean_name(name, max_length=MAX_MEMBER_NAME_LENGTH)
+    member.save(update_fields=["subject_digest", "display_name"])
+    accounts.record_account_change(actor=actor, user=user, action="account.provider_linked")
     if user.last_login:
         queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="provider_linked")
 

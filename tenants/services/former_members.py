@@ -8,13 +8,13 @@ from allauth.account.models import EmailAddress
 from allauth.usersessions.models import UserSession
 
 from tenants import tokens
-from tenants.models import AuditEvent, Domain, FormerMember, Membership, ScimUser
+from tenants.models import AuditEvent, Domain, FormerMember, Login, Membership, ScimUser
 
 
 def bar_member(membership: Membership) -> None:
     """End the provider's sessions of a member who is about to be removed, and remember not to admit them."""
     organization_id = membership.organization_id
-    end_provider_sessions(organization_id, user_id=membership.user_id)
+    _end_sessions(organization_id, user_id=membership.user_id)
     ScimUser.objects.for_organization(organization_id).filter(user=membership.user_id).update(
         former_access={name: getattr(membership, name) for name in ("role", "limits", "group_limits")},
         group_ids=list(membership.places.values_list("group", flat=True)),
@@ -40,8 +40,13 @@ def is_barred(organization_id: UUID, address: str, subject_digest: str) -> bool:
     )
 
 
-def end_provider_sessions(organization_id: UUID, **filters: object) -> None:
-    """End sessions that the organization's provider has opened."""
+def end_provider_sessions(organization_id: UUID) -> None:
+    """End the sessions that the organization's provider has opened, and the logins that those have confirmed."""
+    _end_sessions(organization_id)
+    Login.objects.for_organization(organization_id).exclude(subject_digest="").delete()
+
+
+def _end_sessions(organization_id: UUID, **filters: object) -> None:
     for session in UserSession.objects.filter(data__organization=str(organization_id), **filters):
         session.end()
 

@@ -39,6 +39,10 @@ def build_realm(base):
     oidc["protocolMappers"] = [mapper("openid-connect", "oidc-group-membership-mapper", claim)]
     saml = {"clientId": f"{base}/metadata/", "protocol": "saml"}
     saml["attributes"] = {"saml.client.signature": "false", "saml_name_id_format": "persistent"}
+    # An imported client lacks the defaults that Keycloak's console gives one.
+    saml["attributes"] |= dict.fromkeys(
+        ("saml.server.signature", "saml.assertion.signature", "saml.authnstatement"), "true"
+    )
     saml["protocolMappers"] = [
         mapper("saml", "saml-group-membership-mapper", {"attribute.name": "groups"}),
         mapper("saml", "saml-user-property-mapper", {"attribute.name": "email", "user.attribute": "email"}),

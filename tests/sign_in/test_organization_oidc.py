@@ -43,8 +43,8 @@ def enter(edit=("", ""), **claims):
 def test_groups_arrive_and_the_secret_is_changed_in_place(owner):
     sales = groups.create_group(actor=owner, name="Sales")
     update_provider(actor=owner, group_mappings=[{"value": "/sales", "group_id": sales.pk}])
-    client = enter(groups=["/sales"]).client
-    assert sales.places.get().membership.user.email == ADA
+    client = enter(groups=["/sales"], name="Ada L.").client
+    assert sales.places.get().membership.display_name == "Ada L."
     update_provider(actor=owner, client_secret="wrong")
     assert "invalid_client" in enter().text
     row = update_provider(actor=owner, client_secret=f"{CLIENT_SECRET}\n")

@@ -12,11 +12,14 @@ from provisioning.services.stale_database import mark_stale
 from tenants import tokens
 from tenants.api import throttling
 from tenants.api.token_views import DEVICE_GRANT
-from tenants.models import AuditEvent, CacheEntry, Login, Membership, Organization, User
+from tenants.models import AuditEvent, CacheEntry, Domain, Login, Membership, Organization, User
+from tenants.scoping import acting_in
 from tenants.services import device_codes
 from tenants.services.accounts import end_all_sessions
+from tenants.services.domains import delete_domain
 from tests.conftest import RestClient, WebClient, web_role
 from tests.factories import make_credential, make_membership, sign_in_with_factor
+from tests.sign_in.saml_provider import enter, make_provider
 
 pytestmark = pytest.mark.django_db
 
@@ -185,3 +188,16 @@ def test_a_login_through_the_provider_needs_its_link_and_lasts_a_day(bob, browse
     assert call(refresh(granted)).status_code == 200
     login = Login.objects.get()
     assert login.expires_at - login.created_at == timedelta(days=1)
+
+
+def test_a_providers_session_confirms_only_for_its_organization_and_while_its_domain_stays(alice, charlie):
+    console = enter(make_provider(alice), "ada@corp.example").client
+    make_membership(charlie.organization, user=User.objects.get(email="ada@corp.example"))
+    code = {"user_code": oauth("device_authorization")["user_code"]}
+    assert "Birch" not in console.get("/device", code).text
+    assert console.post("/device", code | {"in_organization": charlie.organization.pk}).status_code == 404
+    granted = log_in(console)
+    assert [call(granted, path).status_code for path in ("members", "me/export")] == [200, 403]
+    with web_role(), acting_in(alice.organization.pk):
+        delete_domain(actor=alice.actor, domain_id=Domain.objects.get().pk)
+    assert call(granted).status_code == 401
