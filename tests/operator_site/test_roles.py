@@ -19,7 +19,7 @@ ROLES = ("viewer", *ALL_ROLES)
 NO_INLINES = {"memberships-TOTAL_FORMS": 0, "memberships-INITIAL_FORMS": 0}
 # The first match wins.
 WRITERS = {
-    r"\w+/\w+/<path:object_id>/$|.*/hand-over/": (),
+    r"\w+/\w+/<path:object_id>/$|.*/hand-over/|tenants/domain/": (),
     "password_change/|tenants/operatortoken/": ROLES,
     ".*/actions/(resize|upgrade|move|recover)/|provisioning/region/": ("fleet",),
     ".*/actions/(close|undo-closure)/": ("support",),
