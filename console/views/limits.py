@@ -21,7 +21,7 @@ from tenants.actor import Actor
 from tenants.limits import Limits, StoredLimits
 from tenants.roles import Permission
 from tenants.services import update_credential
-from tenants.services.invitations import limit_invitation
+from tenants.services.invitations import update_invitation
 from tenants.services.limits import limit_group, limit_member
 
 
@@ -41,7 +41,7 @@ def invitation_limits(request: HttpRequest, actor: Actor, invitation_id: UUID) -
     """Change the limits with which somebody will join."""
     actor.require(Permission.MEMBERS_WRITE)
     row = selectors.invitation(actor, invitation_id)
-    save = partial(limit_invitation, invitation_id=invitation_id)
+    save = partial(update_invitation, invitation_id=invitation_id)
     return _edit(request, actor, row.limits, save, name=row.email, back=reverse("console:members"))
 
 

@@ -29,9 +29,3 @@ class AccessLimits(StrictSerializer):
     def to_representation(self, instance: Any) -> dict[str, Any]:
         """Return an actor's or a row's limits."""
         return instance.to_json() if isinstance(instance, Limits) else dict(instance)
-
-
-class LimitsBody(StrictSerializer):
-    """New limits."""
-
-    limits = AccessLimits()

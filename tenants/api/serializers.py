@@ -51,6 +51,13 @@ class InvitationBody(StrictSerializer):
     limits = AccessLimits()
 
 
+class InvitationChangeBody(StrictSerializer):
+    """An invitation's new role or limits. Omitted fields are unchanged."""
+
+    role = _GrantableRole(required=False)
+    limits = AccessLimits()
+
+
 class AcceptBody(StrictSerializer):
     """The token of an invitation's link."""
 

@@ -17,12 +17,11 @@ from tenants import selectors, services
 from tenants.api import serializers as shapes
 from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
-from tenants.api.limits import LimitsBody
 from tenants.api.queries import InvitationQuery, MemberQuery, NameQuery
 from tenants.api.strict import StrictView, accepts
 from tenants.services import NewSecret
 from tenants.services.access_review import rename_member
-from tenants.services.invitations import limit_invitation
+from tenants.services.invitations import update_invitation
 from tenants.services.limits import limit_member
 from tenants.services.ownership_limit import CountFree
 
@@ -221,11 +220,14 @@ class InvitationView(StrictView):
         """Get an invitation. Once it is accepted or revoked, the status is 404."""
         return Response(shapes.InvitationShape(selectors.invitation(actor_in(request), invitation_id)).data)
 
-    @extend_schema(operation_id="update_invitation", request=LimitsBody, responses=shapes.InvitationShape)
+    @extend_schema(
+        operation_id="update_invitation", request=shapes.InvitationChangeBody, responses=shapes.InvitationShape
+    )
     @idempotent()
     def patch(self, request: Request, invitation_id: UUID) -> Response:
-        """Change the limits with which the invited person will join."""
-        row = limit_invitation(actor=actor_in(request), invitation_id=invitation_id, **read_body(LimitsBody, request))
+        """Change the role or limits with which the invited person will join. The link stays valid."""
+        body = read_body(shapes.InvitationChangeBody, request)
+        row = update_invitation(actor=actor_in(request), invitation_id=invitation_id, **body)
         return Response(shapes.InvitationShape(row).data)
 
     @extend_schema(operation_id="revoke_invitation", request=None, responses={204: None})

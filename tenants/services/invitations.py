@@ -72,13 +72,20 @@ def invite_member(
 
 
 @transaction.atomic
-def limit_invitation(*, actor: Actor, invitation_id: UUID, limits: Limits | Unset | None = UNSET) -> Invitation:
-    """Replace the limits with which the invited person will join. Raises `InvalidRequest`, `InvitationUnusable`."""
+def update_invitation(
+    *, actor: Actor, invitation_id: UUID, role: str | None = None, limits: Limits | Unset | None = UNSET
+) -> Invitation:
+    """Change the role or limits that the invited person will have. Raises `InvalidRequest`, `InvitationUnusable`."""
     actor.require(Permission.MEMBERS_WRITE)
     invitation = _lock_open(actor, invitation_id)
-    if not isinstance(limits, Unset) and (changes := save_limits(invitation, limits)):
+    changes = {} if isinstance(limits, Unset) else save_limits(invitation, limits)
+    if role is not None and (new_role := grantable_role(actor, role).value) != invitation.role:
+        changes["role"] = (invitation.role, new_role)
+        invitation.role = new_role
+        invitation.save(update_fields=["role"])
+    if changes:
         changes["email"] = (None, invitation.email)
-        audit.record(actor, action="invitation.limits_changed", target=invitation, changes=changes)
+        audit.record(actor, action="invitation.updated", target=invitation, changes=changes)
     return invitation
 
 

@@ -36,6 +36,11 @@ def test_token_manages_only_roles_whose_rights_it_has(alice, bearer):
         send(weak.patch, it, limits={"stages": ["dev"]}) for it in (member, invitation, f"/api/v1/groups/{group}")
     ]
     assert {it.status_code for it in (*refused, *map(weak.delete, (place, member, invitation)))} == {403}
+    assert send(weak.patch, invitation, role="viewer").status_code == 403
+    assert send(full.patch, invitation, role="viewer").json() == invited | {"role": "viewer"}
+    for client, role in (weak, "developer"), (full, "owner"):
+        assert send(client.patch, invitation, role=role, limits={}).status_code == 400
+    assert weak.get(invitation).json() == invited | {"role": "viewer"}
     for path in member, invitation:
         assert (full.delete(path).status_code, full.get(path).status_code) == (204, 404)
 
