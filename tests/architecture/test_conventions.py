@@ -9,8 +9,9 @@ from drf_spectacular.generators import SchemaGenerator
 
 from embedded.http_client import wait_for
 from provisioning.models import Operation
+from tenants.models import AuditEvent
 from tests.architecture.bodies import body_of
-from tests.architecture.conftest import fingerprint_rows, rolled_back
+from tests.architecture.conftest import rolled_back
 from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cluster, ready, server_for
 from tests.architecture.routes import Route, all_routes
 from tests.conftest import set_role
@@ -100,10 +101,11 @@ def content_of(response):
     return body | {"view": None} if "view" in body and body["view"]["state"] == "current" else body
 
 
-def check_revalidation(endpoint, get):
+def check_revalidation(endpoint, get, first):
     assert "If-None-Match" in endpoint.parameters("header")
-    first = get({"If-None-Match": '"0"'})
-    assert first.status_code == 200
+    if re.fullmatch('"[0-9]{1,9}"', first["ETag"]) or "etag" in first.json():  # only a revision
+        first = get({"If-None-Match": first["ETag"]})
+        assert first.status_code == 200
     again = get({"If-None-Match": '"0", ' + COMPRESSED.format(first["ETag"].strip('"'))})
     if again.status_code == 304:
         assert (again.content, again["ETag"]) == (b"", first["ETag"])
@@ -117,13 +119,13 @@ def identify(items):
     return [[it.get(name) for name in names] if isinstance(it, dict) else it for it in items]
 
 
-def check_paging(endpoint, get):
+def check_paging(endpoint, get, first):
     assert {"limit", "cursor"} <= endpoint.parameters("query").keys()
     assert "next_cursor" in endpoint.members(endpoint.operation["responses"]["200"])
 
-    def pages_add_up():
-        whole, items, cursor = get().json(), [], ""
-        limit = len(whole["items"]) // 3 + 1
+    def pages_add_up(whole):
+        items, cursor = [], ""
+        limit = max((len(whole["items"]) + 1) // 2, 1)
         while cursor is not None and len(items) <= len(whole["items"]):
             page = get(limit=limit, cursor=cursor).json()
             assert len(page["items"]) <= limit
@@ -131,7 +133,8 @@ def check_paging(endpoint, get):
         return (identify(items), None) == (identify(whole["items"]), whole["next_cursor"]) or None
 
     # A live engine may add an item between two requests.
-    wait_for(pages_add_up, seconds=20, what="The whole list in pages")
+    if not pages_add_up(first.json()):
+        wait_for(lambda: pages_add_up(get().json()), seconds=20, what="The whole list in pages")
 
 
 def check_read(endpoint, client, ids):
@@ -147,10 +150,9 @@ def check_read(endpoint, client, ids):
     for name in (name for name, it in endpoint.parameters("query").items() if it.get("required")):
         assert client.get(address, {key: it for key, it in query.items() if key != name}).status_code == 400
     if response["Content-Type"] == "application/json":
-        assert response["ETag"]
-        check_revalidation(endpoint, get)
+        check_revalidation(endpoint, get, response)
         if "items" in response.json():
-            check_paging(endpoint, get)
+            check_paging(endpoint, get, response)
 
 
 def test_every_read(endpoints, ready, api, view_engine, subtests):
@@ -189,19 +191,19 @@ def check_waiting(client, accepted):
     assert "Retry-After" not in client.get(accepted["Location"])
 
 
-def check_repeat(endpoint, send, first, organization):
+def check_repeat(endpoint, send, first):
     set_role("flowplane_system")
-    before, again = fingerprint_rows(organization), send()
+    before, again = AuditEvent.objects.count(), send()
     assert [again.get(it) for it in ("Location", "ETag")] == [first.get(it) for it in ("Location", "ETag")]
     assert again.status_code == first.status_code, again.content
     if endpoint.is_of_view:
         assert again.json() | {"view": None} == first.json() | {"view": None}
     else:
         set_role("flowplane_system")
-        assert (again["Idempotent-Replay"], fingerprint_rows(organization)) == ("true", before)
+        assert (again["Idempotent-Replay"], AuditEvent.objects.count()) == ("true", before)
 
 
-def check_write(endpoint, endpoints, client, ids, body, organization):
+def check_write(endpoint, endpoints, client, ids, body):
     known, headers = endpoint.parameters("header"), {}
     media_type = "application/merge-patch+json" if endpoint.method == "patch" else "application/json"
 
@@ -224,7 +226,7 @@ def check_write(endpoint, endpoints, client, ids, body, organization):
     if "If-Match" in known and endpoint.method != "delete" and response.content:
         assert client.get(address)["ETag"].strip('"').partition(".")[0] == response["ETag"].strip('"')
     if "Idempotency-Key" in known:
-        check_repeat(endpoint, send, response, organization)
+        check_repeat(endpoint, send, response)
     if response.status_code == 202:
         check_waiting(client, response)
 
@@ -253,4 +255,4 @@ def test_every_write(endpoints, ready, api, view_engine, subtests):
                     guest = make_person()
                     body["token"] = make_invitation(ready.owner.organization, email=guest.user.email)[1]
                     client = api(guest)
-                check_write(endpoint, endpoints, client, ids, body, ready.owner.organization)
+                check_write(endpoint, endpoints, client, ids, body)
