@@ -25,6 +25,11 @@ class Route:
     view: Any
 
     @property
+    def is_api(self) -> bool:
+        """Whether it belongs to the REST API."""
+        return self.pattern.startswith("/api/")
+
+    @property
     def parameters(self) -> tuple[str, ...]:
         """The names of the path parameters."""
         return tuple(_PARAMETER.findall(self.pattern))

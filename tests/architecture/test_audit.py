@@ -10,7 +10,6 @@ from collections.abc import Callable
 from typing import Any
 
 import pytest
-from django.core.files.uploadedfile import SimpleUploadedFile
 
 from billing.models import Budget
 from provisioning.models import Cluster
@@ -19,15 +18,12 @@ from tenants.models import AuditEvent
 from tenants.services import device_codes
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
+from tests.architecture.forms import FORMS
 from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cluster, ready, server_for
 from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
-from tests.automation import WEBHOOK
-from tests.billing.budget_rows import OFFICE_HOURS
 from tests.conftest import RestClient, WebClient, set_role
-from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.factories import Person, make_invitation, make_person, sign_in_with_factor
-from tests.sign_in.saml_provider import SETTINGS
-from tests.views import ORDER_MODEL, ViewEngine, view_engine
+from tests.views import ViewEngine, view_engine
 
 __all__ = ["ready", "view_engine"]
 
@@ -59,83 +55,6 @@ THIRD_PARTY_PREFIXES = ("/accounts/", "/operator/")
 # Only the invitee can call these: see the last test.
 ACCEPTING = ("/api/v1/invitations/accept", "/invitations/<str:token>/accept")
 _CREDENTIAL = "clusters/<uuid:cluster_id>/credentials/<uuid:credential_id>"
-_MONITOR = "clusters/<uuid:cluster_id>/view/monitors/<slug:monitor_id>"
-# Valid form data for each page.
-FORMS: dict[str, dict[str, Any]] = {
-    "/api-credentials": {"name": "more", "scopes": ["clusters:read"]},
-    "/api-credentials/<uuid:credential_id>": {"expires_on": "2999-12-31"},
-    "/api-credentials/<uuid:credential_id>/disable": {"is_disabled": "true"},
-    f"/{_CREDENTIAL}": {"expires_on": "2999-12-31"},
-    f"/{_CREDENTIAL}/disable": {"is_disabled": "true"},
-    "/clusters/<uuid:cluster_id>/credentials": {"name": "more"},
-    "/clusters/<uuid:cluster_id>/archive": {"archive_days": 0},
-    "/clusters/<uuid:cluster_id>/backups/schedule": {
-        "backup_every_hours": 24,
-        "backups_kept": 3,
-        "drill_every_days": 0,
-    },
-    "/clusters/<uuid:cluster_id>/move": {"region": "other"},
-    "/clusters/<uuid:cluster_id>/recover": {"region": "other"},
-    "/clusters/<uuid:cluster_id>/resize": {"plan_type": "small-plus"},
-    "/clusters/<uuid:cluster_id>/settings": {"name": "renamed", "stage": "dev"},
-    "/clusters/<uuid:cluster_id>/start-on-new-engine": {"plan_type": "small"},
-    "/clusters/<uuid:cluster_id>/upgrade": {"release": LATER_RELEASE},
-    "/clusters/<uuid:cluster_id>/downgrade": {"release": PREVIOUS_RELEASE},
-    "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
-    "/clusters/<uuid:cluster_id>/view/documents/delete": {"id": "unknown", "confirmed": "yes"},
-    "/clusters/<uuid:cluster_id>/view/erasures/new": {"business_key": "nobody", "confirmed": 0},
-    "/clusters/<uuid:cluster_id>/view/publish": {"name": "other", "time_to_live_seconds": 0},
-    "/clusters/<uuid:cluster_id>/view/broadcast": {"name": "other"},
-    "/clusters/<uuid:cluster_id>/view/secrets/new": {"name": "KEY", "value": "hidden"},
-    "/clusters/<uuid:cluster_id>/view/retention/change": {
-        f"{kind}_days": 100 for kind in ("completed", "troubled", "message", "event")
-    },
-    "/clusters/<uuid:cluster_id>/view/new-monitor": {"name": "More", "type_patterns": "order.*"},
-    f"/{_MONITOR}/change": {"name": "Renamed", "type_patterns": "order.*"},
-    f"/{_MONITOR}/model": {"file": SimpleUploadedFile("orders.bpmn", ORDER_MODEL)},
-    "/clusters/<uuid:cluster_id>/view/drafts/<slug:draft_id>/rename": {"name": "Renamed"},
-    "/clusters/<uuid:cluster_id>/view/drafts/<slug:draft_id>/save": {
-        "name": "Order",
-        "file_type": "form",
-        "file": SimpleUploadedFile("draft", b"{}"),
-    },
-    "/webhooks": WEBHOOK | {"name": "more"},
-    "/webhooks/<uuid:hook_id>": WEBHOOK | {"name": "renamed"},
-    "/clusters/new": {
-        "name": "more",
-        "stage": "dev",
-        "region": "pretend",
-        "plan_type": "small",
-        "release": f"stable/{CURRENT_RELEASE}",
-    },
-    "/billing-details": {"legal_name": "Acorn Ltd"},
-    "/budget/edit": {"amount": "500", "night_starts": "20:00", "night_ends": "07:00", "time_zone": "UTC"},
-    "/budget/question": {"dismiss": ""},
-    "/clusters/<uuid:cluster_id>/maintenance": OFFICE_HOURS,
-    "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
-    "/billing/prices": {"code": "WELCOME20"},
-    "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/change": {"priority": 70},
-    "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/documents": {"file": SimpleUploadedFile("a.txt", b"a")},
-    "/clusters/<uuid:cluster_id>/view/start/documents": {"file": SimpleUploadedFile("a.txt", b"a")},
-    "/company-sign-in": {"name": "more.example"},
-    "/identity-provider": SETTINGS | {"groups_claim": "teams"},
-    "/api-credentials/<uuid:credential_id>/limits": {"is_limited": "on"},
-    "/groups/<uuid:group_id>/limits": {"is_limited": "on"},
-    "/member-invitations/<uuid:invitation_id>/limits": {"is_limited": "on"},
-    "/members/<uuid:membership_id>/limits": {"is_limited": "on"},
-    "/groups": {"name": "more"},
-    "/groups/<uuid:group_id>": {"name": "renamed"},
-    "/members": {"email": "someone@example.com", "role": "viewer"},
-    "/members/<uuid:membership_id>/name": {"name": "Bob"},
-    "/sign-in-policy": {"requires_second_factor": "on"},
-    "/members/<uuid:membership_id>/role": {"role": "viewer"},
-    "/organization": {"name": "Elm"},
-    "/organization/support-access": {"hours": 1},
-    "/organization/close": {"typed_name": "Acorn"},
-    "/organizations/new": {"name": "Elm"},
-    "/scim-tokens": {"name": "more", "role": "viewer"},
-    "/scim-tokens/<uuid:scim_token_id>": {"name": "renamed", "role": "viewer"},
-}
 
 
 def write_routes(prefix: str) -> list[tuple[str, Route]]:

@@ -110,6 +110,8 @@ def test_cost_agrees_with_the_usage_page_for_those_who_may_see_it(
     so_far = format_money(sum(cost.amount for cost in report_usage(alice.actor).resources), "EUR")
     assert re.findall(r"€[\d.]+", text) == ["€51.20", so_far]
     assert re.findall(r"€[\d.]+", text_of(browser(bob), url)) == ["€51.20"]
+    bob.user.memberships.update(limits={"clusters": [], "stages": ["prod"]})
+    assert "€" not in text_of(browser(bob), url)
     assert browser(make_person(acorn, role=Role.VIEWER)).get(url).status_code == 403
     assert "€" not in text_of(browser(charlie), f"{page('cluster_costs')}?of={orders.row.pk}")
     prices = text_of(session, page("billing_prices"))

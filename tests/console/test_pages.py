@@ -1,4 +1,4 @@
-"""Access to every page, for each role and for members of other organizations."""
+"""What pages show to each role. tests/architecture/test_access.py tries every route."""
 
 from __future__ import annotations
 
@@ -8,19 +8,13 @@ import pytest
 from django.urls import reverse
 
 from console.csp import POLICY
-from console.urls import urlpatterns
 from provisioning.selectors import ClusterDetail
 from tenants.models import Organization
 from tenants.roles import Role
-from tenants.services import groups
-from tenants.services.scim_tokens import create_token
-from tests.automation import make_login, make_rule, make_webhook
-from tests.billing.invoice_rows import make_invoice
 from tests.conftest import WebClient
 from tests.console.pages import Browser, page
-from tests.factories import Person, make_credential, make_membership, make_organization, make_person, make_user
+from tests.factories import Person, make_membership, make_organization, make_person, make_user
 from tests.provisioning.rows import make_backup
-from tests.sign_in.saml_provider import make_domain
 
 CLUSTER_PAGES = (
     "cluster",
@@ -69,12 +63,12 @@ def test_every_role_can_view_cluster_pages(
 @pytest.mark.parametrize(
     ("role", "status"), [(Role.OWNER, 200), (Role.ADMIN, 200), (Role.DEVELOPER, 200), (Role.VIEWER, 403)]
 )
-@pytest.mark.parametrize("name", CLUSTER_WRITE_PAGES)
 def test_only_writers_open_the_pages_that_change_a_cluster(
-    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, status: int, name: str
+    browser: Browser, acorn: Organization, alice: Person, orders: ClusterDetail, role: Role, status: int
 ) -> None:
-    reader = alice if role is Role.OWNER else make_person(acorn, role=role)
-    assert browser(reader).get(page(name, orders.row.pk)).status_code == status
+    reader = browser(alice if role is Role.OWNER else make_person(acorn, role=role))
+    for name in CLUSTER_WRITE_PAGES:
+        assert reader.get(page(name, orders.row.pk)).status_code == status, name
 
 
 @pytest.mark.parametrize(("role", "status"), [(Role.OWNER, 200), (Role.ADMIN, 200), (Role.DEVELOPER, 403)])
@@ -98,58 +92,6 @@ def test_a_viewer_sees_no_change_buttons(browser: Browser, acorn: Organization, 
         assert "Suspend" not in text
         assert "Create credential" not in text
         assert "Cancel operation" not in text
-
-
-@pytest.mark.product
-def test_another_organizations_objects_return_404(
-    browser: Browser, alice: Person, charlie: Person, orders: ClusterDetail
-) -> None:
-    outsider = browser(charlie)
-    credential = make_credential(alice, scopes=["clusters:read"]).credential
-    values = {
-        "cluster_id": orders.row.pk,
-        "operation_id": orders.current_operation_id,
-        "backup_id": make_backup(orders.row).pk,
-        "credential_id": credential.pk,
-        "membership_id": alice.membership.pk,
-        "hook_id": make_webhook(alice).pk,
-        "login_id": make_login(alice).pk,
-        "rule_id": make_rule(alice, credential).pk,
-        "maintenance_id": uuid4(),
-        "secret_id": uuid4(),
-        "closure_id": uuid4(),
-        "invitation_id": uuid4(),
-        "invoice_id": make_invoice(alice.organization).pk,
-        "token": "not-a-token",
-        "process_id": "order-fulfilment",
-        "monitor_id": "orders",
-        "key": 1,
-        "action": "retry",
-        "webhook_id": "wh_1",
-        "delivery_id": 1,
-        "erasure_id": "er_1",
-        "export_id": "ex_1",
-        "source_id": "so_1",
-        "secret_name": "TOKEN",
-        "draft_id": "dr_1",
-        "wait_key": 1,
-        "verb": "complete",
-        "domain_id": make_domain(alice.organization).pk,
-        "scim_token_id": create_token(actor=alice.actor, name="directory")[0].pk,
-        "group_id": groups.create_group(actor=alice.actor, name="sales").pk,
-        "name": "no-such-page",
-    }
-    visited = set()
-    for pattern in urlpatterns:
-        needed = pattern.pattern.converters
-        if not needed:
-            continue
-        url = reverse(f"console:{pattern.name}", kwargs={name: values[name] for name in needed})
-        statuses = {outsider.get(url).status_code, outsider.post(url).status_code}
-        assert statuses <= {404, 405}, (pattern.name, statuses)
-        assert 404 in statuses
-        visited.add(pattern.name)
-    assert {"cluster", "operation", "backup", "credential", "cluster_delete", "member_remove"} <= visited
 
 
 def test_polling_a_deleted_cluster_redirects_to_the_list(browser: Browser, alice: Person) -> None:
