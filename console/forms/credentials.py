@@ -8,7 +8,7 @@ from typing import Any
 
 from django import forms
 
-from console.forms.limits import LimitsForm
+from console.forms.limits import AccessLimitsForm
 from console.forms.names import name_field
 from console.labels import (
     label_for,
@@ -60,7 +60,7 @@ class ScopedCredentialForm(ClusterScopesForm, CredentialForm):
         return list(self.cleaned_data["scopes"] or WORKER_SCOPES)
 
 
-class ApiCredentialForm(LimitsForm, CredentialForm):
+class ApiCredentialForm(AccessLimitsForm, CredentialForm):
     """A REST API credential and its scopes."""
 
     scopes = forms.MultipleChoiceField(

@@ -12,7 +12,7 @@ from console.labels import STAGE_LABELS
 from tenants.limits import Limits
 
 
-class LimitsForm(forms.Form):
+class AccessLimitsForm(forms.Form):
     """Adds its fields after a subclass's, and cleans them into one value, `limits`."""
 
     def __init__(

@@ -8,7 +8,7 @@ from typing import Any
 from django import forms
 from django.utils.html import format_html
 
-from console.forms.limits import LimitsForm
+from console.forms.limits import AccessLimitsForm
 from console.forms.names import name_field
 from console.labels import (
     ROLE_DESCRIPTIONS,
@@ -23,7 +23,7 @@ class OrganizationForm(forms.Form):
     name = name_field("Organization name", "Your company or team. Visible to members. You can change it later.")
 
 
-class InvitationForm(LimitsForm):
+class InvitationForm(AccessLimitsForm):
     """The address, role and limits of a new member."""
 
     email = forms.CharField(

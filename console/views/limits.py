@@ -13,7 +13,7 @@ from django.shortcuts import redirect, render
 from django.urls import reverse
 from django.views.decorators.http import require_http_methods
 
-from console.forms.limits import LimitsForm
+from console.forms.limits import AccessLimitsForm
 from console.views.common import call_service, organization_page, status_of
 from provisioning.selectors import cluster_names
 from tenants import selectors
@@ -68,7 +68,7 @@ def credential_limits(request: HttpRequest, actor: Actor, credential_id: UUID) -
 def _edit(
     request: HttpRequest, actor: Actor, stored: StoredLimits | None, save: Callable[..., object], **context: Any
 ) -> HttpResponse:
-    form = LimitsForm(request.POST or None, clusters=cluster_names(actor), limits=Limits.from_json(stored))
+    form = AccessLimitsForm(request.POST or None, clusters=cluster_names(actor), limits=Limits.from_json(stored))
     if form.is_valid() and call_service(form, partial(save, actor=actor, **form.cleaned_data)):
         messages.success(request, "Limits saved.")
         return redirect(context["back"])
