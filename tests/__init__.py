@@ -1,0 +1,43 @@
+"""The control plane's tests. docs/develop/testing.md says how to run and write them.
+
+They use real components, except for these fakes and patches, each with its reason:
+
+- a region in memory (`fake_region.py`), or in a folder for several processes (`shared_region.py`). Reason: exactly
+  timed faults; thousands of reconciliations.
+- `tests/examples/gateway.py`. Reason: a busy engine.
+- a fault-injecting proxy before localstripe (`billing/payments/servers.py`). Reason: localstripe lacks parts of
+  Stripe.
+- another, with TLS and credentials, before OpenSearch (`opensearch/proxy.py`). Reason: its Maven artifacts lack the
+  security plugin.
+- shifted timestamps (`due_at`, `start_after`, `rollout_deadline`, leases); `timezone.now` and `time.time` skewed by
+  an hour, a certificate's date. Reason: tests cannot wait.
+- `executor.execute`, `services.record_reconciliation` wrapped. Reason: to crash around them, or inspect results.
+- lowered limits (simultaneous deletions, objects per batch); a fake engine that does not start or stop. Reason: tests
+  lack a thousand clusters and a broken release.
+- no `idle_in_transaction_session_timeout` in `test_database_clock.py`. Reason: libfaketime shows PostgreSQL's alarm
+  handler the true time, which terminates sessions at random.
+- a busy S3 server, an unknown `PATH`, a disk that reports being full. Reason: tests must not break the real ones.
+- passwords hashed in one round, static files listed once and Helm's output cached, only in pytest's own process.
+  Reason: speed.
+- `for_organization` without its filter. Reason: row-level security alone must isolate organizations.
+- an engine call that fails the test. Reason: no engine may be contacted.
+- `EmailMessage.send`, `workqueue.notify_on_commit`, `schedules.back_up_cluster`, an engine's responses in `starting`,
+  a release's state: each in a test or two. Reason: exactly timed errors.
+
+PostgreSQL faults are real: a trigger raises the actual error codes, a role loses its connections, or the server is
+killed.
+
+These guarantees have no CI test of their own:
+
+- data on a volume is swapped, copied and restored safely: covered by `engine/tests/backup`,
+  `charts/test_manual_install.py`.
+- an engine's responses are parsed correctly: covered by `test_contract.py`, `test_kubernetes_observation.py`.
+- jumps of the database's clock (`chaos`): covered by `test_clock_jumps.py`, except for tokens.
+- a clone leaves nothing in the store: covered by `test_clone_starts_from_another_clusters_backup`.
+- each deleted object is recreated (`chaos`): covered by `test_missing_objects_of_an_unready_engine_are_recreated`,
+  for two kinds.
+- concurrent and killed invoice runs write the same invoices (`make bench-billing`): covered by
+  `test_concurrent_runs.py`, with two batches.
+- a single-node cluster moves from the former engine on Kubernetes (`chaos`): covered by the three-node case in
+  `test_kubernetes_former.py`.
+"""

@@ -2,6 +2,9 @@
 
 So is any path below a cluster that no route has, and the query of the console's finder, into which people type the
 names of processes.
+
+There, logs have no path or error message, sign-in remembers the page only in the browser, and responses are neither
+cached nor named in a referrer.
 """
 
 from __future__ import annotations

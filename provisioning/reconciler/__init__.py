@@ -1,4 +1,10 @@
-"""Reconcile one cluster: claim, observe, plan, act, record. Lost or repeated notifications are harmless."""
+"""Reconcile one cluster: claim, observe, plan, act, record. Lost or repeated notifications are harmless.
+
+A cluster has converged when `observed_generation` equals `spec_generation` and the conditions `UpToDate` and
+`Available` are true. Its phase is computed on read, for display only. A permanent failure stalls the cluster until the
+next change or a retry. Temporary failures are retried with backoff. A deleted cluster's row is only soft-deleted,
+because operations and audit events refer to it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,16 @@
 """One folder for each kind of outside system, with its settings, its encoding and its requests.
 
 The `registry` imports only settings. A connector loads the rest when it is used.
+
+To add an export destination:
+
+1. Subclass `Export` in a new folder of `connectors/`, with a tag and `first_release`. Its fields are the request.
+2. Write `clean`, `describe_destination` and `connect`, which returns a feed and a `Destination`. Send with `outbound`'s
+   `Sender`, and raise `RemoteFailed` for a retry. With credentials, override `change` and call `require_again`.
+3. Add it to `EXPORTS` in `connectors/registry.py`.
+4. Subclass `ExportForm` in `console/workflows/export_forms.py`.
+
+To add an alert channel, subclass `Channel` in such a folder, with `kind` and `encode`. Add it to `CHANNELS`. It gets
+queue, retries, log and replay, but the console's form has no choice of kind yet.
+`engine/tests/view/example_connector.py` has a channel and an export.
 """

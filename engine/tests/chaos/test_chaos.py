@@ -1,6 +1,9 @@
 """The promises of docs/build/guarantees.md hold under faults. A failed run leaves its history and logs.
 
 Delays are 100 ms, and clocks an hour off, except the log server's. A run fails after 200 s without progress.
+
+`make chaos-engine KILLS=100` and, in pods, `make chaos-k8s-histories` also check events, settings, deliveries and
+history, delete each node's folder, and restore a backup.
 """
 
 import os

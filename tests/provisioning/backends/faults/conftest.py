@@ -1,4 +1,8 @@
-"""Fixtures for fault tests: one region per test run and one proxy per test."""
+"""Fixtures for fault tests: one region per test run and one proxy per test.
+
+The proxy injects faults before the API server. `--outage-seconds`, `--rounds` and `--every-kill` in make's `ARGS`
+extend the tests; the last has never run in full.
+"""
 
 from __future__ import annotations
 
