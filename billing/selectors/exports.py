@@ -5,7 +5,6 @@ from __future__ import annotations
 from billing.documents.exports import ExportedMonth
 from billing.pricing.periods import Period
 from billing.selectors.accounts import load_buyers, load_seller
-from billing.selectors.lines import select_resources
 from billing.selectors.months import load_months
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -17,8 +16,7 @@ def export_month(actor: Actor, month: str = "", *, with_tags: bool = False) -> E
     actor.require(Permission.BILLING_READ)
     organization_id, now = actor.organization, database_now().replace(microsecond=0)
     period = Period.parse(month) if month else Period.at(now)
-    resources = select_resources([organization_id])
-    billed = load_months([organization_id], period, now=now, resources=resources)[organization_id]
+    billed = load_months([organization_id], period, now=now)[organization_id]
     invoice = billed.invoice
     return ExportedMonth(
         organization_id=organization_id,
@@ -29,5 +27,5 @@ def export_month(actor: Actor, month: str = "", *, with_tags: bool = False) -> E
         buyer_name=invoice.buyer["name"] if invoice else load_buyers([organization_id])[organization_id].name,
         invoice_number=invoice.number if invoice else "",
         lines=billed.lines,
-        tags={str(row.id): row.tags for row in resources} if with_tags else None,
+        tags=billed.tags if with_tags else None,
     )

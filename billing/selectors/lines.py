@@ -15,7 +15,7 @@ from billing.selectors.statements import MonthlyStatement
 def select_resources(organization_ids: Iterable[UUID]) -> Iterable[Any]:
     """Return what lines and reports say of these organizations' resources. One query, at the first iteration."""
     rows = Resource.objects.filter(organization_id__in=organization_ids)
-    return rows.values_list("id", "name", "region", "tags", named=True)
+    return rows.values_list("id", "organization_id", "name", "region", "tags", named=True)
 
 
 def build_lines(

@@ -14,7 +14,6 @@ from billing.pricing.money import allocate
 from billing.pricing.periods import Period, start_of
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.forecast import Forecast, forecast_months
-from billing.selectors.lines import select_resources
 from billing.selectors.months import BilledMonth, load_months
 from billing.selectors.usage import Gap, list_gaps, measure_usage
 from common.errors import InvalidRequest
@@ -74,16 +73,15 @@ def report_usage(actor: Actor, month: str = "") -> UsageReport:
     known, forecast = {}, None
     if period == present:
         known[organization_id], forecast = forecast_months([organization_id], now)[organization_id]
-    resources = select_resources([organization_id])
-    billed = load_months([organization_id], period, now=now, known=known, resources=resources)[organization_id]
+    billed = load_months([organization_id], period, now=now, known=known)[organization_id]
     (by_day,) = measure_usage([UsageWindow(organization_id, period.since, until)], by_day=True)
     gaps = list_gaps(organization_id, period, now)
-    costs = _split_by_resource(billed.lines, by_day, {row.id: row.tags for row in resources})
+    costs = _split_by_resource(billed.lines, by_day, billed.tags)
     return UsageReport(period, until, billed, costs, gaps, forecast)
 
 
 def _split_by_resource(
-    lines: Sequence[InvoiceLine], by_day: Sequence[Usage], tags: Mapping[UUID, Mapping[str, str]]
+    lines: Sequence[InvoiceLine], by_day: Sequence[Usage], tags: Mapping[str, Mapping[str, str]]
 ) -> list[ResourceCost]:
     """Return the resources, the dearest first."""
     series = defaultdict(list)
@@ -95,7 +93,7 @@ def _split_by_resource(
         for share in line.shares:
             resource_id = UUID(share["id"])
             cost = costs.setdefault(
-                resource_id, ResourceCost(resource_id, share["name"], share["region"], tags.get(resource_id, {}))
+                resource_id, ResourceCost(resource_id, share["name"], share["region"], tags.get(share["id"], {}))
             )
             cost.quantities[meter] += share["quantity"]
             for day, amount in _spread(share["amount"], line, series[resource_id, meter, line.size]):

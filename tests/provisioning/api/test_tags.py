@@ -7,6 +7,8 @@ from datetime import timedelta
 import pytest
 
 from billing.models import Resource
+from billing.selectors.reports import report_usage
+from tests.billing.invoice_rows import make_invoice
 from tests.billing.rows import NOVEMBER, make_price_book, make_span
 from tests.console.pages import page, text_of
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
@@ -57,6 +59,16 @@ def test_tags_reach_usage_and_its_exports(token, tagged, alice, browser):
         plain, wide = (next(csv.DictReader(token.get(path).text.splitlines())) for path in paths)
         assert json.loads(wide.pop("Tags")) == TAGS
         assert wide == plain
+
+
+def test_tags_of_an_invoiced_month_cost_no_statement(alice, django_assert_num_queries):
+    make_price_book()
+    make_invoice(alice.organization)
+    Resource.objects.update(tags=TAGS)
+    actor = alice.actor
+    # The time, the invoice, its lines, the usage and its gaps.
+    with django_assert_num_queries(5):
+        assert report_usage(actor, str(NOVEMBER)).resources[0].tags == TAGS
 
 
 def test_console_shows_finds_and_changes_tags(token, tagged, cluster, alice, browser):
