@@ -122,10 +122,24 @@ def test_every_documented_filter_narrows_its_list(resources, paths, api, alice):
         if schemas.pop("group", None):  # a member does not list its groups
             members = client.get(address, {"group": resources.ids["group_id"]}).json()["items"]
             assert [item["role"] for item in members] == ["developer"]
-        for name in schemas.keys() - {"limit", "cursor"}:
+        if path.endswith("/find"):  # its items are not the clusters that it filters
+            assert items
+            assert client.get(address, {"name": "no"}).json()["items"] == []
+            continue
+        for name, filter_value, expected in (
+            ("created_after", "2000-01-01T00:00Z", items),
+            ("created_after", "2999-01-01T00:00Z", []),
+            ("created_before", "2000-01-01T00:00Z", []),
+            ("created_before", "2999-01-01T00:00Z", items),
+            ("tag", "no", []),
+        ):
+            if name in schemas:
+                assert len(client.get(address, {name: filter_value}).json()["items"]) == len(expected), (path, name)
+        for name in schemas.keys() - {"limit", "cursor", "created_after", "created_before", "tag"}:
             values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
             present = next(filter(None, values))
-            other = next(word for word in schemas[name].get("enum", ["no@example.com"]) if word != present)
+            words = schemas[name].get("items", schemas[name]).get("enum", ["no@example.com"])
+            other = next(word for word in words if word != present)
             for filter_value in (present, other):
                 expected = [item["id"] for item, value in zip(items, values, strict=True) if value == filter_value]
                 assert [item["id"] for item in client.get(address, {name: filter_value}).json()["items"]] == expected, (
