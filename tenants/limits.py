@@ -41,6 +41,10 @@ class Limits:
         clusters = frozenset(UUID(key) for it in given for key in it["clusters"])
         return cls(clusters, frozenset(stage for it in given for stage in it["stages"]))
 
+    def includes(self, other: Limits | None) -> bool:
+        """Return whether these name every cluster and stage that the other limits admit."""
+        return other is not None and other.clusters <= self.clusters and other.stages <= self.stages
+
     def to_json(self) -> StoredLimits:
         """Return the form that the database and the API have."""
         return {"clusters": sorted(map(str, self.clusters)), "stages": sorted(self.stages)}

@@ -197,6 +197,8 @@ def update_credential(
         grants_more |= expires_at is None or expires_at > (credential.expires_at or expires_at)
         changes["expires_at"], credential.expires_at = (credential.expires_at, expires_at), expires_at
     if not isinstance(limits, Unset):
+        before = Limits.from_json(credential.limits)
+        grants_more |= before is not None and not before.includes(limits)
         changes |= save_limits(credential, limits)
     if "expires_at" in changes and credential.audience_id is None:
         delegation.require_expiry_within(delegation.lock_acting_credential(actor), credential.expires_at)

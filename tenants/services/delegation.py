@@ -6,7 +6,7 @@ from datetime import datetime
 
 from common.errors import InvalidRequest, NotPermitted
 from tenants.actor import Actor, PrincipalKind
-from tenants.models import Credential
+from tenants.models import Credential, MemberGroup
 from tenants.roles import API_SCOPES, Role, permissions_of
 
 
@@ -17,6 +17,12 @@ def require_rights_of(actor: Actor, role: str) -> None:
             f"Managing a member with the role “{role}” needs that role’s rights. Missing: {', '.join(missing)}.",
             permission=str(missing[0]),
         )
+
+
+def require_rights_over(actor: Actor, group: MemberGroup) -> None:
+    """Raise `NotPermitted` unless the actor may manage each member. The group decides on their tasks and clusters."""
+    for role in group.places.order_by("membership__role").values_list("membership__role", flat=True).distinct():
+        require_rights_of(actor, role)
 
 
 def lock_acting_credential(actor: Actor) -> Credential | None:

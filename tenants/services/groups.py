@@ -16,8 +16,8 @@ from tenants.limits import Limits
 from tenants.models import GroupMember, MemberGroup
 from tenants.naming import MAX_GROUP_NAME_LENGTH, clean_name, fold_name
 from tenants.roles import Permission
-from tenants.services.delegation import require_rights_of
-from tenants.services.limits import save_limits
+from tenants.services.delegation import require_rights_of, require_rights_over
+from tenants.services.limits import refuse_lockout, save_limits
 from tenants.services.organizations import lock_member, lock_organization
 
 MAX_GROUPS = 1000
@@ -44,6 +44,7 @@ def rename_group(*, actor: Actor, group_id: UUID, name: str) -> MemberGroup:
     """Rename a group. Raises `InvalidName`, `NameTaken`, `NotFound`, `NotPermitted`."""
     _begin(actor)
     group = selectors.group(actor, group_id)
+    require_rights_over(actor, group)
     before = group.name
     _set_name(group, name)
     if group.name != before:
@@ -57,6 +58,7 @@ def delete_group(*, actor: Actor, group_id: UUID) -> None:
     """Delete a group. Its members stay in the organization. Raises `NotFound`, `NotPermitted`."""
     _begin(actor.for_revoking())
     group = selectors.group(actor, group_id)
+    require_rights_over(actor, group)
     audit.record(actor, action="group.deleted", target=group, changes={"name": (group.name, None)})
     group.delete()
 
@@ -73,6 +75,8 @@ def add_to_group(*, actor: Actor, group_id: UUID, membership_id: UUID) -> None:
     if len(joined) >= MAX_GROUPS_OF_MEMBER:
         raise Conflict(f"A member can be in {MAX_GROUPS_OF_MEMBER} groups. Remove this member from another one first.")
     GroupMember.objects.create(organization_id=actor.organization, group=group, membership=member)
+    if group.limits is not None:
+        refuse_lockout(actor)
     changes = {"group": (None, group.name), "email": (None, member.user.email)}
     audit.record(actor, action="group.member_added", target=group, changes=changes)
 

@@ -8,12 +8,12 @@ from django.db import transaction
 
 from common.errors import InvalidRequest
 from tenants import audit, selectors
-from tenants.actor import Actor
+from tenants.actor import Actor, PrincipalKind
 from tenants.errors import InvalidMember
 from tenants.limits import KEPT_WHILE_LIMITED, MAX_CLUSTERS, STAGES, Limits, StoredLimits, summarize
 from tenants.models import Audience, AuditEvent, Credential, Invitation, MemberGroup, Membership, User
 from tenants.roles import Permission, Role
-from tenants.services.delegation import require_rights_of
+from tenants.services.delegation import require_rights_of, require_rights_over
 from tenants.services.organizations import lock_member, lock_organization
 
 
@@ -26,6 +26,7 @@ def limit_member(*, actor: Actor, membership_id: UUID, limits: Limits | None) ->
     if member.role == Role.OWNER and limits is not None:
         raise InvalidMember("The owner always has all clusters, and cannot be limited.", field="limits")
     if changes := save_limits(member, limits):
+        refuse_lockout(actor)
         changes["email"] = (None, member.user.email)
         audit.record(actor, action="member.limits_changed", target=member, changes=changes)
     return member
@@ -38,13 +39,22 @@ def limit_group(*, actor: Actor, group_id: UUID, limits: Limits | None) -> Membe
     lock_organization(actor.organization)
     group = selectors.group(actor, group_id)
     if changes := save_limits(group, limits):
-        for role in set(group.places.values_list("membership__role", flat=True)):
-            require_rights_of(actor, role)
+        require_rights_over(actor, group)
         # The database computes the column again. None tells it that lifting a member's last limits is intended.
         Membership.objects.filter(places__group=group).update(group_limits=None)
+        refuse_lockout(actor)
         changes["group"] = (None, group.name)
         audit.record(actor, action="group.limits_changed", target=group, changes=changes)
     return group
+
+
+def refuse_lockout(actor: Actor) -> None:
+    """Raise `InvalidRequest` if the caller's transaction has limited the acting member, who could not undo that."""
+    if actor.kind is PrincipalKind.PERSON and selectors.own_membership(actor).effective_limits:
+        raise InvalidRequest(
+            "This would limit your own access, and you could not undo it. Ask the owner or another admin.",
+            field="limits",
+        )
 
 
 def save_limits(

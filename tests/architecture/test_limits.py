@@ -149,6 +149,19 @@ def test_bad_limits_change_nothing(alice, bob, birch, api):
     assert not Credential.objects.exists()
 
 
+def test_admins_cannot_lock_themselves_out(acorn, api, browser):
+    admin = make_person(acorn, role=Role.ADMIN)
+    client, own = api(admin), f"members/{admin.membership.pk}"
+    group = "groups/" + send(client, "post", "groups", 201, name="testers", limits=TEST)["id"]
+    send(client, "put", f"{group}/{own}", 400)
+    send(client, "patch", group, limits=None)
+    send(client, "put", f"{group}/{own}", 204)
+    for path in own, group:
+        send(client, "patch", path, 400, limits=TEST)
+    assert "your own access" in browser(admin).post(f"/{group}/limits", {"is_limited": "on"}).text
+    assert send(client, "get", "me")["limits"] is None
+
+
 def test_a_suspension_gives_a_limited_admin_nothing_back(tester):
     with pytest.raises(NotPermitted, match="whole organization"):
         replace(tester.actor, withheld=frozenset(Permission)).for_revoking().require(Permission.MEMBERS_WRITE)

@@ -35,6 +35,7 @@ def test_token_manages_only_roles_whose_rights_it_has(alice, bearer):
     refused += [
         send(weak.patch, it, limits={"stages": ["dev"]}) for it in (member, invitation, f"/api/v1/groups/{group}")
     ]
+    refused += [send(weak.patch, f"/api/v1/groups/{group}", name="other"), weak.delete(f"/api/v1/groups/{group}")]
     assert {it.status_code for it in (*refused, *map(weak.delete, (place, member, invitation)))} == {403}
     assert send(weak.patch, invitation, role="viewer").status_code == 403
     assert send(full.patch, invitation, role="viewer").json() == invited | {"role": "viewer"}

@@ -139,6 +139,8 @@ def test_a_login_reaches_neither_the_account_nor_beyond_its_scopes(alice, browse
     weaker = f"api-credentials/{make_credential(alice, scopes=['credentials:read']).credential.pk}"
     assert call(granted, "api-credentials", "post", name="more", scopes=["credentials:read"]).status_code == 403
     assert call(granted, f"{weaker}/secrets", "post").status_code == 403
+    for limits, status in ({"stages": ["dev"]}, 200), (None, 403), ({"stages": ["prod"]}, 403), ({}, 200):
+        assert call(granted, weaker, "patch", limits=limits).status_code == status
     assert call(granted, weaker, "delete").status_code == 204
 
 
