@@ -264,8 +264,8 @@ bench-billing: setup-development ## Measure the invoice run and the storage of u
 bench-operator: setup-development ## Compare the operator site's pages at 100 and 10,000 clusters (2 minutes)
 	@$(BIN)/python -m tools.bench.operator_pages
 
-bench-doors: setup-development ## Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour)
-	$(BIN)/python -m tools.bench.api $(if $(ROWS),--rows $(ROWS))
+bench-doors: setup-development ## Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour; ARGS=--beside=COMMIT)
+	$(BIN)/python -m tools.bench.api $(if $(ROWS),--rows $(ROWS)) $(ARGS)
 
 bench-installation: setup-development ## Time the backup and restore of Flowplane's database (N=10000: clusters)
 	$(BIN)/python -m tools.bench.installation $(N)

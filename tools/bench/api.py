@@ -1,6 +1,6 @@
 """Compare the cost of the REST API with bare REST framework views on the same rows. Prints Markdown tables.
 
-    python -m tools.bench.api [--rows 1000000] [--pairs 9] [--creations]
+    python -m tools.bench.api [--rows 1000000] [--pairs 9] [--creations | --beside COMMIT]
 
 Runs a dedicated, durable PostgreSQL with one organization of `--rows` clusters. Statements are counted from the server
 log. CPU is measured on direct WSGI calls (see `api_inside`). Wall time is measured through the real web process,
@@ -20,10 +20,11 @@ import threading
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 from functools import partial
 from http import HTTPStatus
+from pathlib import Path
 from typing import Any
 from uuid import UUID, uuid4
 
@@ -37,6 +38,9 @@ from tools.testbench import Testbench
 
 ROWS, PAIRS = 1_000_000, 9
 CONNECTIONS = 4
+# The CPU of a read, relative to that of the commit in `--beside`.
+MAX_RATIO = 1.1
+COMPARED = ("clusters/{id}", "clusters", "operations", "members", "api-credentials", "audit-events")
 # Requests on each connection in each round.
 CREATIONS, READS, PAGES = 25, 60, 25
 PRODUCT, BARE = "/api/v1/clusters", "/bare/clusters"
@@ -53,12 +57,17 @@ def main() -> int:
     parser.add_argument("--rows", type=int, default=ROWS, help="clusters of the large organization")
     parser.add_argument("--pairs", type=int, default=PAIRS, help="how often each side is measured")
     parser.add_argument("--creations", action="store_true", help="measure only creations (CPU and wall time)")
+    parser.add_argument("--beside", metavar="COMMIT", help="only compare reads by token with an earlier commit's")
     options = parser.parse_args()
     bench = Testbench()
     try:
         bench.start(durable=True)
         bench.migrate()
-        _Figures(bench, options.rows, options.pairs).show(only_creations=options.creations)
+        figures = _Figures(bench, options.rows, options.pairs)
+        if options.beside:
+            figures.show_beside(options.beside)
+        else:
+            figures.show(only_creations=options.creations)
     finally:
         bench.stop()
     return 0
@@ -92,6 +101,46 @@ class _Figures:
         print("\nWarnings during the run:\n")
         for note in self._notes:
             print(f"- {note}")
+
+    def show_beside(self, commit: str) -> None:
+        """Compare reads with those of a commit, which runs on the same database as in a rolling upgrade."""
+        self._fill()
+        trees = {"before": self._bench.home.root / "baseline", "now": CHECKOUT}
+        trees["before"].mkdir()
+        archive = subprocess.check_output(["git", "archive", commit], cwd=CHECKOUT)
+        subprocess.run(["tar", "-x", "-C", trees["before"]], input=archive, check=True)
+        print(f"\n| read | statements | CPU, web and database | ratio, at most {MAX_RATIO} | |\n{'|---' * 5}|")
+        with ExitStack() as stack:
+            readers = {side: stack.enter_context(self._reader(tree)) for side, tree in trees.items()}
+            for name in COMPARED:
+                path = "/api/v1/" + name.format(id=self._cluster)
+                before, now = (self._count_in(partial(read, path))[path].total() for read in readers.values())
+                cpu = interleaved({side: partial(read, path) for side, read in readers.items()}, self._pairs)
+                ratio = ratio_of(cpu["now"], cpu["before"])
+                excess = {"%": 100 * (ratio.median / MAX_RATIO - 1), "statements": now - before}
+                missed = " and ".join(f"{amount:.3g} {unit}" for unit, amount in excess.items() if amount > 0)
+                medians = " -> ".join(f"{statistics.median(it):.2f}" for it in cpu.values())
+                verdict = f"missed by {missed}" if missed else "met"
+                print(f"| {name} | {before} -> {now} | {medians} ms | {ratio} | {verdict} |", flush=True)
+
+    @contextmanager
+    def _reader(self, tree: Path) -> Iterator[Callable[[str], float]]:
+        """Yield a function that returns the CPU milliseconds of reading a path with this tree's code."""
+        program = (CHECKOUT / "tools/bench/api_inside/reader.py").read_text(encoding="utf-8")
+        argv = [str(VENV / "bin" / "python"), "-c", program, str(self._inputs_file)]
+        env, log, pipe = self._bench.environment("app") | _SETTINGS, self._bench.home.logs / "reads", subprocess.PIPE
+        with (
+            log.open("ab") as errors,
+            subprocess.Popen(argv, cwd=tree, env=env, stdin=pipe, stdout=pipe, stderr=errors, text=True) as child,
+        ):
+
+            def read(path: str) -> float:
+                print(path, file=child.stdin, flush=True)
+                if not (answer := child.stdout and child.stdout.readline()):
+                    raise SetupError(f"Reading {path} failed:\n{log.read_text(encoding='utf-8')[-5000:]}")
+                return float(answer)
+
+            yield read
 
     def _show_reads(self) -> None:
         print("\n### CPU of one read request\n" + COST_HEAD, flush=True)
@@ -131,14 +180,18 @@ class _Figures:
         assert row is not None
         return str(row[0])
 
-    def _count(self) -> None:
+    def _count_in(self, run: Callable[[], object]) -> dict[str, Counter[str]]:
+        log = self._bench.home.logs / "postgres.log"
+        start = log.stat().st_size
         with _logging_statements(self._bench):
-            self._run_inside("count", str(self._inputs_file))
-        log = (self._bench.home.logs / "postgres.log").read_text(encoding="utf-8", errors="replace")
+            run()
+        return _count_statements(log.read_bytes()[start:].decode(errors="replace"))
+
+    def _count(self) -> None:
         print("\n### Statements of one request, from the server log, without BEGIN and COMMIT\n")
         print("| request | statements | of which: health checks, savepoints, tenant scope | `count(*)` |")
         print("|---|---|---|---|")
-        for name, counted in _count_statements(log).items():
+        for name, counted in self._count_in(partial(self._run_inside, "count", str(self._inputs_file))).items():
             cells = (counted.total(), f"{counted['alive']}, {counted['savepoint']}, {counted['scope']}")
             print(f"| {name} | {cells[0]} | {cells[1]} | {counted['count'] or 'none'} |", flush=True)
 
