@@ -54,7 +54,7 @@ class GroupsView(StrictView):
     @accepts(NameQuery)
     def get(self, request: Request) -> Response:
         """List groups, newest first."""
-        return page_response(selectors.groups_of(actor_in(request), self.page), lambda it: dict(GroupShape(it).data))
+        return page_response(selectors.groups_of(actor_in(request), self.page), GroupShape().to_representation)
 
     @extend_schema(operation_id="create_group", request=GroupBody, responses={201: GroupShape})
     @idempotent()

@@ -201,7 +201,7 @@ class InvitationsView(PlanView):
     def get(self, request: Request) -> Response:
         """List open invitations, newest first."""
         items = selectors.invitations_of(actor_in(request), self.page)
-        return page_response(items, lambda invitation: dict(shapes.InvitationShape(invitation).data))
+        return page_response(items, shapes.InvitationShape().to_representation)
 
     @extend_schema(operation_id="invite_member", request=shapes.InvitationBody, responses={201: shapes.InvitationShape})
     @idempotent()
@@ -277,7 +277,7 @@ class ApiCredentialsView(StrictView):
     def get(self, request: Request) -> Response:
         """List credentials that have not been revoked, newest first."""
         items = selectors.credentials_of(actor_in(request), None, self.page)
-        return page_response(items, lambda credential: dict(shapes.CredentialShape(credential).data))
+        return page_response(items, shapes.CredentialShape().to_representation)
 
     @extend_schema(
         operation_id="create_api_credential",
