@@ -57,13 +57,13 @@ VIEW_OPERATIONS: Final = {
 _REST_OPERATIONS: Final = {
     "POST process-instances/(?:cancellation|migration|modification|incident-resolution)": "start_repair",
     "POST batch-operations/*/cancellation": "stop_repair",
-    "POST (?:process|decision)-instances/deletion": "start_erasure",
+    "POST (?:process|decision)-instances/(?:*/)?deletion": "start_erasure",
 }
 WITH_DRY_RUN: Final = frozenset(
     {"start_repair", "start_erasure", "cancel_process_instances", "delete_messages", "deploy_models"}
 )
 _OPERATIONS: Final = {
-    request.replace(" ", f" {prefix}").replace("*", "[^/]+"): operation
+    request.replace(" ", f" {prefix}").replace("*", "[^/]*"): operation
     for prefix, operations in (("/view/v1/", VIEW_OPERATIONS), ("/v2/", _REST_OPERATIONS))
     for request, operation in operations.items()
 }
@@ -77,8 +77,8 @@ class _Preview(msgspec.Struct):
 
 def find_operation(method: str, path: str) -> str | None:
     """Return a request's operation, if it is audited."""
-    # Both routers accept further slashes in some places.
-    path = re.sub("//+", "/", path).rstrip("/")
+    # The view's router accepts further slashes around a path, and an empty name inside it.
+    path = re.sub("^/view/v1/+", "/view/v1/", path).rstrip("/")
     # The view reads the suffix of `ClientRequest.set_precondition`, whoever has added it.
     found = _REQUESTS.fullmatch(f"{method.removesuffix('-IF')} {path}")
     return _NAMES[found.lastindex - 1] if found and found.lastindex else None

@@ -1,6 +1,7 @@
 """Keeps the changes that Flowplane's credentials make through this node, until the audit trail has them (ADR 38).
 
 An entry has no workflow state. It is on disk before its change begins, so a crash leaves it as unconfirmed.
+Engines must work without Flowplane, so a full journal refuses nothing: one entry then covers a client's repeats.
 """
 
 from __future__ import annotations
@@ -38,7 +39,6 @@ _PAGE: Final = 100
 _CLIENT_ID: Final = re.compile("fpc_[A-Za-z0-9]{20}")
 _GENERATED_ID: Final = re.compile("(wh|ex|so|er)_[0-9a-f]{16}")
 _WITH_GENERATED_ID: Final = re.compile("webhook|export|_source|erasure")
-_FULL: Final = f"{MAX_ENTRIES:,} changes wait for the audit trail. Try again when Flowplane has collected them."
 
 
 class _Entry(msgspec.Struct):
@@ -48,6 +48,7 @@ class _Entry(msgspec.Struct):
     operation: str
     setting_id: str = ""
     is_confirmed: bool = False
+    covers_repeats: bool = False
 
 
 class _Created(msgspec.Struct):
@@ -61,6 +62,8 @@ class ChangeJournal:
         self._folder = folder / "unaudited"
         self._ended: dict[str, _Entry] = {}
         self._running = 0
+        # The clients and operations whose repeats an entry covers that Flowplane has not read yet.
+        self._covered: set[tuple[str, str]] = set()
         for file in self._folder.glob("*.json"):
             try:
                 self._ended[file.stem] = msgspec.json.decode(file.read_bytes(), type=_Entry)
@@ -92,7 +95,9 @@ class ChangeJournal:
 
     def list_ended(self) -> list[dict[str, Any]]:
         """Return the oldest of them."""
-        return [msgspec.structs.asdict(it) for it in sorted(self._ended.values(), key=lambda it: it.at)[:_PAGE]]
+        entries = sorted(self._ended.values(), key=lambda it: it.at)[:_PAGE]
+        self._covered -= {(it.client_id, it.operation) for it in entries if it.covers_repeats}
+        return [msgspec.structs.asdict(it) for it in entries]
 
     def delete(self, ids: Iterable[str]) -> None:
         """Forget entries. One that comes back after a crash is known by its id."""
@@ -104,11 +109,10 @@ class ChangeJournal:
     async def _respond(
         self, responder: Responder, client_id: str, operation: str, path: str, body: bytes
     ) -> HttpResponse:
-        if is_dry_run(operation, path, body):
+        is_full = len(self._ended) + self._running >= MAX_ENTRIES
+        if (is_full and (client_id, operation) in self._covered) or is_dry_run(operation, path, body):
             return await responder(body)
-        if len(self._ended) + self._running >= MAX_ENTRIES:
-            return _refuse(_FULL, path)
-        entry = _Entry(uuid.uuid4().hex, read_wall_ms(), client_id, operation)
+        entry = _Entry(uuid.uuid4().hex, read_wall_ms(), client_id, operation, covers_repeats=is_full)
         self._running += 1
         is_refused = False
         try:
@@ -130,6 +134,8 @@ class ChangeJournal:
             self._ended[entry.id] = entry
             if is_refused:
                 self.delete([entry.id])
+            elif is_full:
+                self._covered.add((client_id, operation))
 
     def _write(self, entry: _Entry) -> None:
         if not self._folder.exists():

@@ -1,7 +1,7 @@
 """The credentials and secrets whose earlier tokens a node refuses. No restore or rollback changes their file.
 
 A revocation's number is its time in milliseconds, and grows within a cluster. A token's claim `rev` is the number of
-its credential's last revocation, so a token from after a revocation passes however close the two are in time.
+its credential's or secret's last revocation, so a later token passes however close the two are in time.
 """
 
 from __future__ import annotations

@@ -101,6 +101,8 @@ def test_every_write_is_audited_unless_it_is_the_ordinary_work_of_a_client():
         has_dry_run = "dry_run" in getattr(route.types.get("body"), "__struct_fields__", ())
         assert audited_routes.is_dry_run(name, "/view/v1/", b'{"dry_run": true}') == has_dry_run
     assert audited_routes.find_operation("POST", "/v2/process-instances/cancellation") == "start_repair"
+    assert audited_routes.find_operation("POST", "/v2/process-instances/1/deletion") == "start_erasure"
+    assert audited_routes.find_operation("POST", "/view/v1/processes//pause") == "pause_process"
 
 
 def test_the_journal_has_a_change_before_it_begins_and_is_bounded(tmp_path, monkeypatch):
@@ -120,14 +122,18 @@ def test_the_journal_has_a_change_before_it_begins_and_is_bounded(tmp_path, monk
     send("sources", 200, "credential actor:of-another-issuer")
     assert ([it["is_confirmed"] for it in after_crash[0]], journal.list_ended()) == ([False], [])
     statuses = [send(*it) for it in (("webhooks", 200), ("monitors", 200), ("exports", 504), ("sources", 200))]
+    assert (send("sources", 200), send("repairs", 400), send("repairs", 200)) == (200, 400, 200)
     kept = change_journal.ChangeJournal(tmp_path).list_ended()
-    assert statuses == [200, 200, 504, 503]
-    assert {(it["operation"], it["setting_id"], it["is_confirmed"]) for it in kept} == {
+    assert statuses == [200, 200, 504, 200]
+    assert sorted(it["operation"] for it in kept if it["covers_repeats"]) == ["create_source", "start_repair"]
+    assert {(it["operation"], it["setting_id"], it["is_confirmed"]) for it in kept if not it["covers_repeats"]} == {
         ("create_webhook", hook, True),
         ("create_monitor", "", True),
         ("create_export", "", False),
     }
-    journal.delete([it["id"] for it in kept] + ["unknown"])
+    # An entry that the trail may have already covers nothing further.
+    assert (len(journal.list_ended()), send("sources", 200), journal.count_ended()) == (5, 200, 6)
+    journal.delete([it["id"] for it in journal.list_ended()] + ["unknown"])
     assert (change_journal.ChangeJournal(tmp_path).count_ended(), send("sources", 200)) == (0, 200)
 
 
