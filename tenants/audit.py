@@ -39,10 +39,16 @@ def record_once(actor: Actor, *, action: str, target: Model, changes: Changes, w
         event.save(force_insert=True)
 
 
-def record_reported(actor: Actor, *, event_id: UUID, action: str, target: Model, changes: Changes) -> None:
-    """Record an event like `record` for a change that was made elsewhere, unless the trail has its id."""
-    event = _build_event(actor, action, changes, id=event_id, **_identify(actor, target))
-    AuditEvent.objects.bulk_create([event], ignore_conflicts=True)
+def record_reported(target: Model, reports: Mapping[UUID, tuple[Actor, str, Changes]]) -> None:
+    """Record events like `record` for changes made elsewhere, unless the trail has their ids. One statement."""
+    events = [
+        _build_event(actor, action, changes, id=event_id, **_identify(actor, target))
+        for event_id, (actor, action, changes) in reports.items()
+    ]
+    # With equal times, the trail would lose their order.
+    for position, event in enumerate(events):
+        event.at = Now() + timedelta(microseconds=position)
+    AuditEvent.objects.bulk_create(events, ignore_conflicts=True)
 
 
 def record_each(actor: Actor, *, action: str, changes: Mapping[Model, Changes]) -> None:

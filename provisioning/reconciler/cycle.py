@@ -145,6 +145,7 @@ def _check_and_act(
     if isinstance(action, RemoveCluster):
         _check_deletion_limit(inputs)
         if action.step not in inputs.attempts.tried_steps:
+            engine_access.collect_unobserved(inputs.row, backend, observed)
             services.record_deletion_report(inputs, backend.list_resources(inputs.row.pk))
     action_result = _act(action, backend, inputs, observed)
     executed = action_result is not ActionResult.NONE

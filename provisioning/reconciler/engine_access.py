@@ -10,6 +10,7 @@ import logging
 import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from datetime import timedelta
 from uuid import uuid5
 
@@ -24,7 +25,7 @@ from provisioning.backends.engine.client import NodeClient
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.models import Cluster
-from provisioning.planner import Action, RemoveCluster, StopEngine
+from provisioning.planner import Action, RemoveCluster, RetireNodes, StopEngine
 from provisioning.workflows.audit_rules import RULES
 from tenants import audit
 from tenants.actor import Actor, PrincipalKind
@@ -93,32 +94,49 @@ def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster)
     for node in observed.nodes:
         # A sealed node is about to be left behind, and its status may be seconds old.
         if node.unaudited_changes or (node.is_sealed and node.revoked_through is not None):
-            _collect_changes(row, backend.reach_node(row.pk, node.node_id), deadline)
+            _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
 
 
 def collect_before(action: Action, row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
     """Ask the nodes that this action stops or removes, because their status may be seconds old."""
     deadline = time.monotonic() + SYNC_SECONDS
+    named = action.node_ids if isinstance(action, StopEngine | RetireNodes) else ()
     for node in observed.nodes:
-        ends = isinstance(action, RemoveCluster) or (isinstance(action, StopEngine) and node.node_id in action.node_ids)
+        ends = isinstance(action, RemoveCluster) or node.node_id in named
         if ends and node.revoked_through is not None and not node.stopping:
-            _collect_changes(row, backend.reach_node(row.pk, node.node_id), deadline)
+            _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
 
 
-def _collect_changes(row: Cluster, client: NodeClient, deadline: float) -> None:
-    """Outside of a transaction, so that a node forgets only what is committed."""
+def collect_unobserved(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
+    """Ask all nodes of a cluster whose removal begins. On Kubernetes, its observation lists none."""
+    used = Credential.objects.filter(audience=row.audience_id, last_used_at__isnull=False)
+    if observed.nodes or not supports(row.release_id, Feature.SCOPES) or not used.exists():
+        return
+    deadline = time.monotonic() + SYNC_SECONDS
+    for node_id in range(row.size.nodes):
+        # After an undo window, they have stopped.
+        with suppress(Temporary, Permanent):
+            _collect(row, backend.reach_node(row.pk, node_id), deadline)
+
+
+def _collect_or_warn(row: Cluster, client: NodeClient, deadline: float) -> None:
     try:
-        while time.monotonic() < deadline and (changes := read_changes(client)):
-            found = Credential.objects.filter(audience=row.audience_id, client_id__in={it.client_id for it in changes})
-            credentials = {it.client_id: it for it in found}
-            for change in changes:
-                _record(row, change, credentials.get(change.client_id))
-            delete_changes(client, changes)
+        _collect(row, client, deadline)
     except (Temporary, Permanent) as error:
         logger.warning("collecting changes failed: %s", error.message, extra={"cluster_id": row.pk})
 
 
-def _record(row: Cluster, change: EngineChange, credential: Credential | None) -> None:
+def _collect(row: Cluster, client: NodeClient, deadline: float) -> None:
+    """Outside of a transaction, so that a node forgets only what is committed."""
+    while time.monotonic() < deadline and (changes := read_changes(client)):
+        found = Credential.objects.filter(audience=row.audience_id, client_id__in={it.client_id for it in changes})
+        credentials = {it.client_id: it for it in found}
+        reports = {uuid5(row.pk, it.id.hex): _describe(it, credentials.get(it.client_id)) for it in changes}
+        audit.record_reported(row, reports)
+        delete_changes(client, changes)
+
+
+def _describe(change: EngineChange, credential: Credential | None) -> tuple[Actor, str, audit.Changes]:
     """The event has the time of its arrival, so that a reader who follows the trail misses none."""
     names = (str(credential.pk), credential.name) if credential else ("", change.client_id)
     details: dict[str, object] = {"made_at": change.at}
@@ -126,11 +144,8 @@ def _record(row: Cluster, change: EngineChange, credential: Credential | None) -
         details[_SETTINGS[change.setting_id[:2]]] = change.setting_id
     if not change.is_confirmed:
         details["confirmed"] = False
-    audit.record_reported(
-        Actor(PrincipalKind.CREDENTIAL, *names),
-        event_id=uuid5(row.pk, change.id.hex),
-        # A later release may have further operations.
-        action=RULES[change.operation].action if change.operation in RULES else "cluster.setting_changed",
-        target=row,
-        changes={name: (None, value) for name, value in details.items()},
-    )
+    if change.covers_repeats:
+        details["repeats_omitted"] = True
+    # A later release may have further operations.
+    action = RULES[change.operation].action if change.operation in RULES else "cluster.setting_changed"
+    return Actor(PrincipalKind.CREDENTIAL, *names), action, {name: (None, value) for name, value in details.items()}

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, datetime
+from types import SimpleNamespace
 from typing import Any
 from uuid import UUID
 
@@ -226,6 +227,9 @@ class FakeRegion:
         cluster = self.clusters.get(cluster_id, FakeCluster())
         node = cluster.nodes.get(node_id, FakeNode())
         return cluster.usage.get(node.timeline, ObservedUsage(node.timeline, {}, {})) if node.healthy else None
+
+    def reach_node(self, cluster_id: UUID, node_id: int) -> Any:
+        return SimpleNamespace(request=lambda *_, **__: None)
 
     def read_figures(self, cluster_id: UUID, node_id: int) -> NodeFigures:
         self._raise("read_figures", self.faults)

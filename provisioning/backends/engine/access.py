@@ -27,6 +27,7 @@ class EngineChange(NamedTuple):
     operation: str
     setting_id: str
     is_confirmed: bool
+    covers_repeats: bool
 
 
 def send_revocations(client: NodeClient, revocations: Sequence[tuple[str, int]]) -> None:
@@ -58,6 +59,7 @@ def read_changes(client: NodeClient) -> list[EngineChange]:
                 str(it["operation"]),
                 _keep_if("(wh|ex|so|er)_[0-9a-f]{16}", it["setting_id"]),
                 it["is_confirmed"] is True,
+                it.get("covers_repeats") is True,
             )
             for it in response["items"][:_PER_REQUEST]
         ]
