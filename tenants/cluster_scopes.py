@@ -46,6 +46,20 @@ def list_grantable(actor: Actor) -> list[str]:
     return [name for name, scope in CLUSTER_SCOPES.items() if actor.permissions.issuperset(scope.needs)]
 
 
+def covers_earlier_releases(scopes: Collection[str]) -> bool:
+    """Return whether these scopes allow all that an unrestricted credential could do before there were any."""
+    return {*WORKER_SCOPES, *_OF_EARLIER_RELEASES}.issubset(scopes)
+
+
+def find_narrowing(actor: Actor) -> list[str]:
+    """Return the scopes that an unrestricted credential gets when this actor extends its use, or [] for no change.
+
+    Whoever could rotate it before there were scopes still can. It loses only the later rights that they lack.
+    """
+    grantable = sorted(list_grantable(actor))
+    return grantable if len(grantable) < len(CLUSTER_SCOPES) and covers_earlier_releases(grantable) else []
+
+
 def clean_names(scopes: Iterable[str]) -> list[str]:
     """Return known scopes, sorted. Raises `InvalidRequest`."""
     names, choice = sorted(set(scopes)), f"Choose from: {', '.join(CLUSTER_SCOPES)}."

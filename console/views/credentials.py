@@ -32,7 +32,7 @@ from provisioning.services import access
 from tenants import idempotency, selectors
 from tenants import services as tenancy
 from tenants.actor import Actor
-from tenants.cluster_scopes import CLUSTER_SCOPES, list_grantable
+from tenants.cluster_scopes import CLUSTER_SCOPES, find_narrowing, list_grantable
 from tenants.roles import API_SCOPES, Permission
 from tenants.services import NewSecret
 from tenants.services.trust_rules import rules_of
@@ -121,7 +121,7 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
         scopes_form = ClusterScopesForm(data, offered={*held, *list_grantable(actor)}, initial={"scopes": held})
         save = partial(access.update_credential, actor=actor, cluster_id=cluster_id, credential_id=credential_id)
         if scopes_form.is_valid() and call_service(scopes_form, partial(save, **scopes_form.cleaned_data)):
-            messages.success(request, "Scopes saved. They apply to new tokens.")
+            messages.success(request, "Scopes saved. They apply to new tokens. Removing one ends the old tokens.")
             return redirect(f"{scope.url}/{credential_id}")
     form = ExpiryForm(None if is_about_scopes else request.POST or None, initial={"expires_on": last_day})
     if form.is_valid():
@@ -133,10 +133,12 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
         )
         if call_service(form, change):
             return redirect(f"{scope.url}/{credential_id}")
+    kept = find_narrowing(actor) if scopes_form and not row.scopes else []
     context = {
         "scope": scope,
         "cluster": scope.cluster,
         "credential": row,
+        "lost_scopes": sorted(CLUSTER_SCOPES.keys() - kept) if kept else [],
         "rules": list(rules_of(row).order_by("created_at")),
         "submission": uuid4(),
         "form": form if scope.may_write else None,

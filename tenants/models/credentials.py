@@ -80,7 +80,7 @@ class CredentialSecret(OwnedByOrganization):
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     credential = models.ForeignKey(Credential, on_delete=models.CASCADE, related_name="secrets")
     prefix = models.CharField(max_length=12)
-    # In capitals for a cluster's credential with scopes. Release 0.2.0 would give it unrestricted tokens after a
+    # In capitals for a cluster's credential with narrow scopes. Release 0.2.0 would give it unrestricted tokens after a
     # rollback, and this way finds no match.
     digest = models.CharField(max_length=64)
     revocation_number = models.BigIntegerField(default=0, db_default=0, editable=False)

@@ -203,7 +203,7 @@ def update_credential(
     if "expires_at" in changes and credential.audience_id is None:
         delegation.require_expiry_within(delegation.lock_acting_credential(actor), credential.expires_at)
     if grants_more:
-        require_rights_of(actor, credential, enforces_scopes=enforces_scopes)
+        _keep_within_rights(actor, credential, enforces_scopes=enforces_scopes)
     _save_changes(actor, credential, changes)
     for child in _lock_children(credential):
         if is_disabled:
@@ -234,7 +234,7 @@ def lock_for_granting(
 ) -> Credential:
     """Lock a credential to which the actor may add a secret or a trust rule. Raises `NotFound`, `NotPermitted`."""
     credential = _lock_live(actor, credential_id, audience_id)
-    require_rights_of(actor, credential, enforces_scopes=enforces_scopes)
+    _keep_within_rights(actor, credential, enforces_scopes=enforces_scopes)
     return credential
 
 
@@ -303,9 +303,14 @@ def _require_writer(actor: Actor, audience_id: UUID | None) -> None:
     actor.require(Permission.API_CREDENTIALS_WRITE if audience_id is None else Permission.CREDENTIALS_WRITE)
 
 
-def require_rights_of(actor: Actor, credential: Credential, *, enforces_scopes: bool) -> None:
-    """Raise `NotPermitted` unless the actor could have created the credential, whose use it now extends."""
+def _keep_within_rights(actor: Actor, credential: Credential, *, enforces_scopes: bool) -> None:
+    """Narrow a credential whose use the actor extends but could not have granted, or raise `NotPermitted`."""
     if credential.audience_id is not None:
+        if enforces_scopes and not credential.scopes and (scopes := cluster_scopes.find_narrowing(actor)):
+            # Its tokens stay valid, because a rotation must not interrupt clients.
+            credential.scopes = scopes
+            credential.save(update_fields=["scopes"])
+            audit.record(actor, action="credential.changed", target=credential, changes={"scopes": ([], scopes)})
         cluster_scopes.require_grantable(actor, credential.scopes, enforces_scopes=enforces_scopes)
     else:
         delegation.refuse_login(actor)
@@ -313,12 +318,19 @@ def require_rights_of(actor: Actor, credential: Credential, *, enforces_scopes: 
 
 def _change_cluster_scopes(credential: Credential, scopes: list[str]) -> bool:
     """Return whether the credential has gained a scope."""
-    before, credential.scopes = set(credential.scopes), scopes
+    before, credential.scopes = set(credential.scopes or cluster_scopes.CLUSTER_SCOPES), scopes
     credential.save(update_fields=["scopes"])
-    credential.secrets.update(digest=Upper("digest"))
-    if not before or before - set(scopes):
+    if _needs_scopes_enforced(credential):
+        credential.secrets.update(digest=Upper("digest"))
+    if before - set(scopes):
         revoke_tokens(credential)
-    return bool(before and set(scopes) - before)
+    return bool(set(scopes) - before)
+
+
+def _needs_scopes_enforced(credential: Credential) -> bool:
+    """See `CredentialSecret.digest`."""
+    scopes = credential.scopes
+    return bool(credential.audience_id and scopes) and not cluster_scopes.covers_earlier_releases(scopes)
 
 
 def _clean_api_scopes(actor: Actor, scopes: Iterable[str]) -> list[str]:
@@ -402,7 +414,7 @@ def _create_secret(credential: Credential) -> NewSecret:
         organization_id=credential.organization_id,
         credential=credential,
         prefix=secret[: tokens.SECRET_PREFIX_LENGTH],
-        digest=digest.upper() if credential.audience_id and credential.scopes else digest,
+        digest=digest.upper() if _needs_scopes_enforced(credential) else digest,
     )
     return NewSecret(credential, secret, row)
 

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+from datetime import UTC
 from uuid import UUID
 
-from django.db.models import CharField, F
-from django.db.models.functions import Cast, Greatest, Now
+from django.db import transaction
+from django.db.models import CharField, F, QuerySet
+from django.db.models.functions import Cast, Extract, Greatest, Now
 
 from tenants.db_time import database_now
 from tenants.models import Audience, Credential, CredentialSecret
@@ -15,7 +17,7 @@ MAX_LISTED = 1001
 
 
 def revoke_tokens(credential: Credential, secret_id: UUID | None = None) -> None:
-    """Revoke the tokens that a cluster's credential has got so far, or for good those of one of its secrets.
+    """Revoke the tokens that a cluster's credential has got so far, or only those of one of its secrets.
 
     Needs a transaction: the audience's lock makes the numbers visible in their order.
     """
@@ -30,6 +32,24 @@ def revoke_tokens(credential: Credential, secret_id: UUID | None = None) -> None
         credential.secrets.filter(pk=secret_id).update(revocation_number=number)
     else:
         Credential.objects.filter(pk=credential.pk).update(revocation_number=number)
+
+
+def _newly_expired() -> QuerySet[Credential]:
+    expired = Credential.objects.filter(audience__isnull=False, revoked_at=None, expires_at__lte=Now())
+    return expired.filter(revocation_number__lte=Extract("expires_at", "epoch", tzinfo=UTC) * 1000 - 1)
+
+
+def has_expired() -> bool:
+    """Return whether `revoke_expired` has work."""
+    return _newly_expired().exists()
+
+
+def revoke_expired() -> None:
+    """End what outlasts a credential's expiry: its streams, and its tokens from before that was shortened."""
+    for credential_id in list(_newly_expired().values_list("pk", flat=True)):
+        with transaction.atomic():
+            if credential := _newly_expired().select_for_update().filter(pk=credential_id).first():
+                revoke_tokens(credential)
 
 
 def list_revocations(audience_id: UUID) -> list[tuple[str, int]]:

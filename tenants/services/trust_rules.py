@@ -93,14 +93,16 @@ def add_rule(*, actor: Actor, credential: Credential, **fields: Any) -> TrustRul
 
 
 def change_rule(*, actor: Actor, credential: Credential, rule_id: UUID, **fields: Any) -> TrustRule:
-    """Change a rule of a locked credential. The tokens that it has admitted last until they expire."""
+    """Change a rule of a locked credential. If it names other workloads now, an engine ends its tokens and streams."""
     rule = find_rule(credential, rule_id)
-    before = _describe(rule)
+    before, workloads = _describe(rule), (rule.issuer, rule.audience, rule.claims)
     for name, value in fields.items():
         setattr(rule, name, value)
     _clean(rule)
     if (after := _describe(rule)) != before:
         rule.save()
+        if workloads != (rule.issuer, rule.audience, rule.claims):
+            revoke_tokens(credential, rule_id)
         audit.record(
             actor, action="credential.trust_rule_changed", target=credential, changes={"rule": (before, after)}
         )

@@ -189,8 +189,8 @@ def _sign(
     if credential.audience_id is None:
         # The REST API uses this to scope its queries. Engines do not need it.
         claims["org"] = str(credential.organization_id)
-    if credential.revocation_number:
-        claims["rev"] = credential.revocation_number
+    if last_revocation := max(credential.revocation_number, secret.revocation_number):
+        claims["rev"] = last_revocation
     if granted:
         claims["scope"] = granted
     # Clients of engines fail if the response has another scope than their request.

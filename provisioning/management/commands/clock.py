@@ -48,7 +48,7 @@ from provisioning.sql import is_unavailable
 from tenants import idempotency, mail
 from tenants import services as tenancy
 from tenants.db_time import database_now
-from tenants.services import retention
+from tenants.services import retention, revocations
 from tenants.services.webhooks import delivery as webhooks
 
 logger = logging.getLogger(__name__)
@@ -58,6 +58,7 @@ MAIL_EVERY_SECONDS = 5.0
 WEBHOOKS_EVERY_SECONDS = 2.0
 MOVES_EVERY_SECONDS = 5.0
 REVOCATIONS_EVERY_SECONDS = 3.0
+EXPIRIES_EVERY_SECONDS = 20.0
 KEYS_EVERY_SECONDS = 10.0
 REGION_RECORD_EVERY_SECONDS = 10.0
 CLEANUP_EVERY_SECONDS = 10.0
@@ -105,6 +106,7 @@ class Command(BaseCommand):
             (MAIL_EVERY_SECONDS, BackgroundTask(notice_mails.queue_due_mails, is_due=notice_mails.has_due)),
             (MAIL_EVERY_SECONDS, BackgroundTask(mail.deliver_bulk, is_due=mail.has_due_bulk)),
             (REVOCATIONS_EVERY_SECONDS, BackgroundTask(engine_access.deliver_due, is_due=engine_access.has_due)),
+            (EXPIRIES_EVERY_SECONDS, BackgroundTask(revocations.revoke_expired, is_due=_may_revoke_expired)),
             (KEYS_EVERY_SECONDS, publish_keys),
             (CLEANUP_EVERY_SECONDS, clean_up_regions),
             (MOVES_EVERY_SECONDS, BackgroundTask(lost_regions.recover_due, is_due=lost_regions.has_due)),
@@ -187,6 +189,11 @@ def are_invoices_due() -> bool:
 
 def _run_invoices() -> None:
     invoices.run_invoices(now=database_now())
+
+
+def _may_revoke_expired() -> bool:
+    """A stale database may not know that a credential was extended."""
+    return revocations.has_expired() and not stale_database.is_stale()
 
 
 def _may_roll_up() -> bool:

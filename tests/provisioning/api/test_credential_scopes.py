@@ -15,14 +15,16 @@ from joserfc import jws
 from provisioning.backends.engine.client import NodeResponse
 from provisioning.domain.spec import ObservedCluster, ObservedNode
 from provisioning.models import Cluster
-from provisioning.planner import RemoveCluster
+from provisioning.planner import RemoveCluster, RetireNodes
 from provisioning.reconciler import engine_access
 from provisioning.workflows.audit_rules import RULES
 from tenants import tokens
 from tenants.cluster_scopes import CLUSTER_SCOPES, WORKER_SCOPES
-from tenants.models import Audience, AuditEvent, CredentialSecret
+from tenants.models import Audience, AuditEvent, Credential, CredentialSecret
 from tenants.roles import Role
-from tenants.services.revocations import list_revocations
+from tenants.services.revocations import has_expired, list_revocations, revoke_expired
+from tenants.tokens.issuing import issue_for
+from tests.automation import RULE
 from tests.factories import make_person
 from tests.provisioning.api.conftest import CLUSTERS
 
@@ -107,13 +109,47 @@ def test_nobody_grants_a_right_over_the_view_that_they_lack(owner, developer, pi
     assert set(own["scopes"]) == {*WORKER_SCOPES, "models:delete"} - {"instances:read"}
     assert pipeline.create(scopes=["variables:read"])["permission"] == "variables:read"
     assert (pipeline.change(own, scopes=["workflows:write"]), pipeline.rotate(own)) == (403, 201)
-    for weaker in (developer, pipeline):
-        strong, tomorrow = owner.create(), timezone.now() + timedelta(days=1)
-        assert weaker.change(strong, is_disabled=True, expires_at=tomorrow) == 200
-        assert weaker.rotate(strong) == 403
-        for body in ({"is_disabled": False}, {"expires_at": None}, {"expires_at": tomorrow + timedelta(days=1)}):
-            assert weaker.change(strong, **body) == 403
-        assert (weaker.change(strong, scopes=["jobs:work"], is_disabled=False), weaker.rotate(strong)) == (200, 201)
+    strong, tomorrow = owner.create(), timezone.now() + timedelta(days=1)
+    assert pipeline.change(strong, is_disabled=True, expires_at=tomorrow) == 200
+    assert pipeline.rotate(strong) == 403
+    for body in ({"is_disabled": False}, {"expires_at": None}, {"expires_at": tomorrow + timedelta(days=1)}):
+        assert pipeline.change(strong, **body) == 403
+    assert (pipeline.change(strong, scopes=["jobs:work"], is_disabled=False), pipeline.rotate(strong)) == (200, 201)
+
+
+def test_a_developer_keeps_an_unrestricted_credential_going_without_gaining_erasure(owner, developer, cluster):
+    rotated, enabled, extended = (owner.create(expires_at=timezone.now() + timedelta(days=1)) for _ in range(3))
+    assert (developer.rotate(rotated), developer.change(extended, expires_at=None)) == (201, 200)
+    erasing = owner.create()
+    assert (owner.change(erasing, scopes=list(CLUSTER_SCOPES)), developer.rotate(erasing)) == (200, 403)
+    assert list_revocations(cluster.pk) == []
+    assert [developer.change(enabled, is_disabled=it) for it in (True, False)] == [200, 200]
+    for credential in (rotated, enabled, extended):
+        assert CLUSTER_SCOPES.keys() - claims_of(credential)["scope"].split() == {"data:erase"}
+        assert AuditEvent.objects.filter(target_id=credential["id"], changes__scopes__0=[]).count() == 1
+    # It also works after a rollback of Flowplane.
+    assert CredentialSecret.objects.filter(digest=tokens.digest(developer.create()["client_secret"])).exists()
+
+
+def test_tokens_are_revoked_once_when_a_shortened_expiry_comes(owner, cluster):
+    worker = owner.create()
+    owner.change(worker, expires_at=timezone.now() + timedelta(hours=1))
+    revoke_expired()
+    assert list_revocations(cluster.pk) == []
+    Credential.objects.filter(pk=worker["id"]).update(expires_at=Now())
+    revoke_expired()
+    assert (has_expired(), engine_access.has_due(), owner.change(worker, expires_at=None)) == (False, True, 200)
+    assert list_revocations(cluster.pk) == [(worker["client_id"], claims_of(worker)["rev"])]
+
+
+def test_a_changed_trust_rule_revokes_only_its_own_earlier_tokens(owner, cluster):
+    worker = owner.create()
+    url = f"{owner.url}/{worker['id']}/trust-rules"
+    rule = owner.client.post(url, RULE, format="json").json()["id"]
+    owner.client.patch(f"{url}/{rule}", {"claims": {"repository_id": "8"}}, format="json")
+    assert "rev" not in claims_of(worker)
+    token = issue_for(CredentialSecret.objects.get(pk=rule), "", (), "", 60).access_token
+    assert list_revocations(cluster.pk) == [(rule, json.loads(jws.extract_compact(token.encode()).payload)["rev"])]
 
 
 def test_an_earlier_release_takes_no_scopes(owner, developer, pipeline, cluster):
@@ -168,9 +204,24 @@ def test_a_change_is_audited_once_and_without_the_nodes_text(owner, cluster, reg
     )
 
 
-def test_a_node_is_asked_before_it_goes_whatever_its_status_said(cluster, region, node):
+def test_a_node_is_asked_before_it_goes_whatever_its_status_said(owner, cluster, region, node):
     texts = {"operation": "create_export", "setting_id": "", "client_id": ""}
-    node.changes = [{"id": uuid4().hex, "at": 0, "is_confirmed": True, **texts}]
+    claims_of(owner.create())
     observed = ObservedCluster(nodes=(ObservedNode(0, revoked_through=0),))
-    engine_access.collect_before(RemoveCluster(), cluster, region, observed)
-    assert AuditEvent.objects.filter(action="cluster.export_created").count() == 1
+    for collect in (
+        lambda: engine_access.collect_before(RemoveCluster(), cluster, region, observed),
+        lambda: engine_access.collect_before(RetireNodes((0,)), cluster, region, observed),
+        lambda: engine_access.collect_unobserved(cluster, region, ObservedCluster(exists=True)),
+    ):
+        node.changes = [{"id": uuid4().hex, "at": 0, "is_confirmed": True, "covers_repeats": True, **texts}]
+        collect()
+    assert AuditEvent.objects.filter(action="cluster.export_created", changes__has_key="repeats_omitted").count() == 3
+
+
+def test_changes_keep_their_order(cluster, region, node):
+    texts = {"operation": "create_export", "setting_id": "", "client_id": "", "is_confirmed": True}
+    node.changes = [{"id": uuid4().hex, "at": second * 1000, **texts} for second in range(20)]
+    engine_access.sync_nodes(cluster, region, ObservedCluster(nodes=(ObservedNode(0, unaudited_changes=20),)))
+    events = AuditEvent.objects.filter(action="cluster.export_created").order_by("at", "id")
+    times = [it.changes["made_at"][1] for it in events]
+    assert (len(times), times) == (20, sorted(times))
