@@ -110,7 +110,8 @@ def members_of(actor: Actor, page: Page = FIRST_PAGE) -> Slice[Membership]:
     """Return the organization's members with `.user`, newest first. One query."""
     actor.require(Permission.MEMBERS_READ)
     members = Membership.objects.for_organization(actor.organization).select_related("user")
-    return slice_newest_first(members.annotate(has_second_factor=_HAS_FACTOR), page)
+    rows = members.annotate(has_second_factor=_HAS_FACTOR)  # type: ignore[no-redef]  # fills the cached property
+    return slice_newest_first(rows, page)
 
 
 def member(actor: Actor, membership_id: UUID) -> Membership:

@@ -61,7 +61,7 @@ def member_name(request: HttpRequest, actor: Actor, membership_id: UUID) -> Http
     member = selectors.member(actor, membership_id)
     form = MemberNameForm(request.POST or None, initial={"name": member.display_name})
     rename = partial(rename_member, actor=actor, membership_id=membership_id)
-    if form.is_valid() and call_service(form, partial(rename, **form.cleaned_data)):
+    if form.is_valid() and call_service(form, partial(rename, **form.cleaned_data)) is not None:
         messages.success(request, "Saved.")
         return redirect("console:members")
     return render(request, "console/member_name.html", {"form": form, "member": member}, status=status_of(form))

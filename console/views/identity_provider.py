@@ -30,7 +30,10 @@ def overview(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Show the provider and the domains. On POST, add a domain."""
     rows = domains.domains_of(actor, Page(limit=domains.MAX_DOMAINS)).items
     form = DomainForm(request.POST or None)
-    if form.is_valid() and call_service(form, partial(domains.add_domain, actor=actor, **form.cleaned_data)):
+    if (
+        form.is_valid()
+        and call_service(form, partial(domains.add_domain, actor=actor, **form.cleaned_data)) is not None
+    ):
         return redirect(_OVERVIEW)
     provider = identity_providers.find_provider(actor.organization)
     context = {
@@ -56,7 +59,7 @@ def provider_edit(request: HttpRequest, actor: Actor) -> HttpResponse:
         save = partial(identity_providers.create_provider, actor=actor, protocol=protocol)
     groups = {str(row.pk): row.name for row in selectors.groups_of(actor, Page(limit=MAX_GROUPS))}
     form = ProviderForm(request.POST or None, protocol=protocol, provider=provider, groups=groups)
-    if form.is_valid() and call_service(form, partial(save, **form.cleaned_data)):
+    if form.is_valid() and call_service(form, partial(save, **form.cleaned_data)) is not None:
         messages.success(request, "Provider saved. Try the link for members in a private window.")
         return redirect(_OVERVIEW)
     context = {

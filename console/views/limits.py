@@ -69,7 +69,7 @@ def _edit(
     request: HttpRequest, actor: Actor, stored: StoredLimits | None, save: Callable[..., object], **context: Any
 ) -> HttpResponse:
     form = AccessLimitsForm(request.POST or None, clusters=cluster_names(actor), limits=Limits.from_json(stored))
-    if form.is_valid() and call_service(form, partial(save, actor=actor, **form.cleaned_data)):
+    if form.is_valid() and call_service(form, partial(save, actor=actor, **form.cleaned_data)) is not None:
         messages.success(request, "Limits saved.")
         return redirect(context["back"])
     return render(request, "console/limits.html", {"form": form, **context}, status=status_of(form))

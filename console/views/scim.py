@@ -61,7 +61,7 @@ def token(request: HttpRequest, actor: Actor, scim_token_id: UUID) -> HttpRespon
     row = scim_tokens.get_token(actor, scim_token_id)
     form = ScimTokenForm(request.POST or None, initial={"name": row.name, "role": row.role})
     update = partial(scim_tokens.update_token, actor=actor, token_id=row.pk)
-    if form.is_valid() and call_service(form, partial(update, **form.cleaned_data)):
+    if form.is_valid() and call_service(form, partial(update, **form.cleaned_data)) is not None:
         messages.success(request, "Saved.")
         return redirect("console:scim")
     return render(request, "console/scim_token.html", {"form": form, "token": row}, status=status_of(form))

@@ -59,7 +59,7 @@ class TrustRuleForm(forms.Form):
 
 @require_http_methods(["GET", "POST"])
 @organization_page
-def rule_edit(request: HttpRequest, actor: Actor, **ids: Any) -> HttpResponse:
+def rule_edit(request: HttpRequest, actor: Actor, /, **ids: Any) -> HttpResponse:
     """Add or change a rule."""
     context, initial = _load(actor, ids), {"audience": settings.API_URL}
     if rule := context["rule"]:
@@ -75,7 +75,7 @@ def rule_edit(request: HttpRequest, actor: Actor, **ids: Any) -> HttpResponse:
 
 @require_http_methods(["GET", "POST"])
 @organization_page
-def rule_delete(request: HttpRequest, actor: Actor, **ids: Any) -> HttpResponse:
+def rule_delete(request: HttpRequest, actor: Actor, /, **ids: Any) -> HttpResponse:
     """Ask for confirmation, then delete a rule."""
     context = _load(actor, ids)
     if request.method == "GET":

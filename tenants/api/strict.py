@@ -96,7 +96,7 @@ class StrictView(APIView):
 
     def compared_content(self, response: Response) -> bytes:
         """Return what must be unchanged for a 304."""
-        return response.content
+        return bytes(response.content)
 
     def _tag_read(self, response: Any) -> None:
         known, revision = self.request.META.get("HTTP_IF_NONE_MATCH", ""), response.get("ETag", "").strip('"')

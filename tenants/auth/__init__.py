@@ -112,8 +112,8 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
 
 
 def _load_memberships(request: HttpRequest | Request, user: User) -> list[Membership]:
-    rows = Membership.objects.filter(user_id=user.pk).select_related("organization")
-    rows = required_factor.with_shown_factor(request, rows)
+    own = Membership.objects.filter(user_id=user.pk).select_related("organization")
+    rows = required_factor.with_shown_factor(request, own)
     if user.closes_at:
         # An owner who closes both still has the last invoice to fetch and to pay.
         rows = rows.filter(organization__closes_at__isnull=False, role=Role.OWNER)

@@ -99,8 +99,12 @@ def create_credential(
         actor,
         action="credential.created",
         target=credential,
-        changes={"name": (None, cleaned), "scopes": (None, granted), "expires_at": (None, expires_at)}
-        | save_limits(credential, limits),
+        changes={
+            "name": (None, cleaned),
+            "scopes": (None, granted),
+            "expires_at": (None, expires_at),
+            **save_limits(credential, limits),
+        },
     )
     return _create_secret(credential)
 

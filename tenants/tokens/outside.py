@@ -84,7 +84,8 @@ def _matches(rule: TrustRule, claims: dict[str, Any]) -> bool:
 
 def _is_signed(rule: TrustRule, signed: jws.CompactSignature) -> bool:
     kid = signed.protected.get("kid")
-    for key in rule.jwks["keys"] if rule.jwks else fetch_keys(rule.issuer.rstrip("/"), kid):
+    keys: Any = rule.jwks["keys"] if rule.jwks else fetch_keys(rule.issuer.rstrip("/"), kid)
+    for key in keys:
         with suppress(JoseError, ValueError, TypeError):
             if kid in (None, key.get("kid", kid)) and jws.validate_compact(signed, import_key(key), registry=_REGISTRY):
                 return True

@@ -69,6 +69,10 @@ def get_alert(request: _Request) -> Alert:
 # Webhooks -------------------------------------------------------------------------------------------------------------
 
 
+def _describe_with_secret(request: _Request, webhook: Channel) -> schemas.CreatedWebhook:
+    return {**_describe_webhook(request, webhook), "secret": webhook.secret}  # type: ignore[typeddict-item]  # no warnings
+
+
 def _describe_webhook(request: _Request, webhook: Channel) -> schemas.Webhook:
     pending_count, failed_count = request.database.execute(_COUNTS, (webhook.id,)).fetchone()
     described: schemas.Webhook = {
@@ -152,7 +156,7 @@ def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.Creat
     _refuse_repeat(request, webhook)
     with writing("webhooks"):
         alerts.add_webhook(webhook)
-    created: schemas.CreatedWebhook = {**_describe_webhook(request, webhook), "secret": webhook.secret}
+    created = _describe_with_secret(request, webhook)
     if warnings := warn_of_host(body.url, request.view.settings.networks):
         created["warnings"] = warnings
     return created
@@ -200,7 +204,7 @@ def rotate_webhook_secret(request: _Request) -> schemas.CreatedWebhook:
     webhook = _find_for_change(request).revise(secret=make_secret(), changed_by=request.actor_id)
     with writing("webhooks"):
         request.view.alerts.change_webhook(webhook)
-    return {**_describe_webhook(request, webhook), "secret": webhook.secret}
+    return _describe_with_secret(request, webhook)
 
 
 @route("DELETE", "webhooks/{webhook_id}", checks_etag=True)

@@ -60,10 +60,10 @@ class LiveView(ActorView):
 
     def compared_content(self, response: Response) -> bytes:
         """Leave out the time of a view that is current, which differs in each response."""
-        freshness = response.data.get("view", {})
+        content, freshness = super().compared_content(response), response.data.get("view", {})
         if freshness.get("state") != "current":
-            return response.content
-        return response.content.replace(JSONRenderer().render(freshness), ascii(freshness.get("gaps")).encode())
+            return content
+        return content.replace(JSONRenderer().render(freshness), ascii(freshness.get("gaps")).encode())
 
     def handle_exception(self, exc: Exception) -> Response:
         """Keep the audit event of a change that may have happened."""

@@ -16,7 +16,7 @@ from django.urls import reverse
 
 from common.errors import ControlPlaneError
 from tenants.actor import SYSTEM
-from tenants.auth.accounts import MAX_ADDRESS_LENGTH
+from tenants.federation.claims import MAX_ADDRESS_LENGTH
 from tenants.services.accounts import find_owner
 from tenants.services.operators import appoint_operator
 
