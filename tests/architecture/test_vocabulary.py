@@ -53,6 +53,7 @@ QUOTED_NAME = re.compile(r"""(["'])[^\s"']*\1|`[^`]*`|\]\([^)]*\)|\bflowplane[_.
 # These are also written without quotes: API fields, columns, chart values, alerts, flags, events and a make target.
 BARE_NAME = re.compile(
     r"plan_type = serializers|plan_type = forms|plan_type_id|lease_epoch|data_epoch|set_back_at|--data-epoch|dataEpoch"
+    r"|plan_type=\""
     r"|beginAnew|letGo|\.brokers|brokers[:=]|withdraw=|Flowplane[A-Z]\w+|bench-doors|ClockSetBack|clock_set_back"
 )
 EXTERNAL_NAMES_IN = {
