@@ -319,7 +319,9 @@ class CredentialsView(ActorView):
     @accepts(NameQuery)
     def get(self, request: Request, cluster_id: UUID) -> Response:
         """Return the cluster's credentials, newest first."""
-        return page_response(access.credentials_of(self.actor, cluster_id, self.page), _serialize_credential)
+        return page_response(
+            access.credentials_of(self.actor, cluster_id, self.page), CredentialShape().to_representation
+        )
 
     @extend_schema(
         operation_id="create_cluster_credential",
