@@ -29,6 +29,14 @@ _django = AsyncioWSGIMiddleware(wsgi.application, wsgi.MAX_BODY_BYTES)
 _account_forms = asyncio.Semaphore(2)
 # Company sign-in waits for the provider. It has its own queue, so that passwords work while the provider is slow.
 _company_sign_ins = asyncio.Semaphore(2)
+# Any owner can name a slow provider or DNS server. Setting those up must not hold up other organizations' sign-ins.
+_provider_answers, _provider_setups = asyncio.Semaphore(2), asyncio.Semaphore(1)
+_SETUP_PATHS = (
+    "/domains/",
+    "/identity-provider",
+    "/api/v1/domains/",
+    "/api/v1/organizations/current/identity-provider",
+)
 # Each PDF takes a child process with about 100 MB. Further requests wait here, where they hold no thread.
 _pdfs = asyncio.Semaphore(1)
 # A view that hangs holds its thread for many seconds. So these requests have their own threads, of which one cluster
@@ -124,11 +132,15 @@ def _limit_of(scope: HTTPScope) -> asyncio.Semaphore | None:
         return _downloads
     if (cluster_id := cluster_of(scope["path"])) is not None:
         return _view_requests.setdefault(cluster_id, asyncio.Semaphore(2))
-    if scope["path"].startswith("/accounts/oidc/"):
-        return _company_sign_ins
-    if scope["path"].endswith("/pdf"):
-        return _pdfs
-    return _account_forms if scope["method"] != "GET" and scope["path"].startswith("/accounts/") else None
+    path, is_write = scope["path"], scope["method"] != "GET"
+    queues = {
+        _company_sign_ins: path.startswith("/accounts/oidc/"),
+        _provider_answers: path.startswith("/accounts/sso/") and path.endswith("/callback/"),
+        _provider_setups: is_write and path.startswith(_SETUP_PATHS),
+        _pdfs: path.endswith("/pdf"),
+        _account_forms: is_write and path.startswith("/accounts/"),
+    }
+    return next(filter(queues.get, queues), None)
 
 
 def _check_framing(scope: HTTPScope) -> HttpProblem | None:

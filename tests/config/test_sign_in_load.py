@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+from uuid import uuid4
 
 import pytest
 from django.db import connection, transaction
 from django.test import Client
+from django.urls import reverse
 
 from config import asgi
 
@@ -61,3 +63,14 @@ def test_sign_in_on_a_read_only_database_returns_503():
         cursor.execute("SET TRANSACTION READ ONLY")
         response = Client().post("/accounts/login/", {"login": "ada@example.com", "password": "wrong"})
     assert response.status_code == 503
+
+
+def test_requests_that_wait_for_an_organizations_servers_have_their_own_queues() -> None:
+    for method, path, queue in (
+        ("GET", reverse("sso_callback", args=[uuid4()]), asgi._provider_answers),
+        ("POST", reverse("sso_callback", args=[uuid4()]), asgi._provider_answers),
+        ("POST", f"/api/v1/domains/{uuid4()}/verify", asgi._provider_setups),
+        ("POST", reverse("console:company_provider"), asgi._provider_setups),
+        ("PATCH", "/api/v1/organizations/current/identity-provider", asgi._provider_setups),
+    ):
+        assert asgi._limit_of({"method": method, "path": path}) is queue
