@@ -24,6 +24,7 @@ class CredentialForm(forms.Form):
 
     name = name_field(help_text="The client that will use it, such as “order workers”.", placeholder="order workers")
     lifetime_days = forms.ChoiceField(label="Expires", choices=_LIFETIMES, required=False)
+    uses_trust_rule = forms.BooleanField(label="Use a trust rule instead of a secret", required=False)
 
     def expires_at(self) -> datetime | None:
         """Return the expiry time, counted from now."""

@@ -227,6 +227,7 @@ def _creation_form(request: HttpRequest, scope: CredentialScope) -> CredentialFo
 
 def _bind_create(scope: CredentialScope, form: CredentialForm) -> Callable[[], NewSecret]:
     arguments: dict[str, Any] = {"name": form.cleaned_data["name"], "expires_at": form.expires_at()}
+    arguments["has_secret"] = not form.cleaned_data["uses_trust_rule"]
     if "scopes" in form.cleaned_data:
         arguments["scopes"] = form.cleaned_data["scopes"]
     if "limits" in form.cleaned_data:
@@ -274,6 +275,8 @@ def _secret_page(
     request: HttpRequest, scope: CredentialScope, created: NewSecret, *, is_rotation: bool
 ) -> HttpResponse:
     """Render the page that shows a secret. It is a POST response, so no URL leads back to it."""
+    if not created.secret:
+        return redirect(f"{scope.url}/{created.credential.pk}/trust-rules/new")
     context = {
         "scope": scope,
         "cluster": scope.cluster,

@@ -84,7 +84,7 @@ def _routes(kind: str, credential: str) -> list[URLPattern]:
         @extend_schema(operation_id=f"update_{kind}_trust_rule", request=TrustRuleChangeBody, responses=TrustRuleShape)
         @idempotent()
         def patch(self, request: Request, **ids: Any) -> Response:
-            """Change the trust rule. Its earlier tokens last for up to 15 minutes."""
+            """Change the trust rule. That revokes its tokens, unless it only gains a key."""
             rule = trust_rules.change_rule(actor=actor_in(request), **ids, **read_body(TrustRuleChangeBody, request))
             return Response(TrustRuleShape(rule).data)
 

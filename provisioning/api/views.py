@@ -335,8 +335,8 @@ class CredentialsView(ActorView):
         fields = read_body(schemas.CredentialCreation, request)
         new = access.create_credential(actor=self.actor, cluster_id=cluster_id, **fields)
         body = self._read_credential(cluster_id, new.credential.pk) | {
-            "client_secret": new.secret,
-            "secret_prefix": new.secret_row.prefix,
+            "client_secret": new.secret or None,
+            "secret_prefix": new.prefix,
             **_environment(self, cluster_id, new),
         }
         return Response(body, status.HTTP_201_CREATED, headers=_NO_STORE)

@@ -42,7 +42,13 @@ def credential_of(actor: Actor, cluster_id: UUID, credential_id: UUID) -> Creden
 
 
 def create_credential(
-    *, actor: Actor, cluster_id: UUID, name: str, expires_at: datetime | None = None, scopes: Sequence[str] = ()
+    *,
+    actor: Actor,
+    cluster_id: UUID,
+    name: str,
+    expires_at: datetime | None = None,
+    scopes: Sequence[str] = (),
+    has_secret: bool = True,
 ) -> NewSecret:
     """Create a credential for one cluster. Its first secret is returned only this once.
 
@@ -56,7 +62,7 @@ def create_credential(
     target = _describe_audience(_get_accessible_cluster(actor, cluster_id), scopes)
     limit = entitlements.plan_of(actor.organization).max_credentials_per_cluster
     return tenancy.create_credential(
-        actor=actor, name=name, scopes=scopes, expires_at=expires_at, limit=limit, **target
+        actor=actor, name=name, scopes=scopes, expires_at=expires_at, limit=limit, has_secret=has_secret, **target
     )
 
 

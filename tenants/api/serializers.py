@@ -69,6 +69,7 @@ class ApiCredentialBody(StrictSerializer):
 
     name = NameField()
     scopes = _Scopes(child=serializers.CharField(max_length=40), max_length=40)
+    has_secret = serializers.BooleanField(default=True, help_text="False for one that will only have trust rules.")
     expires_at = ExpiryField()
     limits = AccessLimits()
 

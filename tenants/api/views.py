@@ -349,8 +349,8 @@ def serialize_new_credential(actor: Any, created: NewSecret) -> dict[str, Any]:
     """Serialize a new credential with its secret."""
     credential = selectors.credential(actor, created.credential.pk)
     return dict(shapes.CredentialShape(credential).data) | {
-        "client_secret": created.secret,
-        "secret_prefix": created.secret_row.prefix,
+        "client_secret": created.secret or None,
+        "secret_prefix": created.prefix,
     }
 
 

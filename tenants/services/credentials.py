@@ -39,11 +39,16 @@ MAX_API_CREDENTIALS = 20
 
 @dataclass(frozen=True, slots=True)
 class NewSecret:
-    """A new secret in plain text, which is available only at creation."""
+    """A new secret in plain text, which is available only at creation. Empty for a credential without one."""
 
     credential: Credential
     secret: str = field(repr=False)
-    secret_row: CredentialSecret
+    secret_row: CredentialSecret | None
+
+    @property
+    def prefix(self) -> str:
+        """The part that may be shown again."""
+        return self.secret[: tokens.SECRET_PREFIX_LENGTH]
 
 
 @transaction.atomic
@@ -57,8 +62,9 @@ def create_credential(
     limit: int | None = None,
     enforces_scopes: bool = True,
     limits: Limits | None = None,
+    has_secret: bool = True,
 ) -> NewSecret:
-    """Create a credential with its first secret.
+    """Create a credential with its first secret, or without one for trust rules.
 
     Args:
         scopes: for the REST API, permissions that the actor has itself. For a cluster, see `cluster_scopes`.
@@ -106,7 +112,7 @@ def create_credential(
             **save_limits(credential, limits),
         },
     )
-    return _create_secret(credential)
+    return _create_secret(credential) if has_secret else NewSecret(credential, "", None)
 
 
 @transaction.atomic
@@ -131,7 +137,7 @@ def add_secret(
         actor,
         action="credential.secret_added",
         target=credential,
-        changes={"secret_prefix": (None, created.secret_row.prefix)},
+        changes={"secret_prefix": (None, created.prefix)},
     )
     return created
 

@@ -22,6 +22,8 @@ def revoke_tokens(credential: Credential, secret_id: UUID | None = None) -> None
     Needs a transaction: the audience's lock makes the numbers visible in their order.
     """
     if credential.audience_id is None:
+        if secret_id:  # the REST API reads this row for each request
+            credential.secrets.filter(pk=secret_id).update(revocation_number=F("revocation_number") + 1)
         return
     audience = Audience.objects.filter(pk=credential.audience_id)
     # As a time, it is also higher than the numbers that a restored database has forgotten.

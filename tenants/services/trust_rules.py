@@ -93,15 +93,16 @@ def add_rule(*, actor: Actor, credential: Credential, **fields: Any) -> TrustRul
 
 
 def change_rule(*, actor: Actor, credential: Credential, rule_id: UUID, **fields: Any) -> TrustRule:
-    """Change a rule of a locked credential. If it names other workloads now, an engine ends its tokens and streams."""
+    """Change a rule of a locked credential. That revokes its tokens, unless it only gains a key."""
     rule = find_rule(credential, rule_id)
-    before, workloads = _describe(rule), (rule.issuer, rule.audience, rule.claims)
+    before, workloads, jwks = _describe(rule), (rule.issuer, rule.audience, rule.claims), rule.jwks
     for name, value in fields.items():
         setattr(rule, name, value)
     _clean(rule)
     if (after := _describe(rule)) != before:
         rule.save()
-        if workloads != (rule.issuer, rule.audience, rule.claims):
+        keeps_keys = jwks and rule.jwks and all(it in rule.jwks["keys"] for it in jwks["keys"])
+        if not keeps_keys or workloads != (rule.issuer, rule.audience, rule.claims):
             revoke_tokens(credential, rule_id)
         audit.record(
             actor, action="credential.trust_rule_changed", target=credential, changes={"rule": (before, after)}

@@ -85,6 +85,8 @@ def _load_secret(claims: Mapping[str, Any], kid: str) -> CredentialSecret | None
         raise InvalidToken(NOT_VALID, internal="the key was revoked")
     if claims["exp"] <= found.now.timestamp():
         raise InvalidToken(NOT_VALID, internal="expired")
+    if found.revocation_number and claims.get("rev") != found.revocation_number:
+        raise InvalidToken(NOT_VALID, internal="its trust rule has changed")
     if not organization_id:
         scope(organization_id=found.organization_id)
         found.suspension = suspension_of(found.organization_id).get()

@@ -8,7 +8,7 @@ from joserfc.jwk import ECKey, OctKey, RSAKey
 
 from tenants import tokens
 from tenants.api.token_views import EXCHANGE_GRANT
-from tenants.models import AuditEvent
+from tenants.models import AuditEvent, Credential, CredentialSecret
 from tenants.tokens import issuer_keys
 from tests.automation import KEY, RULE, SUBJECT, make_rule, outside_token
 from tests.conftest import WebClient
@@ -49,6 +49,29 @@ def test_a_token_is_exchanged_until_its_rule_is_deleted(alice, credential, api, 
     owner.delete(f"/api/v1{path}/trust-rules/{rule['id']}")
     assert client.get("/api/v1/clusters", headers=headers).status_code == 401
     assert exchange(credential, token).status_code == 400
+
+
+def test_a_credential_needs_no_secret(alice, api, browser, region):
+    tokens.ensure_signing_key()
+    (cluster,) = make_clusters(alice.organization, 1)
+    for path, body in (("/api-credentials", {"scopes": ["audit:read"]}), (f"/clusters/{cluster.pk}/credentials", {})):
+        new = api(alice).post(f"/api/v1{path}", body | {"name": "job", "has_secret": False}, format="json").json()
+        assert (new["client_secret"], new["secrets"]) == (None, [])
+        page = browser(alice).post(path, body | {"name": "pod", "uses_trust_rule": "on"})
+        assert page["Location"].endswith("/trust-rules/new")
+    assert not CredentialSecret.objects.exists()
+    make_rule(alice, row := Credential.objects.get(pk=new["id"]))
+    assert exchange(row, outside_token()).status_code == 200
+
+
+def test_changing_a_rule_revokes_its_tokens_unless_it_only_gains_a_key(alice, credential, api, client):
+    path = f"/api/v1/api-credentials/{credential.pk}/trust-rules/{make_rule(alice, credential).pk}"
+    both = {"keys": [it.as_dict(private=False) for it in (KEY, ECKey.generate_key())]}
+    for change, status in (({"jwks": both}, 200), ({"jwks": RULE["jwks"]}, 401), ({"claims": {"sub": "other"}}, 401)):
+        headers = {"Authorization": f"Bearer {exchange(credential, outside_token()).json()['access_token']}"}
+        assert client.get("/api/v1/me", headers=headers).status_code == 200
+        api(alice).patch(path, change, format="json")
+        assert client.get("/api/v1/me", headers=headers).status_code == status
 
 
 def test_other_tokens_are_refused(alice, credential):

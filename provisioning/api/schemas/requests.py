@@ -204,4 +204,5 @@ class CredentialCreation(StrictSerializer):
 
     name = NameField(allow_blank=False)
     scopes = _scopes_field("By default all that you may grant. If that is everything, the response has an empty list.")
+    has_secret = serializers.BooleanField(default=True, help_text="False for one that will only have trust rules.")
     expires_at = ExpiryField()
