@@ -52,7 +52,7 @@ class StoredLogin:
         self._name, self._target = name, (context.url, context.organization_id)
 
     def get_token(self, transport: Transport, refused: str = "") -> str:
-        """Renew the token if it is due. A refresh token's second use would end the login, hence the lock."""
+        """Renew the token if it is due. Two renewals at once could end the login, hence the lock."""
         if token := self._find_usable(read_config(), refused):
             return token
         with changing_config() as config:

@@ -34,13 +34,17 @@ class ProviderForm(forms.Form):
     certificates = _lines("In PEM format. Add the next one before the provider starts to use it.")
     client_id = forms.CharField(label="Client ID")
     client_secret = forms.CharField(widget=forms.PasswordInput({"autocomplete": "new-password"}))
-    scopes = forms.CharField(required=False, help_text="Beside openid and email. Okta needs “groups” for groups.")
+    scopes = forms.CharField(
+        required=False,
+        initial="profile",
+        help_text="Beside openid and email. Names need “profile”. Okta needs “groups” for groups.",
+    )
     trusts_addresses = forms.BooleanField(
         label="Trust addresses that the provider does not call verified",
         required=False,
         help_text="For Okta and Microsoft Entra ID. Only if users and guests cannot choose their own address.",
     )
-    required_claims = _lines("One on each line, such as: groups = flowplane-users")
+    required_claims = _lines("One on each line, such as: groups = flowplane-users. A new one ends all sessions.")
     default_role = forms.ChoiceField(
         label="Role at the first sign-in",
         required=False,

@@ -52,7 +52,9 @@ class _Settings(StrictSerializer):
     name = NameField(required=False, help_text="Shown to anybody who enters an address at a verified domain.")
     issuer = _text("For SAML, the entity ID. A change ends the provider's sessions, and links members again.")
     client_id = _text("OIDC only. A change acts like one of `issuer`.")
-    scopes = serializers.ListField(child=serializers.CharField(), required=False, help_text="Beside `openid email`.")
+    scopes = serializers.ListField(
+        child=serializers.CharField(), required=False, help_text="Beside `openid email`. A new provider has `profile`."
+    )
     trusts_addresses = serializers.BooleanField(required=False, help_text="OIDC only: ignore `email_verified`.")
     sign_in_url = _text("Set it only for SAML: the address for the HTTP-Redirect binding.")
     certificates = _text("SAML only: up to 5 signing certificates in PEM format.")

@@ -14,6 +14,13 @@ MAX_ADDRESS_LENGTH = 254
 CLOCK_SKEW_SECONDS = 120
 # Microsoft Entra ID never sends the first one. The second is its optional claim with the same meaning.
 _VERIFICATION_CLAIMS = ("email_verified", "xms_edov")
+# SAML has no standard names.
+_WS = "http://schemas.xmlsoap.org/ws/2005/05/identity/claims"
+_NAME_CLAIMS = (
+    ("name", "displayName", "http://schemas.microsoft.com/identity/claims/displayname"),
+    ("given_name", "firstName", "givenName", "urn:oid:2.5.4.42", f"{_WS}/givenname"),
+    ("family_name", "lastName", "sn", "urn:oid:2.5.4.4", f"{_WS}/surname"),
+)
 
 
 def address_in(claims: Claims) -> str:
@@ -25,6 +32,14 @@ def address_in(claims: Claims) -> str:
         return ""
     # Lowering a letter such as the Kelvin sign would yield another person's address.
     return address.lower() if address.rpartition("@")[0].isascii() and len(address) <= MAX_ADDRESS_LENGTH else ""
+
+
+def name_in(claims: Claims) -> str:
+    """Return the person's name, or ""."""
+    whole, given, family = (
+        next((value for name in names for value in sorted(values_of(claims, name))), "") for names in _NAME_CLAIMS
+    )
+    return whole or f"{given} {family}".strip()
 
 
 def is_address_verified(claims: Claims) -> bool | None:

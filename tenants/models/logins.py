@@ -24,6 +24,8 @@ class Login(OwnedByOrganization):
     family_digest = models.CharField(max_length=64, unique=True)
     # Empty until the device has fetched its first tokens.
     refresh_digest = models.CharField(max_length=64, blank=True)
+    # The token before that. It works until its successor is used, because the device may never have got that.
+    previous_digest = models.CharField(max_length=64, blank=True, default="", db_default="")
     # How the member had signed in: through the organization's provider, or with a factor that still exists.
     subject_digest = models.CharField(max_length=64, blank=True)
     factor = models.ForeignKey(

@@ -99,6 +99,9 @@ class FormerMember(OwnedByOrganization):
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     digest = models.CharField(max_length=64)
+    # Of the last membership, if there was one.
+    role = models.CharField(max_length=16, default="", db_default="")
+    was_limited = models.BooleanField(default=False, db_default=False)
 
     class Meta:
         constraints = [models.UniqueConstraint(fields=["organization", "digest"], name="former_member_once")]

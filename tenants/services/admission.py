@@ -12,9 +12,10 @@ from django.db import transaction
 from tenants import audit, tokens
 from tenants.actor import Actor
 from tenants.errors import InvalidName, SignInRefused
-from tenants.federation.claims import Claims, address_in, claims_refusal, values_of
-from tenants.models import GroupMember, IdentityProvider, MailKind, MemberGroup, Membership, User
+from tenants.federation.claims import Claims, address_in, claims_refusal, name_in, values_of
+from tenants.models import GroupMember, IdentityProvider, MailKind, MemberGroup, Membership, ScimUser, User
 from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_name
+from tenants.roles import Role
 from tenants.scoping import scope
 from tenants.services import accounts, invitations
 from tenants.services.domains import is_verified_address
@@ -46,7 +47,10 @@ def admit(
     address = _accepted_address(current, claims)
     members = Membership.objects.for_organization(current.organization_id).select_for_update(of=("self",))
     member = members.filter(subject_digest=subject).first()
-    user = member.user if member else _account_of(address, sign_up_refusal, actor_for)
+    # The directory's new address for a member changes no account.
+    listed = ScimUser.objects.for_organization(current.organization_id).filter(address=address, is_active=True)
+    known = member or members.filter(user__in=listed.values("user")).exclude(role=Role.OWNER).first()
+    user = known.user if known else _account_of(address, sign_up_refusal, actor_for)
     if not user.is_active or user.closes_at:
         raise SignInRefused("Your account is deactivated or being closed.")
     actor = actor_for(user)
@@ -55,7 +59,7 @@ def admit(
         if not members.filter(user=user).first():
             _join(actor, current, user, subject, member_limit)
         member = members.get(user=user)
-        _link(actor, member, subject, min(values_of(claims, "name"), default=""))
+        _link(actor, member, subject, name_in(claims))
     _update_groups(actor, current, member, claims)
     audit.record(actor, action="member.signed_in", target=member, changes={"provider": (None, current.name)})
     return member

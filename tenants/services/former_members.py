@@ -15,19 +15,30 @@ def bar_member(membership: Membership) -> None:
     """End the provider's sessions of a member who is about to be removed, and remember not to admit them."""
     organization_id = membership.organization_id
     _end_sessions(organization_id, user_id=membership.user_id)
-    ScimUser.objects.for_organization(organization_id).filter(user=membership.user_id).update(
+    entries = ScimUser.objects.for_organization(organization_id).filter(user=membership.user_id)
+    entries.update(
         former_access={name: getattr(membership, name) for name in ("role", "limits", "group_limits")},
         group_ids=list(membership.places.values_list("group", flat=True)),
     )
     if Domain.objects.for_organization(organization_id).exists():
         addresses = EmailAddress.objects.filter(user_id=membership.user_id, verified=True)
-        for name in {membership.user.email, membership.subject_digest, *(row.email for row in addresses)} - {""}:
-            bar_address(organization_id, name)
+        names = {membership.user.email, *(row.email for row in addresses), *(row.address for row in entries)}
+        for name in {*names, membership.subject_digest} - {""}:
+            bar_address(
+                organization_id, name, role=membership.role, was_limited=membership.effective_limits is not None
+            )
 
 
-def bar_address(organization_id: UUID, address: str) -> None:
+def bar_address(organization_id: UUID, address: str, **access: object) -> None:
     """Admit this address only by an invitation or through SCIM."""
-    FormerMember.objects.get_or_create(organization_id=organization_id, digest=_digest(organization_id, address))
+    digest = _digest(organization_id, address)
+    FormerMember.objects.update_or_create(organization_id=organization_id, digest=digest, defaults=access)
+
+
+def find_former_member(organization_id: UUID, address: str) -> FormerMember | None:
+    """Return what is known of an earlier membership under this address, even if its account is gone."""
+    rows = FormerMember.objects.for_organization(organization_id).exclude(role="")
+    return rows.filter(digest=_digest(organization_id, address)).first()
 
 
 def is_barred(organization_id: UUID, address: str, subject_digest: str) -> bool:

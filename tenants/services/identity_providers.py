@@ -85,6 +85,7 @@ def create_provider(*, actor: Actor, protocol: str, **fields: Any) -> IdentityPr
     provider = IdentityProvider(organization=lock_organization(actor.organization), protocol=protocol)
     if find_provider(actor.organization):
         raise Conflict("This organization already has an identity provider. Change or delete it.")
+    provider.scopes = ["profile"] if protocol == "oidc" else []
     _save(actor, provider, fields)
     changes = {name: (None, value) for name, value in _describe(provider).items() if value}
     audit.record(actor, action="identity_provider.created", target=provider, changes=changes)
@@ -101,6 +102,8 @@ def update_provider(*, actor: Actor, **fields: Any) -> IdentityProvider:
     changes = {name: (before[name], value) for name, value in _describe(provider).items() if value != before[name]}
     if changes.keys() & {"issuer", "client_id"}:  # some providers give each client other subjects
         _unlink_members(actor.organization)
+    elif set(_describe(provider)["required_claims"]) - set(before["required_claims"]):
+        end_provider_sessions(actor.organization)
     if fields.get("client_secret"):
         changes["client_secret"] = (None, "replaced")
     if changes:

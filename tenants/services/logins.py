@@ -53,11 +53,12 @@ def redeem_family(family: str) -> LoginTokens:
 def refresh(
     *, refresh_token: str, scopes: Collection[str], source_address: str, throttle: Callable[[str], None]
 ) -> LoginTokens:
-    """Replace a refresh token. An earlier one ends its login, so the caller must commit after `InvalidGrant` too."""
+    """Replace a refresh token. A stale one ends its login, so the caller must commit after `InvalidGrant` too."""
     family = refresh_token.partition(".")[0]
     if (login := _lock_family(family)) is None:
         raise InvalidGrant(ENDED)
-    if not hmac.compare_digest(login.refresh_digest, tokens.digest(refresh_token)):
+    presented = tokens.digest(refresh_token)
+    if not any(hmac.compare_digest(it, presented) for it in (login.refresh_digest, login.previous_digest)):
         _end(replace(SYSTEM, source_address=source_address), login, action="login.reuse_detected")
         raise InvalidGrant(
             "This refresh token was used before, so a copy may exist. The login has ended. Log in again."
@@ -66,7 +67,7 @@ def refresh(
     requested = without_neutral(scopes)
     if not requested <= set(login.scopes):
         raise InvalidScope(f"This login has only these scopes: {' '.join(login.scopes)}")
-    login.source_address = source_address
+    login.source_address, login.previous_digest = source_address, presented
     return _rotate(login, family, sorted(requested or login.scopes))
 
 

@@ -16,12 +16,13 @@ from common.errors import Conflict, InvalidRequest, NotPermitted
 from tenants import audit
 from tenants.actor import Actor
 from tenants.errors import InvalidMember, NameTaken
+from tenants.limits import Limits
 from tenants.models import AuditEvent, Invitation, MemberGroup, Membership, ScimUser, User
 from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_line
 from tenants.roles import Permission, Role, permissions_of
 from tenants.services.accounts import find_owner
 from tenants.services.domains import domain_of, is_verified_address, verified_domains
-from tenants.services.former_members import bar_address
+from tenants.services.former_members import bar_address, find_former_member
 from tenants.services.groups import add_to_group
 from tenants.services.invitations import (
     MemberLimit,
@@ -77,7 +78,7 @@ def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[st
     member = _members(actor).filter(user=row.user_id)
     unused = member.filter(user__last_login=None, subject_digest="").exclude(role=Role.OWNER)
     if row.address != old_address and (misaddressed := unused.first()):
-        # The first sign-in finds a member by their address. Later ones follow a change by themselves.
+        # Nobody has used this account, and its address may have been a mistake.
         remove_member(actor=actor, membership_id=misaddressed.pk)
         row.refresh_from_db()
         _join(directory, row)
@@ -197,10 +198,14 @@ def _first_access(directory: Directory, user: User) -> dict[str, Any]:
         revoke_invitation(actor=directory.actor, invitation_id=invitation.pk)
         return {"role": invitation.role, "limits": invitation.limits, "group_limits": None}
     removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
-    if removal := removals.filter(changes__email__0=user.email).order_by("at").last():
+    former, limits = role, starting_limits(organization_id, user.pk)
+    # A directory creates a user again who has closed their account, and the audit trail no longer names them.
+    if known := find_former_member(organization_id, user.email):
+        former, limits = Role(known.role), Limits().to_json() if known.was_limited else limits
+    elif removal := removals.filter(changes__email__0=user.email).order_by("at").last():
         former = Role(removal.changes["role"][0])
-        role = role if permissions_of(role) <= permissions_of(former) else former
-    return {"role": role.value, "limits": starting_limits(organization_id, user.pk), "group_limits": None}
+    role = role if permissions_of(role) <= permissions_of(former) else former
+    return {"role": role.value, "limits": limits, "group_limits": None}
 
 
 def _account_for(directory: Directory, row: ScimUser) -> User:

@@ -45,6 +45,7 @@ def test_groups_arrive_and_the_secret_is_changed_in_place(owner):
     update_provider(actor=owner, group_mappings=[{"value": "/sales", "group_id": sales.pk}])
     client = enter(groups=["/sales"], name="Ada L.").client
     assert sales.places.get().membership.display_name == "Ada L."
+    assert "openid+email+profile" in link_in(WebClient().post("/accounts/sso/", {"login": ADA}))
     update_provider(actor=owner, client_secret="wrong")
     assert "invalid_client" in enter().text
     row = update_provider(actor=owner, client_secret=f"{CLIENT_SECRET}\n")

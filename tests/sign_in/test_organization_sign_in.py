@@ -57,6 +57,13 @@ def test_the_first_sign_in_joins_and_each_one_updates_the_mapped_groups(corp, al
     assert page.client.session.get_expiry_age() <= 12 * 3600
 
 
+def test_a_name_arrives_and_a_new_required_claim_ends_the_session(corp, alice):
+    client = enter(corp, ADA, groups=["Ada"], before=swap('"groups"', '"firstName"')).client
+    assert Membership.objects.get(user__email=ADA).display_name == "Ada"
+    update_provider(actor=alice.actor, required_claims={"amr": "mfa"})
+    assert signed_in_as(client) is None
+
+
 def test_an_invalid_answer_is_explained(corp):
     for reason, options in [
         ("must be signed", {"signs": ""}),

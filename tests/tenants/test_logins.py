@@ -93,6 +93,13 @@ def test_refresh_tokens_rotate_and_a_reused_one_ends_the_login(alice, browser):
     assert AuditEvent.objects.get(action="login.reuse_detected").organization == alice.organization
 
 
+def test_a_lost_answer_can_be_replaced_but_not_used_as_well(alice, browser):
+    first = log_in(browser(alice))
+    lost, replacement = refresh(first), refresh(first)
+    assert call(replacement).status_code == 200
+    assert [refresh(it)["error"] for it in (lost, replacement)] == ["invalid_grant"] * 2
+
+
 def test_rights_follow_the_member_in_as_many_statements_as_a_credential(bob, alice, browser, bearer):
     granted, program = log_in(browser(bob), "clusters:write audit:read"), bearer(alice, "audit:read")
     member = Membership.objects.filter(pk=bob.membership.pk)

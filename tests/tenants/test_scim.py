@@ -187,6 +187,14 @@ def test_sessions_and_logins_end_and_no_sign_in_brings_a_person_back(directory, 
     assert session.get("/members").status_code == 200
 
 
+def test_a_renamed_member_keeps_the_membership_at_the_first_sign_in(directory, acorn, alice):
+    Domain.objects.all().delete()
+    provider, ada = make_provider(alice), make_person(acorn, email=ADA, last_login=timezone.now())
+    directory.patch(directory.add(ADA), ("replace", "userName", "new@corp.example"))
+    assert enter(provider, "new@corp.example").status_code == 302
+    assert Membership.objects.exclude(subject_digest="").get() == ada.membership
+
+
 def test_accounts_the_owner_and_other_organizations_are_out_of_reach(directory, acorn, alice, charlie):
     ada = make_person(charlie.organization, email=ADA)
     User.objects.filter(pk=ada.user.pk).update(last_login=timezone.now())

@@ -21,7 +21,7 @@ from common.errors import Temporary
 from common.zip_stream import stream_zip
 from provisioning.domain.operator_notes import without_notes
 from provisioning.services.closing.tables import ACCOUNT_TABLES, ORGANIZATION_TABLES, OwnedTable
-from tenants.models import GroupMember, Membership, Organization, User
+from tenants.models import GroupMember, Membership, Organization, ScimUser, User
 from tenants.scoping import scope
 
 PAGE_ROWS = 2000
@@ -59,7 +59,8 @@ def _write_invoices(organization_id: UUID) -> Iterator[tuple[str, Iterable[Any]]
 
 def _read_account(table: OwnedTable, user_id: UUID, joined: list[UUID]) -> Iterator[Any]:
     rows = table.rows_of(user_id)
-    if not hasattr(rows.model, "organization"):
+    # A directory's entry outlives the membership, and its person can read it.
+    if rows.model is ScimUser or not hasattr(rows.model, "organization"):
         yield from _read(table, rows, None, user_id)
         return
     # Row-level security shows one organization at a time.

@@ -37,7 +37,7 @@ class OwnedTable:
         return rows
 
 
-_LOGIN_DIGESTS = ("family_digest", "refresh_digest", "subject_digest")
+_LOGIN_DIGESTS = ("family_digest", "refresh_digest", "previous_digest", "subject_digest")
 
 # Deleted in this order, so a table precedes those through which it finds its owner.
 ORGANIZATION_TABLES = (
