@@ -131,7 +131,7 @@ class Client:
         if not found:
             raise errors.NotFound(f"No cluster is named “{name}”. Names are case-sensitive.")
         if len(found) > 1:
-            choices = ", ".join(f"{each['id']} ({each['phase']})" for each in found)
+            choices = ", ".join(f"{it['id']} ({it['phase']}, created {it['created_at'][:19]}Z)" for it in found)
             raise errors.Conflict(f"Several clusters are named “{name}”. Use an id: {choices}.")
         return str(found[0]["id"])
 

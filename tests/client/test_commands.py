@@ -95,14 +95,29 @@ def test_a_terminal_is_asked(server, answer, code, requests):
 
 
 def test_a_purge_does_not_choose_between_clusters_of_one_name(flowctl, server):
-    server.answers.append((200, {"items": [{"id": it, "lifecycle": it, "phase": it} for it in ("running", "deleted")]}))
-    assert flowctl("clusters delete orders --purge --yes").exit_code == 6
+    both = {"id": ID, "created_at": "2026-01-02T03:04:05.6Z"}
+    server.answers.append((200, {"items": [both | {"lifecycle": it, "phase": it} for it in ("running", "deleted")]}))
+    result = flowctl("clusters delete orders --purge --yes")
+    assert result.exit_code == 6
+    assert "(deleted, created 2026-01-02T03:04:05Z)" in result.stderr
+
+
+def test_a_folder_may_have_copies_and_files_of_one_name(flowctl, server, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    for folder in map(Path, "ab"):
+        folder.mkdir()
+        (folder / "copy.bpmn").write_text("same")
+        (folder / "diagram.bpmn").write_text(folder.name)
+    server.answers.append((200, {"is_valid": True, "files": [], "preview_id": "1"}))
+    assert flowctl(f"deploy {ID} . --dry-run").exit_code == 0
+    names = [it["name"] for it in json.loads(server.seen[0].body)["files"]]
+    assert names == ["copy.bpmn", "a/diagram.bpmn", "b/diagram.bpmn"]
 
 
 def test_a_credential_whose_secret_was_lost_is_revoked(flowctl, server, tmp_path):
     (file := tmp_path / "a.env").write_text("before")
     server.answers += ["lost", (201, {"id": "new", "env_files": None}), (200, {})]
-    assert flowctl(f"env {ID} --new-credential a --file {file} --yes").exit_code == 7
+    assert flowctl(f"env {ID} --new-credential a --file=~/a.env --yes", env={"HOME": str(tmp_path)}).exit_code == 7
     assert server.seen[2].path.endswith("/credentials/new")
     assert file.read_text() == "before"
 

@@ -36,7 +36,7 @@ def env(cluster: str, kind: str, file: Path | None, scope: tuple[str, ...], **fi
         credential["scopes"] = " ".join(scope or [WORKER_SCOPES]).replace(",", " ").split()
     cluster_id = get_client().find_cluster_id(cluster)
     if file:
-        if file.exists():
+        if (file := file.expanduser()).exists():
             confirm(f"Replace {file}?")
         # The secret is shown once, so the file is opened first.
         with replacing(file) as target:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -26,6 +27,13 @@ def _find_models(path: Path) -> list[Path]:
     raise InvalidRequest(f"{path} has no file that ends in {', '.join(_SUFFIXES)}.")
 
 
+def _read_models(paths: tuple[Path, ...]) -> list[tuple[str, bytes]]:
+    """Return names and contents. A build's copy counts once, and different files of one name get their paths."""
+    files = {(it.name, it.read_bytes()): it for path in paths for it in _find_models(path)}
+    uses = Counter(name for name, _ in files)
+    return [(name if uses[name] == 1 else path.as_posix(), content) for (name, content), path in files.items()]
+
+
 def _format_deployment(preview: dict[str, Any]) -> Iterator[str]:
     for file in preview["files"]:
         for model in file["models"]:
@@ -42,8 +50,7 @@ def _format_deployment(preview: dict[str, Any]) -> Iterator[str]:
 def deploy(cluster: str, paths: tuple[Path, ...]) -> None:
     """Deploy BPMN, DMN and form files or their folders, all or none."""
     client = get_client()
-    files = {it.resolve(): (it.name, it.read_bytes()) for path in paths for it in _find_models(path)}
-    change = preview_deployment(client, client.find_cluster_id(cluster), files.values())
+    change = preview_deployment(client, client.find_cluster_id(cluster), _read_models(paths))
     common.show_preview(change, _format_deployment(change.preview))
     output.print_list(read_content(change.send())["items"], "id kind version new=is_new key=resource_key")
 
