@@ -3,7 +3,9 @@ package main
 import (
 	"regexp"
 
+	"github.com/hashicorp/terraform-plugin-framework-validators/setvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/boolplanmodifier"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64planmodifier"
@@ -37,16 +39,25 @@ var (
 		Optional: true, Computed: true, PlanModifiers: []planmodifier.Bool{boolplanmodifier.UseStateForUnknown()},
 	}
 
-	emptyByDefault = schema.SetAttribute{
-		Optional: true, Computed: true, ElementType: types.StringType,
-		Default: setdefault.StaticValue(types.SetValueMust(types.StringType, nil)),
-	}
 	limits = schema.SingleNestedAttribute{
 		Optional:    true,
 		Description: "The clusters and stages that it reaches. Null: all.",
-		Attributes:  attributes{"clusters": emptyByDefault, "stages": emptyByDefault},
+		Attributes: attributes{
+			"clusters": emptyByDefault(setvalidator.ValueStringsAre(matching(idPattern, idMessage)...)),
+			// Terraform drops a misspelled member of an object, which here would leave no clusters.
+			"stages": emptyByDefault(setvalidator.AtLeastOneOf(path.MatchRelative().AtParent().AtName("clusters"))),
+		},
 	}
 )
+
+const idPattern, idMessage = `^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`, "must be a cluster's id in lower case"
+
+func emptyByDefault(validators ...validator.Set) schema.Attribute {
+	return schema.SetAttribute{
+		Optional: true, Computed: true, ElementType: types.StringType, Validators: validators,
+		Default: setdefault.StaticValue(types.SetValueMust(types.StringType, nil)),
+	}
+}
 
 // matching refuses the spellings that Flowplane would rewrite, because every later plan would show a change.
 func matching(pattern, message string) []validator.String {

@@ -48,6 +48,10 @@ func (c *client) call(ctx context.Context, method, path string, body object) (ob
 		}
 	}
 	token, tokenErr := c.tokens.Token()
+	if method != "GET" && ctx.Err() == nil {
+		// Ctrl-C does not stop a change that was sent, and the state needs its response.
+		ctx = context.WithoutCancel(ctx)
+	}
 	request, requestErr := http.NewRequestWithContext(ctx, method, c.base+apiPath+path, &content)
 	if err := errors.Join(tokenErr, requestErr); err != nil {
 		return nil, err

@@ -42,6 +42,16 @@ var cluster = kind{
 	importedBy: []string{"id"},
 	store:      clusterStore,
 	review:     clusterStore.review,
+	notice: func(found object) string {
+		switch found["phase"] {
+		case "deletion_scheduled":
+			return fmt.Sprintf("It was deleted, and a new one would be empty. To keep its data, run "+
+				"`flowctl clusters undo-deletion %s` before you apply.", found["id"])
+		case "suspended":
+			return "It is suspended, and an apply does not resume it."
+		}
+		return ""
+	},
 }
 
 var clusterStore = clusters{"/clusters"}
@@ -72,7 +82,7 @@ func (c clusters) create(ctx context.Context, api *client, wanted object) (objec
 func (c clusters) read(ctx context.Context, api *client, state object) (object, error) {
 	found, err := c.collection.read(ctx, api, state)
 	if found["lifecycle"] == "deleted" {
-		return nil, errGone
+		return found, errGone
 	}
 	if endpoint, exists := found["endpoint"].(object); exists {
 		found["grpc_address"], found["rest_address"] = endpoint["grpc"], endpoint["rest"]

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -23,34 +24,47 @@ func newClient(configured object) (*client, error) {
 	setting := func(name string) string {
 		return strings.TrimSpace(cmp.Or(text(configured, name), os.Getenv("FLOWPLANE_"+strings.ToUpper(name))))
 	}
-	base := strings.TrimSuffix(strings.TrimRight(setting("url"), "/"), apiPath)
-	if !keepsSecrets(base) {
+	address, err := url.Parse(setting("url"))
+	if err != nil || !keepsSecrets(address) {
 		return nil, errors.New("Set url or FLOWPLANE_URL to the API's https:// address.")
 	}
 	transport, err := newHTTPClient(setting("ca_bundle"))
 	if err != nil {
 		return nil, err
 	}
-	api := &client{base: base, http: transport}
+	// As for flowctl, the address of any page or route will do.
+	api := &client{base: address.Scheme + "://" + address.Host, http: transport}
 	switch {
-	// A token that is left in the environment must not replace the configuration's credential.
+	// A token or secret that is left in the environment must not replace the configuration's credential.
 	case setting("token") != "" && text(configured, "client_id") == "":
 		api.tokens = oauth2.StaticTokenSource(&oauth2.Token{AccessToken: setting("token")})
 	case setting("client_id") != "" && setting("client_secret")+setting("identity_token_file") != "":
 		source := credential{api, setting("client_id"), setting("client_secret"), setting("identity_token_file")}
+		if text(configured, "identity_token_file") != "" && text(configured, "client_secret") == "" {
+			source.secret = ""
+		}
 		api.tokens = oauth2.ReuseTokenSourceWithExpiry(nil, source, 2*time.Minute)
 	default:
 		return nil, errors.New("Set FLOWPLANE_CLIENT_ID, and FLOWPLANE_CLIENT_SECRET or FLOWPLANE_IDENTITY_TOKEN_FILE.")
 	}
 	_, err = api.tokens.Token()
+	if errors.As(err, &x509.UnknownAuthorityError{}) {
+		err = fmt.Errorf("%w. For a private authority, set FLOWPLANE_CA_BUNDLE to its PEM file. "+
+			"The console has the installation's own at %s/trust/ca-bundle.pem.", err, apiPath)
+	}
 	return api, err
 }
 
-func keepsSecrets(address string) bool {
-	parsed, err := url.Parse(address)
-	if err != nil {
-		return false
+// readFile expands ~, which neither Terraform nor a shell's quotes do, and drops an editor's byte order mark.
+func readFile(name string) ([]byte, error) {
+	if home, err := os.UserHomeDir(); err == nil && strings.HasPrefix(name, "~/") {
+		name = home + name[1:]
 	}
+	content, err := os.ReadFile(name)
+	return bytes.TrimPrefix(content, []byte("\ufeff")), err
+}
+
+func keepsSecrets(parsed *url.URL) bool {
 	isLocal := parsed.Hostname() == "localhost" || net.ParseIP(parsed.Hostname()).IsLoopback()
 	return parsed.Scheme == "https" || parsed.Scheme == "http" && isLocal
 }
@@ -61,7 +75,7 @@ func newHTTPClient(caBundle string) (*http.Client, error) {
 	retrying.Logger, retrying.RetryMax, retrying.ErrorHandler = nil, 6, retryablehttp.PassthroughErrorHandler
 	retrying.HTTPClient.Timeout = time.Minute
 	if caBundle != "" {
-		pem, readErr := os.ReadFile(caBundle)
+		pem, readErr := readFile(caBundle)
 		roots, rootsErr := x509.SystemCertPool()
 		if err := errors.Join(readErr, rootsErr); err != nil {
 			return nil, err
@@ -86,7 +100,7 @@ type credential struct {
 // Token reads the file each time, because its platform rotates it.
 func (c credential) Token() (*oauth2.Token, error) {
 	if c.secret == "" {
-		token, err := os.ReadFile(c.tokenFile)
+		token, err := readFile(c.tokenFile)
 		if err != nil {
 			return nil, err
 		}

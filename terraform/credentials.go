@@ -1,11 +1,17 @@
 package main
 
 import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/hashicorp/terraform-plugin-framework-validators/setvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/mapplanmodifier"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/planmodifier"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/setplanmodifier"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringplanmodifier"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
@@ -20,6 +26,7 @@ var clusterCredential = kind{
 		"id": outputText,
 		"cluster_id": schema.StringAttribute{
 			Required: true, PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplace()},
+			Validators: matching(idPattern, idMessage),
 		},
 		"name": requiredText,
 		"scopes": schema.SetAttribute{
@@ -37,6 +44,7 @@ var clusterCredential = kind{
 	importedBy: []string{"cluster_id", "id"},
 	secret:     "client_secret",
 	store:      collection("/clusters/{cluster_id}/credentials"),
+	notice:     noticeDisabled,
 }
 
 var apiCredential = kind{
@@ -46,6 +54,7 @@ var apiCredential = kind{
 		"name": requiredText,
 		"scopes": schema.SetAttribute{
 			Required: true, ElementType: types.StringType, PlanModifiers: []planmodifier.Set{setplanmodifier.RequiresReplace()},
+			Validators: []validator.Set{setvalidator.SizeAtLeast(1)},
 		},
 		"limits":        limits,
 		"expires_at":    expiry,
@@ -55,4 +64,38 @@ var apiCredential = kind{
 	importedBy: []string{"id"},
 	secret:     "client_secret",
 	store:      collection("/api-credentials"),
+	notice:     noticeDisabled,
+	review:     reviewScopes,
+}
+
+func noticeDisabled(found object) string {
+	if found["is_disabled"] == true {
+		return "It is disabled, so it gets no tokens. Enable it in the console, or replace it."
+	}
+	return ""
+}
+
+// reviewScopes finds a mistake in the plan, because a replacement revokes the old credential first.
+func reviewScopes(ctx context.Context, api *client, _, changes object) (warnings []string, _ error) {
+	const managing = "api_credentials:write"
+	scopes, isReplaced := changes["scopes"].([]any)
+	if !isReplaced {
+		return nil, nil
+	}
+	me, err := api.call(ctx, "GET", "/me", nil)
+	if err != nil {
+		return nil, err
+	}
+	own, _ := me["permissions"].([]any)
+	grantable := slices.DeleteFunc(slices.Clone(own), func(each any) bool { return each == managing })
+	for _, scope := range scopes {
+		if slices.ContainsFunc(grantable, func(each any) bool { return same(each, scope) }) {
+			continue
+		}
+		if len(grantable) < len(own) {
+			return nil, fmt.Errorf("%q is not a scope that you can grant. Choose from %v.", scope, grantable)
+		}
+		warnings = append(warnings, fmt.Sprintf("The credential that applies this plan needs the scope %q.", scope))
+	}
+	return append(warnings, "Its client id, secrets and trust rules end before the new credential exists."), nil
 }

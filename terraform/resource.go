@@ -26,6 +26,8 @@ type kind struct {
 	secret string
 	// Returns what a plan must say about a change, or why it is refused.
 	review func(ctx context.Context, api *client, state, changes object) (warnings []string, err error)
+	// Returns what somebody did to the resource that no attribute shows.
+	notice func(found object) string
 }
 
 // store maps a resource's life to requests.
@@ -110,6 +112,9 @@ func (m *managed) Create(ctx context.Context, request resource.CreateRequest, re
 		err = errors.New("The response with its secret was lost. Apply again to replace it.")
 	}
 	if created != nil {
+		if err != nil && m.secret == "" {
+			err = fmt.Errorf("%w\nThe %s exists, and the next apply replaces it. To keep it, untaint it.", err, m.name)
+		}
 		maps.Copy(created, plan)
 		err = errors.Join(err, save(ctx, &response.State, created))
 	}
@@ -119,6 +124,9 @@ func (m *managed) Create(ctx context.Context, request resource.CreateRequest, re
 func (m *managed) Read(ctx context.Context, request resource.ReadRequest, response *resource.ReadResponse) {
 	state := toObject(request.State.Raw)
 	found, err := m.store.read(ctx, m.api, state)
+	if m.notice != nil && m.notice(found) != "" {
+		response.Diagnostics.AddWarning("Check the "+m.name+" "+text(found, "name"), m.notice(found))
+	}
 	if errors.Is(err, errGone) {
 		response.State.RemoveResource(ctx)
 		return
@@ -156,7 +164,9 @@ func (m *managed) ImportState(ctx context.Context, request resource.ImportStateR
 	err := fmt.Errorf("Give its %s.", strings.ToUpper(strings.Join(m.importedBy, "/")))
 	if len(parts) == len(m.importedBy) && !slices.Contains(parts, "") {
 		for index, name := range m.importedBy {
-			state[name] = parts[index]
+			if state[name] = parts[index]; name != "email" {
+				state[name] = fold(parts[index])
+			}
 		}
 		err = save(ctx, &response.State, state)
 	}

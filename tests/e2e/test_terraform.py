@@ -3,6 +3,7 @@
 import json
 import re
 import shutil
+import signal
 import subprocess
 
 import pytest
@@ -72,12 +73,12 @@ def project(stack, owner, colleague, tmp_path_factory):
     plugins.mkdir(parents=True)
     shutil.copy(build_go_tool(CHECKOUT / "terraform", PROGRAM), plugins / PROGRAM)
     shutil.copy(CHECKOUT / "terraform/example/main.tf", folder)
-    (folder / "ca.pem").write_text(owner.page("/api/v1/trust/ca-bundle.pem"))
+    (folder / "ca.pem").write_text(owner.page("/api/v1/trust/ca-bundle.pem"), encoding="utf-8-sig")
     credential = owner.api("POST", "/api-credentials", {"name": "terraform", "scopes": sorted(API_SCOPES)})
     environment = {
         "HOME": folder,
-        "FLOWPLANE_URL": stack.api_url,
-        "FLOWPLANE_CA_BUNDLE": folder / "ca.pem",
+        "FLOWPLANE_URL": f"{stack.api_url}/api/v1/clusters",
+        "FLOWPLANE_CA_BUNDLE": "~/ca.pem",
         "FLOWPLANE_CLIENT_ID": credential["client_id"],
         "FLOWPLANE_CLIENT_SECRET": credential["client_secret"],
         "TF_VAR_developer": colleague.api("GET", "/me")["label"].upper(),
@@ -143,6 +144,36 @@ def test_mistakes_lose_nothing(project):
     assert 'Set region back to "local"' in project.apply(status=1)
     project.change("cluster", region="local")
 
+    before = project.state("api_credential")
+    project.change("api_credential", scopes=["cluster:read"])
+    assert "not a scope that you can grant" in project.apply(status=1)
+    project.change("api_credential", scopes=before["scopes"], limits={"stage": ["dev"]})
+    assert "limits.stages" in project.apply(status=1)
+    project.change("api_credential", limits=before["limits"])
+    assert project.state("api_credential") == before
+
+
+def test_ctrl_c_keeps_track_of_what_is_being_created(project, stack):
+    (file := project.folder / "late.tf").write_text(
+        'resource "flowplane_api_credential" "second" {\n name = "late"\n scopes = ["clusters:read"]\n}'
+    )
+    argv = [project.program, "apply", "-auto-approve", "-target=flowplane_api_credential.second"]
+    waiting = "SELECT 1 FROM pg_locks WHERE NOT granted AND pg_backend_pid() = ANY(pg_blocking_pids(pid))"
+    with stack.superuser() as database, database.transaction():
+        # Holds the request at the check of its foreign key, if not before.
+        database.execute(
+            "SELECT 1 FROM tenants_organization WHERE id = "
+            "(SELECT organization_id FROM tenants_credential WHERE client_id = %s) FOR UPDATE",
+            [project.environment["FLOWPLANE_CLIENT_ID"]],
+        )
+        apply = subprocess.Popen(argv, cwd=project.folder, env=project.environment, stdout=subprocess.PIPE)
+        wait_for(lambda: database.execute(waiting).fetchone(), seconds=60, what="The request")
+        apply.send_signal(signal.SIGINT)
+        assert any(b"Stopping operation" in line for line in apply.stdout)
+    apply.communicate()
+    file.unlink()
+    assert "1 destroyed" in project.apply()
+
 
 def test_a_lost_state_is_imported(project):
     ids = {kind: project.state(kind).get("id") for kind in NAMES} | {"member": project.state("member")["email"]}
@@ -164,8 +195,11 @@ def test_destroy_respects_protection_and_can_be_undone(project, owner):
     assert owner.api("GET", f"/clusters/{cluster_id}/credentials")["items"], "its workers must keep working"
 
     owner.api("PATCH", f"/clusters/{cluster_id}", {"is_protected": False})
+    state = (project.folder / "terraform.tfstate").read_text()
     assert "6 destroyed" in project.run("destroy", "-auto-approve")
     assert [len(owner.api("GET", it)["items"]) for it in ("/members", "/api-credentials", "/webhooks")] == [1, 1, 0]
     assert owner.request("GET", "/billing/budget").status_code == 404
     assert owner.api("GET", f"/clusters/{cluster_id}")["delete_after"]
+    (project.folder / "terraform.tfstate").write_text(state)
+    assert f"undo-deletion {cluster_id}" in project.run("plan")
     owner.delete_cluster(cluster_id)
