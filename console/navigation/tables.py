@@ -167,6 +167,9 @@ _MONEY = (
 _ACCESS = (
     NavPage("Members", "members", Permission.MEMBERS_READ, also=("member", "ownership", "invitation_")),
     NavPage("Groups", "groups", Permission.MEMBERS_READ, also=("group",)),
+    NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
+    NavPage("Logins", "logins", Permission.MEMBERS_READ, also=("login_", "device"), keywords="cli device"),
+    NavPage("Sign-in policy", "sign_in_policy", Permission.MEMBERS_READ),
     NavPage(
         "Company sign-in",
         "company_sign_in",
@@ -174,9 +177,6 @@ _ACCESS = (
         also=("company_",),
         keywords="sso saml oidc domain domains",
     ),
-    NavPage("Logins", "logins", Permission.MEMBERS_READ, also=("login_", "device"), keywords="cli device"),
-    NavPage("API credentials", "api_credentials", Permission.CREDENTIALS_READ, also=("api_",)),
-    NavPage("Sign-in policy", "sign_in_policy", Permission.MEMBERS_READ),
     NavPage("SCIM", "scim", Permission.SIGN_IN_WRITE, also=("scim_",), keywords="directory"),
 )
 _ACTIVITY = (

@@ -119,6 +119,10 @@ def test_the_api_examples_of_console_and_manual_run(customer, tmp_path):
     (tmp_path / "credential.env").write_text(unquote(re.search(r'octet-stream,([^"]*)"', page)[1]))
     manual = re.search(r"```sh\n(.*?)```", (CHECKOUT / "docs/run/api.md").read_text(), re.DOTALL)[1]
     assert json.loads(run_script(manual, tmp_path, CURL_CA_BUNDLE="flowplane-ca-bundle.pem"))["items"] == []
+    flowctl = "set -a; . ./credential.env; python -m flowplane_client api get_me"
+    assert "clusters:read" in run_script(
+        flowctl, tmp_path, FLOWPLANE_CA_BUNDLE="flowplane-ca-bundle.pem", PYTHONPATH=CHECKOUT / "client"
+    )
 
 
 def test_tokens_survive_key_rotation_unless_the_old_key_is_revoked(stack, variables):
