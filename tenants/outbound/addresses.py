@@ -1,7 +1,8 @@
 """Decides where a request may go: to public addresses, and to the networks that an operator has named.
 
 The ranges are listed here because the answer of `is_global` differs between releases of Python.
-The engine has the same module, and neither may import the other. A test keeps the two equal.
+
+Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
 """
 
 from __future__ import annotations
@@ -97,6 +98,19 @@ def check_url(url: str, networks: Sequence[str], *, allows_http: bool = False) -
     ):
         raise ValueError(f"{UNENCRYPTED} Use https://.")
     return target
+
+
+def warn_of_host(origin: str, networks: Sequence[str]) -> list[str]:
+    """Return a warning if the name alone shows that no request will be sent. A lookup would reveal private names."""
+    host = (urlsplit(origin).hostname or "").rstrip(".")
+    if host.rpartition(".")[2] == "localhost":
+        is_refused = not is_allowed("127.0.0.1", networks)
+    else:
+        is_refused = not networks and bool(re.fullmatch(r"[^.:]+|.+\.(local|internal|svc|home\.arpa)", host))
+    warning = (
+        "The URL's host is not public, so nothing will arrive. Change it, or ask an operator to allow its network."
+    )
+    return [warning] if is_refused else []
 
 
 def resolve_allowed(host: str, port: int, networks: Sequence[str], *, is_encrypted: bool) -> list[str]:
