@@ -59,7 +59,7 @@ def refresh(
         raise InvalidGrant(ENDED)
     presented = tokens.digest(refresh_token)
     if not any(hmac.compare_digest(it, presented) for it in (login.refresh_digest, login.previous_digest)):
-        _end(replace(SYSTEM, source_address=source_address), login, action="login.reuse_detected")
+        _end_and_record(replace(SYSTEM, source_address=source_address), login, action="login.reuse_detected")
         raise InvalidGrant(
             "This refresh token was used before, so a copy may exist. The login has ended. Log in again."
         )
@@ -78,7 +78,7 @@ def revoke_token(*, token: str, source_address: str) -> None:
     if login:
         user = login.membership.user
         actor = Actor(PrincipalKind.PERSON, str(user.pk), user.email, source_address=source_address)
-        _end(actor, login, action="login.revoked")
+        _end_and_record(actor, login, action="login.revoked")
 
 
 def list_logins(actor: Actor, page: Page) -> Slice[Login]:
@@ -96,7 +96,7 @@ def get_login(actor: Actor, login_id: UUID) -> Login:
 @transaction.atomic
 def revoke_login(*, actor: Actor, login_id: UUID) -> None:
     """End one of `list_logins`, from its next request."""
-    _end(actor, get_login(actor, login_id), action="login.revoked")
+    _end_and_record(actor, get_login(actor, login_id), action="login.revoked")
 
 
 def _visible(actor: Actor) -> QuerySet[Login]:
@@ -137,6 +137,6 @@ def _rotate(login: Login, family: str, scopes: list[str]) -> LoginTokens:
     return LoginTokens(access, refresh_token, login.organization_id, login.organization.name)
 
 
-def _end(actor: Actor, login: Login, *, action: str) -> None:
+def _end_and_record(actor: Actor, login: Login, *, action: str) -> None:
     audit.record(actor, action=action, target=login, changes={"email": (login.membership.user.email, None)})
     login.delete()

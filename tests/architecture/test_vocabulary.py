@@ -53,7 +53,6 @@ QUOTED_NAME = re.compile(r"""(["'])[^\s"']*\1|`[^`]*`|\]\([^)]*\)|\bflowplane[_.
 # These are also written without quotes: API fields, columns, chart values, alerts, flags, events and a make target.
 BARE_NAME = re.compile(
     r"plan_type = serializers|plan_type = forms|plan_type_id|lease_epoch|data_epoch|set_back_at|--data-epoch|dataEpoch"
-    r"|plan_type=\""
     r"|beginAnew|letGo|\.brokers|brokers[:=]|withdraw=|Flowplane[A-Z]\w+|bench-doors|ClockSetBack|clock_set_back"
 )
 EXTERNAL_NAMES_IN = {
@@ -61,6 +60,7 @@ EXTERNAL_NAMES_IN = {
     "engine/flowplane_engine/node/background.py": {"wakeup"},
     "engine/tests/bpmn/test_graph.py": {"lane"},
     "provisioning/sql.py": {"deaths"},
+    "tests/e2e/test_terraform.py": {"plan type"},
     "tests/provisioning/sizes.py": {"brokers"},
     "provisioning/api/schemas/backups.py": {"brokers"},
     "provisioning/api/schemas/catalogue.py": {"brokers", "plan type", "plan types"},

@@ -42,7 +42,7 @@ def actions_in_source() -> set[str]:
         for source in filter(RECORDS.search, sources)
         for node in ast.walk(ast.parse(source))
         if isinstance(node, ast.FunctionDef)
-        and re.search(r"record(_about|_each|_account_change)?\(", ast.unparse(node))
+        and re.search(r"record(_about|_each|_once|_account_change)?\(", ast.unparse(node))
     )
     return {text for function in functions for text in strings_in(function) if ACTION.fullmatch(text)}
 

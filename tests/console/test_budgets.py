@@ -49,6 +49,7 @@ def test_a_budget_is_set_simulated_and_armed(browser, bearer, alice, orders):
         "night_ends": "07:00",
         "time_zone": "America/New_York",
         "is_armed": True,
+        "has_question": False,
         "thresholds": [{"percent": 80, "basis": "forecast", "action": "suspend_at_night", "fired_at": None}],
     }
 

@@ -117,7 +117,7 @@ def test_the_bell_keeps_to_its_pages_organization(browser, acorn, charlie, healt
 def test_a_page_reads_nothing_for_its_bell(browser, alice):
     session = browser(alice)
     with CaptureQueriesContext(connection) as captured:
-        assert f'hx-get="{page("notifications")}"' in text_of(session, page("members"))
+        assert f'hx-get="{page("notifications")}"' in text_of(session, page("groups"))
     assert not [query for query in captured if re.search("provisioning_(cluster|operation|backup)", query["sql"])]
 
 

@@ -29,6 +29,7 @@ def test_me_returns_the_caller_and_its_permissions(api: Any, bob: Person) -> Non
     assert body == {
         "kind": "person",
         "label": bob.user.email,
+        "limits": None,
         "organization_id": str(bob.organization.pk),
         "permissions": [
             "clusters:read",
@@ -176,7 +177,7 @@ def test_invitation_token_is_only_sent_by_mail(api: Any, alice: Person) -> None:
     guest = make_person()
     response = api(alice).post("/api/v1/invitations", {"email": guest.user.email, "role": "developer"}, format="json")
     assert response.status_code == 201
-    assert set(response.json()) == {"id", "email", "role", "created_at", "expires_at"}
+    assert set(response.json()) == {"id", "email", "role", "limits", "created_at", "expires_at"}
     assert [item["email"] for item in api(alice).get("/api/v1/invitations").json()["items"]] == [guest.user.email]
     (message,) = deliver_all()
     token = link_in(message, "invitations/").rpartition("/")[2]
