@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import logging
 import re
+from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.node.management import BadRequest, json_response, read_number
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from flowplane_engine.app.change_journal import ChangeJournal
     from flowplane_engine.gateway.access import TokenVerifier
     from flowplane_engine.gateway.revocations import Revocations
@@ -50,14 +53,20 @@ class AccessRoutes:
         items = [_ITEM.fullmatch(it) for it in query.get("items", "").split(",") if it]
         if not all(items):
             raise BadRequest("items")
-        try:
+        with self.revoking():
             self._revocations.add({it[1]: int(it[2]) for it in items if it}, after=after, through=through)
+        return json_response(self.describe())
+
+    @contextmanager
+    def revoking(self) -> Iterator[None]:
+        """Enforce the revocations that are added meanwhile, even if the disk does not take them."""
+        try:
+            yield
         except OSError as error:
             logger.error("revocations_not_stored reason=%s", error.strerror)
         if self._verifier is not None:
             self._verifier.forget_tokens()
             self._server.recheck_calls(self._verifier.explain_revocation)
-        return json_response(self.describe())
 
     async def _list_changes(self, _: Query) -> HttpResponse:
         return json_response({"items": self._journal.list_ended()})

@@ -58,6 +58,7 @@ _REST_OPERATIONS: Final = {
     "POST process-instances/(?:cancellation|migration|modification|incident-resolution)": "start_repair",
     "POST batch-operations/*/cancellation": "stop_repair",
     "POST (?:process|decision)-instances/(?:*/)?deletion": "start_erasure",
+    "POST resources/*/deletion": "delete_resource",
 }
 WITH_DRY_RUN: Final = frozenset(
     {"start_repair", "start_erasure", "cancel_process_instances", "delete_messages", "deploy_models"}

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from flowplane_engine.rest.request import AskView
 
 _ROUTE: Final = "POST /resources/{key}/deletion"
-_HALF_DONE: Final = "The resource is deleted. Repeat this request to delete its history: "
+HALF_DONE: Final = "The resource is deleted. Repeat this request to delete its history: "
 
 
 def serve_history_deletions(handlers: Handlers, view: AskView) -> Handlers:
@@ -38,7 +38,7 @@ async def _delete(delete: Callable[[Any], Any], view: AskView, request: gateway.
     key = max(request.resourceKey, 0)
     if (batch := await _start_batch(view, key)) is None:
         await delete(gateway.DeleteResourceRequest(resourceKey=key))
-        batch = await _start_batch(view, key, _HALF_DONE)
+        batch = await _start_batch(view, key, HALF_DONE)
     return describe_deletion(key, batch)
 
 

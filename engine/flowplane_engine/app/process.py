@@ -8,6 +8,7 @@ import signal
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.app.access_routes import AccessRoutes
+from flowplane_engine.app.access_sharing import AccessSharing
 from flowplane_engine.app.backup_source import BackupSource
 from flowplane_engine.app.change_journal import ChangeJournal
 from flowplane_engine.app.client_port import GRACE_SECONDS, ClientPort
@@ -75,6 +76,7 @@ class NodeParts(NamedTuple):
     backups: BackupRoutes
     seal: SealKeeper
     fence: Fence
+    sharing: AccessSharing
 
 
 async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
@@ -129,19 +131,21 @@ def connect_parts(
         otherwise=InboundRoutes(view.ask_webhook, rest.route).route,
     )
     service = journal.watch(http.route, verifier.read_scopes) if verifier else http.route
-    server = server_class(methods(handlers, node, authorize), service)
+    calls = methods(handlers, node, authorize)
+    server = server_class(journal.watch_calls(calls, verifier.read_scopes) if verifier else calls, service)
     access = AccessRoutes(revocations, verifier, server, journal)
+    sharing = AccessSharing(node, revocations, journal, access)
     fence = Fence(node, settings)
     writer.on_replaced = fence.ask_now
     seal = SealKeeper(node, ClientPort(server, node, settings), keeper, settings)
     status = NodeStatus(node, versions, archiver, view, seal, access)
     management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **access.routes, **node.routes})
-    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence)
+    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing)
 
 
 async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[], asyncio.Event]) -> None:
     """Run a node until the event of `watch_stop` is set. Raises `CannotRun`."""
-    node, server, management, view, keeper, erasures, archiver, backups, seal, fence = parts
+    node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing = parts
     await fence.start()
     await management.start(settings.management)
     await seal.start()
@@ -152,7 +156,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
         task.add_done_callback(lambda _: stopped.set())
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
-    viewing = asyncio.create_task(view.run())
+    viewing, telling = asyncio.create_task(view.run()), asyncio.create_task(sharing.run())
     copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
     try:
         await stopped.wait()
@@ -169,6 +173,7 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
         await server.stop(GRACE_SECONDS)
         viewing.cancel()
         copying.cancel()
+        telling.cancel()
         await asyncio.wait([viewing, copying])
         backups.cancel()
         await asyncio.gather(archiver.stop(), *([] if node.replaced_by else [erasures.finish()]))

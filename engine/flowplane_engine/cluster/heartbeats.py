@@ -60,6 +60,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         served_jobs: see `ReadyJobs.list_served`.
         seal, quiet_for: see `SealSwitch`.
         replaced_by: see `Node`.
+        shares_access: it has `Node.serve_access`.
     """
 
     node_id: int
@@ -84,6 +85,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     seal: Seal = NO_SEAL
     quiet_for: int = 0
     replaced_by: int = 0
+    shares_access: bool = False
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""

@@ -49,6 +49,7 @@ logger = logging.getLogger(__name__)
 
 _CALL_TOPIC: Final = "call"
 _VIEW_TOPIC: Final = "view"
+_ACCESS_TOPIC: Final = "access"
 # Each successor in line waits this much longer than the one before it.
 _SUCCESSOR_SECONDS: Final = 0.5
 _CHECK_SECONDS: Final = 2.0
@@ -168,6 +169,15 @@ class ClusterNode(Node):
             raise NotLeader
         return await self._calls.request(peer.token, _VIEW_TOPIC, content, seconds)
 
+    def list_access_peers(self) -> list[str]:
+        """See `Node`."""
+        peers = sorted(self._peers.alive.values(), key=lambda it: (it.node_id < self.layout.node_id, it.node_id))
+        return [it.token for it in peers if it.shares_access and not it.is_leaving]
+
+    async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
+        """See `Node`."""
+        return await self._calls.request(peer, _ACCESS_TOPIC, content, seconds)
+
     async def find_ends(self) -> dict[int, int]:
         """See `Node`. If two rounds of asking give the same ends, all logs had them between the rounds.
 
@@ -216,6 +226,8 @@ class ClusterNode(Node):
         handlers = {_CALL_TOPIC: self.serve_forwarded, SNAPSHOT_TOPIC: self._copies.serve}
         if self.serve_view is not None:
             handlers[_VIEW_TOPIC] = self.serve_view
+        if self.serve_access is not None:
+            handlers[_ACCESS_TOPIC] = self.serve_access
         try:
             async with self._calls.serving(handlers), self._connection.subscription(HEARTBEAT_SUBJECT, self._hear):
                 with self._explaining_damage():
@@ -288,6 +300,7 @@ class ClusterNode(Node):
             seal=self.seal.current,
             quiet_for=self.seal.quiet_for,
             replaced_by=self.replaced_by,
+            shares_access=self.serve_access is not None,
         )
 
     async def _tick(self) -> None:

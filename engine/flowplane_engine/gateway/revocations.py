@@ -31,11 +31,12 @@ class _Stored(msgspec.Struct):
 
 
 class Revocations:
-    """Only grows stricter, whatever it is told."""
+    """Only grows stricter, whatever it is told. `revision` counts how often this process was told."""
 
     def __init__(self, folder: Path) -> None:
         self._file = folder / "revocations"
         self._stored = _Stored()
+        self.revision = 0
         try:
             self._stored = msgspec.json.decode(self._file.read_bytes(), type=_Stored)
         except FileNotFoundError:
@@ -57,9 +58,22 @@ class Revocations:
             return True
         return bool(stored.dropped and claims.get("iat", 0) * 1000 <= stored.dropped)
 
+    def encode(self) -> bytes:
+        """Return them for another node's `merge`, or nothing if there are none."""
+        return msgspec.json.encode(self._stored) if self._stored.numbers else b""
+
+    def merge(self, content: bytes) -> None:
+        """Like `add`. Only the control plane sets `through`, which it lowers after a restore of its database."""
+        own, other = self._stored, msgspec.json.decode(content, type=_Stored)
+        news = {subject: number for subject, number in other.numbers.items() if number > own.numbers.get(subject, 0)}
+        if news or other.dropped > own.dropped:
+            own.dropped = max(own.dropped, other.dropped)
+            self.add(news, after=0, through=own.through)
+
     def add(self, numbers: Mapping[str, int], *, after: int, through: int) -> None:
         """Take the revocations between two numbers, by their subjects. They hold even if this raises `OSError`."""
         stored = self._stored
+        self.revision += 1
         for subject, number in numbers.items():
             stored.numbers[subject] = max(number, stored.numbers.get(subject, 0))
         for subject in sorted(stored.numbers, key=stored.numbers.__getitem__)[:-MAX_REVOCATIONS]:

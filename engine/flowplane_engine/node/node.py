@@ -59,6 +59,7 @@ class Node(ABC):
         address: the host and port for clients.
         serve_forwarded: answers a call that another node has forwarded.
         serve_view: answers what another node asks of this node's view.
+        serve_access: takes another node's revocations and journal entries.
         view_report: what this node tells the others of its view; None if it runs without views.
         replaced_by: the placement as which the cluster runs elsewhere, or 0.
         hear_of_owner: gets that number from each other node.
@@ -81,6 +82,7 @@ class Node(ABC):
         self.address = ("", 0)
         self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
         self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
+        self.serve_access: Callable[[bytes], Awaitable[bytes]] | None = None
         self.view_report: ViewReport | None = None
         self.view_lag = ViewLag(
             lambda: [(it.log, it.snapshotting.viewed_position) for it in self.replicas.values()], capacity.disk
@@ -192,6 +194,14 @@ class Node(ABC):
         raise NotLeader
 
     # For the control plane --------------------------------------------------------------------------------------------
+
+    def list_access_peers(self) -> list[str]:
+        """Return the names of the other processes with `serve_access`, beginning with the next node's."""
+        return []
+
+    async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
+        """Have `serve_access` of one of them answer. Raises as `forward`."""
+        raise NotLeader
 
     @property
     @abstractmethod

@@ -41,7 +41,9 @@ async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
     if method.is_streaming:
         await _send_responses(call, sender, method.handler(request))
     else:
-        response: Any = await method.handler(request)  # type: ignore[misc]  # not an iterator, as `is_streaming` says
+        with_header = method.handle_with_header
+        pending: Any = with_header(call.head.authorization, request) if with_header else method.handler(request)
+        response = await pending
         metadata = None if method.take_metadata is None else method.take_metadata(response)
         message = response.SerializeToString()
         if call.has_ended or (not metadata and sender.send_response(call, message)):

@@ -20,6 +20,7 @@ class Method:
     `authorize` gets the value of the call's authorization header ("" without one) before the request is read, and
     raises `RpcError` to refuse the call. `take_metadata` gets a single response, and returns headers for it in ASCII.
     `authorize_request` is like `authorize`, but runs later and gets the request too.
+    `handle_with_header` replaces the handler of a single response, and gets that header too.
     """
 
     request_type: type[Message]
@@ -29,3 +30,4 @@ class Method:
     authorize: Callable[[str], None] | None = None
     take_metadata: Callable[[Message], list[tuple[str, str]]] | None = None
     authorize_request: Callable[[str, Message], None] | None = None
+    handle_with_header: Callable[[str, Message], Awaitable[Message]] | None = None
