@@ -17,7 +17,7 @@ from django.db.models import F, Q, Sum
 from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
-from provisioning import executor
+from provisioning import executor, workqueue
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.domain.spec import Lifecycle
@@ -103,7 +103,11 @@ def _read_log(row: Cluster, node_id: int) -> list[str]:
 
 
 def _read_figures(row: Cluster) -> None:
-    _record(row, [_backend_of(row).read_figures(row.pk, node_id) for node_id in range(row.size.nodes)])
+    found = [_backend_of(row).read_figures(row.pk, node_id) for node_id in range(row.size.nodes)]
+    _record(row, found)
+    # A reconciliation collects them, and the next one may be hours away.
+    if any(node.unaudited_changes for node in found):
+        workqueue.enqueue(row.pk)
 
 
 def _record(row: Cluster, found: list[NodeFigures]) -> None:

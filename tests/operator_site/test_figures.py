@@ -51,6 +51,13 @@ def test_the_busiest_cluster_has_used_most_cpu_since_the_reading_before(site, al
     assert not ClusterReading.objects.exists()
 
 
+def test_changes_that_wait_for_the_audit_trail_make_a_cluster_due(alice, region):
+    cluster = create_healthy(alice, cluster_request())
+    for count in (0, 1):
+        report(region, cluster, unaudited_changes=count)
+        assert Cluster.objects.filter(due_at__lte=Now()).count() == count
+
+
 def test_a_pass_asks_few_nodes_and_a_failing_cluster_blocks_no_other(acorn, region, monkeypatch):
     monkeypatch.setattr(readings, "NODES_PER_PASS", 2)
     make_clusters(acorn, 4)

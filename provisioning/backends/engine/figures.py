@@ -31,6 +31,7 @@ class NodeFigures:
     unarchived_records: int | None = None
     unviewed_records: int | None = None
     failed_commands: int | None = None
+    unaudited_changes: int | None = None
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -46,6 +47,7 @@ def read_figures(client: NodeClient) -> NodeFigures:
             memory_bytes=_number(body.get("total_memory_bytes", body.get("memory_bytes"))),
             cpu_ms=_number(body.get("total_cpu_ms")),
             failed_commands=_number(body.get("failed_commands")),
+            unaudited_changes=_number(body.get("unaudited_changes")),
             led_partitions=_count_led(body),
             **{name: _number(body.get(name)) for name in same},
         )
