@@ -32,7 +32,7 @@ class Member(scim.ComplexAttribute):
     """A user in a group. Groups cannot be nested."""
 
     value: str | None = None
-    ref: scim.Reference[scim.User] | None = Field(None, serialization_alias="$ref", validation_alias="$ref")
+    ref: scim.Reference[scim.User] | None = Field(None, serialization_alias="$ref", validation_alias="$ref")  # type: ignore[type-arg]  # no extension
 
 
 class GroupResource(scim.Resource[Any]):
