@@ -41,7 +41,7 @@ from provisioning.services.starting_prices import publish_starting_prices  # noq
 from tenants import services, tokens  # noqa: E402
 from tenants.actor import Actor, PrincipalKind  # noqa: E402
 from tenants.db_time import database_now  # noqa: E402
-from tenants.models import Membership, User  # noqa: E402
+from tenants.models import IdentityProvider, Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
 from tenants.services import device_codes, trust_rules  # noqa: E402
 from tenants.services.domains import add_domain  # noqa: E402
@@ -109,6 +109,9 @@ def _add_rows(organization: UUID) -> tuple[dict[str, object], dict[str, object]]
     device = device_codes.find_request(actor, device_codes.start(scopes=(), source_address="192.0.2.1")[1])
     webhook, _ = create_webhook(
         actor=actor, name="on-call", url="https://receiver.test", events=["backup.failed"], is_paused=True
+    )
+    IdentityProvider.objects.create(
+        organization_id=organization, name="Corp", protocol="oidc", issuer="https://id.test"
     )
     values: dict[str, object] = {
         "cluster_id": backup.cluster_id,
