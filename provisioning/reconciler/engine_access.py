@@ -41,6 +41,8 @@ RETRY_AFTER = timedelta(seconds=10)
 RETRY_FOR_SECONDS = 3600
 # No further request begins after this, because the lease must last.
 SYNC_SECONDS = 3.0
+# A later release may have further operations.
+UNKNOWN_CHANGE = "cluster.setting_changed"
 _SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure"}
 
 
@@ -146,6 +148,5 @@ def _describe(change: EngineChange, credential: Credential | None) -> tuple[Acto
         details["confirmed"] = False
     if change.covers_repeats:
         details["repeats_omitted"] = True
-    # A later release may have further operations.
-    action = RULES[change.operation].action if change.operation in RULES else "cluster.setting_changed"
+    action = RULES[change.operation].action if change.operation in RULES else UNKNOWN_CHANGE
     return Actor(PrincipalKind.CREDENTIAL, *names), action, {name: (None, value) for name, value in details.items()}

@@ -12,7 +12,9 @@ from provisioning.domain.operator_notes import TEAM_TEXTS
 ROOT = Path(__file__).parents[2]
 PACKAGES = ("billing", "console", "provisioning", "tenants")
 FOR_OPERATORS = re.compile(
-    r"FLOWPLANE_[A-Z]|`flowplane \w|runbook|docs/|kubeconfig|Helm|[Tt]he chart|region.s values|\b[Mm]ount |s3:[A-Z]"
+    # Teams set the client's variables themselves.
+    r"FLOWPLANE_(?!(?:URL|CLIENT_ID|CLIENT_SECRET)=)[A-Z]"
+    r"|`flowplane \w|runbook|docs/|kubeconfig|Helm|[Tt]he chart|region.s values|\b[Mm]ount |s3:[A-Z]"
     r"|See its log|log names|claim and pod|storage class|MiB free|\{format_message\("
 )
 OPERATORS_FILES = re.compile(r"/(admin|operator|management|migrations)/")

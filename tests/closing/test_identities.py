@@ -15,7 +15,7 @@ from tests.closing.steps import ACCOUNT, ORGANIZATION, close, columns_with, end_
 from tests.conftest import RestClient
 from tests.factories import make_actor, make_credential
 from tests.sign_in.saml_provider import enter, make_provider
-from tests.tenants.test_scim import ADA, Directory, member
+from tests.tenants.directory import ADA, Directory, member
 
 pytestmark = pytest.mark.django_db
 

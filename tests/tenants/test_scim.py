@@ -1,6 +1,5 @@
 """SCIM: the protocol, the dialects of Entra ID and Okta, and what a directory may never do."""
 
-import json
 import re
 from types import SimpleNamespace
 
@@ -15,58 +14,20 @@ from billing.models import Plan
 from tenants import services
 from tenants.limits import Limits
 from tenants.models import Domain, Invitation, Login, Membership, Organization, ScimUser, User
-from tenants.services import groups, scim_tokens
+from tenants.services import groups
 from tests.automation import make_login
-from tests.conftest import WebClient, set_role
+from tests.conftest import WebClient
 from tests.factories import make_actor, make_invitation, make_person, make_user
 from tests.sign_in.saml_provider import enter, make_provider
+from tests.tenants.directory import ADA, CORE, Directory, member
 
 pytestmark = pytest.mark.django_db
-CORE = "urn:ietf:params:scim:schemas:core:2.0:"
 ENTERPRISE = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User"
-ADA = "ada@corp.example"
-
-
-class Directory:
-    """A directory's client, for an organization that has verified corp.example."""
-
-    def __init__(self, owner):
-        Domain.objects.create(organization=owner.organization, name="corp.example", verified_at=timezone.now())
-        _, secret = scim_tokens.create_token(actor=owner.actor, name="Directory", role="developer")
-        self.client = WebClient(headers={"Authorization": f"Bearer {secret}"})
-
-    def send(self, method, path, body=None, status=None, **query):
-        response = self.client.generic(
-            method, f"/scim/v2/{path}", json.dumps(body) if body else "", "application/scim+json", query_params=query
-        )
-        set_role("flowplane_system")
-        assert response.status_code in ((status,) if status else (200, 201, 204)), response.text
-        return json.loads(response.text or "{}")
-
-    def add(self, name, status=None, **more):
-        created = self.send("POST", "Users", {"schemas": [f"{CORE}User"], "userName": name, **more}, status)
-        return f"Users/{created.get('id')}"
-
-    def add_group(self, name, **more):
-        return "Groups/" + self.send("POST", "Groups", {"schemas": [f"{CORE}Group"], "displayName": name, **more})["id"]
-
-    def patch(self, path, *operations, status=None):
-        names = ("op", "path", "value")
-        listed = [{key: it for key, it in zip(names, row, strict=False) if it is not None} for row in operations]
-        body = {"schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"], "Operations": listed}
-        return self.send("PATCH", path, body, status)
-
-    def activate(self, path, is_active, status=None):
-        self.patch(path, ("replace", None, {"active": is_active}), status=status)
 
 
 @pytest.fixture
 def directory(alice):
     return Directory(alice)
-
-
-def member(address=ADA):
-    return Membership.objects.filter(user__email=address, organization__name="Acorn").first()
 
 
 def key(path):
