@@ -31,6 +31,8 @@ def count_interventions(client, key):
 def set_variable(client, key, number):
     change(client, "POST", "repairs", action={"type": "set_variables", "variables": {"n": number}}, instances=[key])
     wait_until(lambda: count_interventions(client, key) == number)
+    # A running repair's progress reaches the log server once a second, or with the next acknowledged change.
+    change(client, "PUT", f"drafts/after-{number}", name="Order", file_type="bpmn", content_base64="PA==")
 
 
 def test_a_restore_and_its_rollback_each_get_their_history(tmp_path, prefix, monkeypatch):
