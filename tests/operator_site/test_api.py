@@ -113,7 +113,8 @@ def test_lists_span_organizations_and_are_paged_filtered_and_documented(robot, d
         assert [item["id"] for item in first["items"] + rest["items"]] == [item["id"] for item in items]
         assert robot.get(path, {"cursor": "odd"}).status_code == 400
         assert checked(document, f"{path}/{{object_id}}", robot.get(f"{path}/{items[0]['id']}"))["id"] == items[0]["id"]
-        for name in {it["name"] for it in document["paths"][path]["get"]["parameters"]} - {"limit", "cursor"}:
+        query = {it["name"] for it in document["paths"][path]["get"]["parameters"] if it["in"] == "query"}
+        for name in query - {"limit", "cursor"}:
             values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
             wanted = next(filter(None, values))
             assert len(robot.get(path, {name: wanted}).json()["items"]) == values.count(wanted), (path, name)

@@ -92,9 +92,9 @@ def test_bad_requests_are_refused_and_have_no_effect(payer):
         "not text": (b"\xff", sign(body)),
         "not JSON": ("{", None),
         "not an event": ("[]", None),
-        "huge": (body + " " * 2_000_000, None),
     }
     assert {name: send(*request).status_code for name, request in refused.items()} == dict.fromkeys(refused, 400)
+    assert send(body + " " * 2_000_000, None).status_code == 413
     assert not ProviderEvent.objects.exists()
     assert not collection.has_due_payers()
 
