@@ -98,6 +98,8 @@ def test_lists_span_organizations_and_are_paged_filtered_and_documented(robot, d
     services.create_cluster(actor=charlie.actor, request=cluster_request())
     make_credential(charlie)
     make_fleet_upgrade(cluster)
+    cluster.tags = {"team": "payments"}
+    cluster.save(update_fields=["tags"])
     Announcement.objects.create(text="Later")
     make_invoice(charlie.organization)
     validate_schema(document)
@@ -114,7 +116,14 @@ def test_lists_span_organizations_and_are_paged_filtered_and_documented(robot, d
         assert robot.get(path, {"cursor": "odd"}).status_code == 400
         assert checked(document, f"{path}/{{object_id}}", robot.get(f"{path}/{items[0]['id']}"))["id"] == items[0]["id"]
         query = {it["name"] for it in document["paths"][path]["get"]["parameters"] if it["in"] == "query"}
-        for name in query - {"limit", "cursor"}:
+        counts = {
+            "tag": ("team=payments", 1),
+            "created_after": ("2999-01-01T00:00:00Z", 0),
+            "created_before": ("2001-01-01T00:00:00Z", 0),
+        }
+        for name in query & counts.keys():
+            assert len(robot.get(path, {name: counts[name][0]}).json()["items"]) == counts[name][1], (path, name)
+        for name in query - {"limit", "cursor", *counts}:
             values = [item[name] if name in item else item[name.removesuffix("_id")]["id"] for item in items]
             wanted = next(filter(None, values))
             assert len(robot.get(path, {name: wanted}).json()["items"]) == values.count(wanted), (path, name)
