@@ -4,12 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import configparser
-import hashlib
-import hmac
 import io
 import os
 import socket
-import time
 from contextlib import suppress
 from functools import cache, partial
 from http import HTTPStatus
@@ -22,6 +19,7 @@ import msgspec
 
 from flowplane_engine.backup.contents import TransferFailed
 from flowplane_engine.storage.backup_location import Keys, StoreSettings, parse_owner
+from flowplane_engine.support.sigv4 import Signer
 from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
@@ -70,7 +68,8 @@ class OwnerLookup:
         return None
 
     async def _read_object(self, store: StoreSettings) -> int | None:
-        status, body = await _get(url := _locate(store), _sign(url, store.region, *await self._find_key(store)))
+        url, signer = _locate(store), Signer("s3", store.region, *await self._find_key(store))
+        status, body = await _get(url, signer.sign("GET", url.netloc, url.path))
         if status == HTTPStatus.NOT_FOUND and b"NoSuchKey" in body:
             return 0
         return parse_owner(body) if status == HTTPStatus.OK else None
@@ -97,21 +96,6 @@ def _locate(store: StoreSettings) -> SplitResult:
     if store.is_path_style:
         return url._replace(netloc=host, path=f"/{store.bucket}/{key}")
     return url._replace(netloc=f"{store.bucket}.{host}", path=f"/{key}")
-
-
-def _sign(url: SplitResult, region: str, access_key: str, secret_key: str, token: str) -> dict[str, str]:
-    """Return the headers of a GET with AWS's signature version 4."""
-    now, no_body = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime()), hashlib.sha256().hexdigest()
-    headers = {"host": url.netloc, "x-amz-content-sha256": no_body, "x-amz-date": now}
-    headers |= {"x-amz-security-token": token} if token else {}
-    names, scope = ";".join(headers), f"{now[:8]}/{region}/s3/aws4_request"
-    request = "\n".join(["GET", url.path, "", *map(":".join, headers.items()), "", names, no_body])
-    text = "\n".join(["AWS4-HMAC-SHA256", now, scope, hashlib.sha256(request.encode()).hexdigest()])
-    signature = f"AWS4{secret_key}".encode()
-    for part in (*scope.split("/"), text):
-        signature = hmac.digest(signature, part.encode(), "sha256")
-    proof = f"Credential={access_key}/{scope}, SignedHeaders={names}, Signature={signature.hex()}"
-    return headers | {"authorization": f"AWS4-HMAC-SHA256 {proof}"}
 
 
 async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, bytes]:
