@@ -10,6 +10,7 @@ from django import forms
 from django.utils.html import format_html
 
 from console.workflows.editing import SettingForm
+from console.workflows.headers import HeadersField
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
 from provisioning.workflows.contract import max_length
@@ -47,13 +48,6 @@ def _certificate() -> forms.CharField:
         help_text="In PEM, if no public authority has signed the server’s certificate.",
         widget=forms.Textarea(attrs={"rows": 3, "spellcheck": "false"}),
     )
-
-
-class _SecretLines(forms.Textarea):
-    """As a password, the text does not return to the browser."""
-
-    def format_value(self, value: Any) -> None:
-        return None
 
 
 class Setting(NamedTuple):
@@ -249,12 +243,7 @@ class TracesForm(ExportForm):
     format = forms.ChoiceField(
         choices=[("otlp", "OTLP over HTTP"), ("zipkin", "Zipkin")], initial="otlp", widget=forms.RadioSelect
     )
-    headers = forms.CharField(
-        max_length=20_000,
-        required=False,
-        help_text="One in each line, such as Authorization: Bearer TOKEN.",
-        widget=_SecretLines(attrs={"rows": 2, "spellcheck": "false", "autocomplete": "off"}),
-    )
+    headers = HeadersField()
     ca_certificate = _certificate()
     service_name = forms.CharField(
         max_length=max_length("TracesDestination", "service_name"),
@@ -272,13 +261,6 @@ class TracesForm(ExportForm):
     @classmethod
     def read_initial(cls, setting: Json) -> Json:
         return super().read_initial(setting) | {"sampling": f"{setting['sampling'] * 100:.10f}".rstrip("0").rstrip(".")}
-
-    def clean_headers(self) -> dict[str, str]:
-        """Return the values by name. OpenTelemetry's own settings have = between the two."""
-        lines = [re.split("[:=]", it, maxsplit=1) for it in self.cleaned_data["headers"].splitlines() if it.strip()]
-        if any(len(parts) == 1 for parts in lines):
-            raise forms.ValidationError("Write each header as Name: value.")
-        return {name.strip(): value.strip() for name, value in lines}
 
     def clean_sampling(self) -> float:
         """Return a share from 0 to 1."""

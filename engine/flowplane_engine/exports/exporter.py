@@ -180,8 +180,8 @@ class Exporter:
         while True:
             try:
                 has_more = self._follower.is_complete and self.journal.is_current and await self.work()
-            except RemoteFailed:
-                await asyncio.sleep(next(pauses))
+            except RemoteFailed as error:
+                await asyncio.sleep(max(next(pauses), error.retry_after_seconds))
             else:
                 pauses = EXPORT_BACKOFF.pauses()
                 await asyncio.sleep(0 if has_more else _IDLE_SECONDS)

@@ -1,11 +1,8 @@
-"""When a request is repeated, what a status means, and which headers a tenant may set."""
+"""When a request is repeated, and what a status means."""
 
 from __future__ import annotations
 
 import re
-import time
-from contextlib import suppress
-from email.utils import parsedate_to_datetime
 from enum import Enum, auto
 from http import HTTPStatus
 from itertools import count
@@ -14,11 +11,9 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Container, Iterator
 
-_MAX_RETRY_AFTER_SECONDS: Final = 600.0
 # More than any pause needs, and few enough for a float.
 _MAX_DOUBLINGS: Final = 32
 HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9a-z-]+")
-_OWN_HEADERS: Final = re.compile("host|connection|content-.*|transfer-encoding|te|upgrade|expect")
 
 
 class Backoff(NamedTuple):
@@ -59,14 +54,12 @@ class HttpRules(NamedTuple):
         timeout_seconds: for a whole request.
         max_response_bytes: about as much of a response's body is read.
         deferring: the statuses that ask for a retry, if the server's protocol has its own list.
-        obeys_retry_after: after such a status, the next request waits as long as that header says.
     """
 
     noun: str = "receiver"
     timeout_seconds: float = 30
     max_response_bytes: int = 0
     deferring: Container[int] = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS, *range(500, 1000))
-    obeys_retry_after: bool = False
 
     def classify(self, status: int) -> Outcome:
         """Return what a status means."""
@@ -81,22 +74,3 @@ class HttpRules(NamedTuple):
         outcome = self.classify(status)
         advice = " Redirects are not followed, so use the final URL." if outcome is Outcome.REDIRECTED else ""
         return None if outcome is Outcome.ACCEPTED else f"The {self.noun} responded with {status}.{advice}"
-
-
-def read_retry_after(retry_after: bytes) -> float:
-    """Return the seconds that a header Retry-After asks for, by a number or a date."""
-    seconds = 0.0
-    with suppress(ValueError, OverflowError):
-        text = retry_after.decode()
-        seconds = float(text) if text.isdigit() else parsedate_to_datetime(text).timestamp() - time.time()
-    return min(max(seconds, 0), _MAX_RETRY_AFTER_SECONDS)
-
-
-def clean_header(name: str, value: str) -> tuple[str, str]:
-    """Return a tenant's header without what people add in typing. Raises `ValueError`."""
-    name, value = name.strip().removesuffix(":").lower(), value.strip()
-    if not HEADER_NAME.fullmatch(name) or not re.fullmatch("[ -~]+", value):
-        raise ValueError("A header needs a name without spaces, and a value of one line. Both must be ASCII.")
-    if _OWN_HEADERS.fullmatch(name):
-        raise ValueError("The export sets the headers about the connection and the content itself. Leave them out.")
-    return name, value

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-import time
-from asyncio import sleep
 from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
@@ -14,12 +12,13 @@ import h11
 from flowplane_engine import __version__
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.resolver import Resolver
-from flowplane_engine.outbound.rules import HttpRules, Outcome, read_retry_after
+from flowplane_engine.outbound.retry_after import read_retry_after
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
     from flowplane_engine.outbound.addresses import Target
+    from flowplane_engine.outbound.rules import HttpRules
 
 _CONNECT_SECONDS: Final = 4.0
 _READ_BYTES: Final = 16 * 1024
@@ -34,6 +33,11 @@ class Response(NamedTuple):
     headers: dict[bytes, bytes]
     body: bytes
     fields: Sequence[tuple[bytes, bytes]] = ()
+
+    @property
+    def retry_after_seconds(self) -> float:
+        """How long the server wants no other attempt."""
+        return read_retry_after(self.headers.get(b"retry-after", b"").decode("latin-1"))
 
 
 class Timeouts(NamedTuple):
@@ -50,7 +54,6 @@ class Sender:
         """The arguments after the rules are those of `Resolver`."""
         self._rules = rules
         self._resolver = Resolver(networks, authority, lookups)
-        self._paused_until: dict[Target, float] = {}
         self._buffered_bytes = 0
 
     async def send(
@@ -62,16 +65,6 @@ class Sender:
         timeouts: Timeouts | None = None,
     ) -> Response:
         """Return the response, whatever its status. Raises `RemoteFailed` without one."""
-        if target in self._paused_until:
-            await sleep(self._paused_until.pop(target) - time.monotonic())
-        response = await self._exchange(method, target, headers, body, timeouts)
-        if self._rules.obeys_retry_after and self._rules.classify(response.status) is Outcome.DEFERRED:
-            self._paused_until[target] = time.monotonic() + read_retry_after(response.headers.get(b"retry-after", b""))
-        return response
-
-    async def _exchange(
-        self, method: str, target: Target, headers: Mapping[str, str], body: bytes, timeouts: Timeouts | None
-    ) -> Response:
         noun, seconds = self._rules.noun, timeouts.connect_seconds if timeouts else self._rules.timeout_seconds
         try:
             async with asyncio.timeout(seconds) as limit:

@@ -8,7 +8,6 @@ import pytest
 from flowplane_engine.connectors.traces.feed import PAGE_SPANS, SpanFeed
 from flowplane_engine.core.tracing import Tracer
 from flowplane_engine.exports import exporter
-from flowplane_engine.outbound import sender
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.projection import retention
 from flowplane_engine.projection.database import TRACE_TABLES
@@ -231,19 +230,13 @@ def test_a_partial_success_is_counted_and_not_repeated(scenario, backend):
 
 
 @pytest.mark.parametrize(("retry_after", "seconds"), [("100", 100), (..., 100), ("9" * 400, 600), ("soon", 0)])
-def test_it_pauses_as_long_as_the_collector_asks(scenario, backend, monkeypatch, retry_after, seconds):
-    async def note_pause(pause):
-        pauses.append(pause)
-
-    pauses = []
-    monkeypatch.setattr(sender, "sleep", note_pause)
+def test_it_pauses_as_long_as_the_collector_asks(scenario, backend, retry_after, seconds):
     retry_after = formatdate(time.time() + 100, usegmt=True) if retry_after is ... else retry_after
     backend.responses.append((429, {"Retry-After": retry_after}, b""))
     scenario.finish()
-    with pytest.raises(RemoteFailed):
+    with pytest.raises(RemoteFailed) as failure:
         scenario.export()
-    scenario.export()
-    assert seconds - 50 < pauses[-1] <= seconds
+    assert seconds - 50 < failure.value.retry_after_seconds <= seconds
 
 
 def test_settings_are_taken_as_people_type_them_and_secrets_are_not_shown(tmp_path, backend):

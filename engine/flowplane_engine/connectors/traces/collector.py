@@ -18,9 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.connectors.traces.settings import TracesDestination
 
 _FORMATS: Final = {"otlp": otlp, "zipkin": zipkin}
-_RULES: Final = HttpRules(
-    "collector", max_response_bytes=64 * 1024, deferring=(429, 502, 503, 504), obeys_retry_after=True
-)
+_RULES: Final = HttpRules("collector", max_response_bytes=64 * 1024, deferring=(429, 502, 503, 504))
 
 
 class Collector(Destination[Span]):
@@ -45,6 +43,8 @@ class Collector(Destination[Span]):
         if outcome is Outcome.REDIRECTED:
             raise RemoteFailed(f"{answered}, a redirect. Create the export with the address that it leads to.")
         if outcome is Outcome.DEFERRED:
-            raise RemoteFailed(f"{answered}. The spans will be sent again.")
+            raise RemoteFailed(
+                f"{answered}. The spans will be sent again.", retry_after_seconds=response.retry_after_seconds
+            )
         self.rejection = f"{answered}, so these spans were left out. Check the export’s URL, format and headers."
         return len(records)

@@ -8,14 +8,11 @@ from urllib.parse import urlsplit
 import msgspec
 
 from flowplane_engine.connectors.base.export import Origin
-from flowplane_engine.contract.changes import (
-    merge,
-    require_again,
-)
+from flowplane_engine.contract.changes import merge
 from flowplane_engine.contract.types import Json, about
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
-from flowplane_engine.outbound.rules import clean_header
+from flowplane_engine.outbound.headers import SecretHeaders, change_headers, clean_access
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 _DEFAULT_PATHS: Final = {"otlp": "/v1/traces", "zipkin": "/api/v2/spans"}
@@ -37,9 +34,7 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         _Text, about("HTTPS with a public address, or HTTP within the networks that an operator has allowed.")
     ]
     format: Annotated[_Text, about("`otlp`, the default, or `zipkin`.")] = "otlp"
-    headers: Annotated[
-        dict[_Text, _Text], msgspec.Meta(max_length=20), about("For each request. They are secret.")
-    ] = {}
+    headers: SecretHeaders = {}
     ca_certificate: Certificate = ""
     service_name: Annotated[str, msgspec.Meta(max_length=200), about("`flowplane-engine` by default.", blank=True)] = (
         _DEFAULT_SERVICE
@@ -58,20 +53,18 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         target = parse_url(self.url, allows_http=True)
         if given.get("format", self.format) != self.format and target.path == _DEFAULT_PATHS[self.format]:
             given = {"url": target.origin} | given
-        changed = merge(self, given)
-        if parse_url(changed.url.strip(), allows_http=True).origin != target.origin:
-            require_again(given, headers=self.headers)
-        return changed
+        return merge(self, given | {"headers": change_headers(given, self.url, self.headers)})
 
     def clean(self) -> TracesDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""
         span_format = self.format.strip().lower()
         if span_format not in _DEFAULT_PATHS:
             raise ValueError(f"The format must be {' or '.join(_DEFAULT_PATHS)}.")
+        url, headers = clean_access(self.url, self.headers)
         return TracesDestination(
-            url=_complete_url(self.url.strip(), _DEFAULT_PATHS[span_format]),
+            url=_complete_url(url, _DEFAULT_PATHS[span_format]),
             format=span_format,
-            headers=dict(clean_header(name, value) for name, value in self.headers.items()),
+            headers=headers,
             ca_certificate=clean_certificate(self.ca_certificate),
             service_name=self.service_name.strip() or _DEFAULT_SERVICE,
         )
