@@ -120,7 +120,8 @@ class OperationDetail:
     def is_settled(self) -> bool:
         """Whether a program should stop waiting: it has ended, or only waits for its undo window to close."""
         is_waiting = any(it.kind is StepKind.UNDO_WINDOW and it.state is StepState.RUNNING for it in self.steps)
-        return not self.is_open or is_waiting
+        # The steps are read after the operation, so they can be ahead of a state that is still pending.
+        return not self.is_open or (is_waiting and self.state is OperationState.RUNNING)
 
     @property
     def is_confirmed(self) -> bool:

@@ -100,6 +100,15 @@ def test_deletion_can_be_undone_and_a_purge_cannot(api: Api, alice: Person, clus
     assert (again.status_code, again.json()["code"]) == (409, "already_deleting")
 
 
+def test_a_poll_that_overlaps_the_first_step_is_not_settled_yet(api, alice, cluster):
+    reconcile_until_idle(cluster)
+    accepted = api(alice).delete(f"{CLUSTERS}/{cluster.pk}")
+    reconcile_until_idle(cluster)
+    Operation.objects.filter(pk=accepted.json()["id"]).update(state="pending")
+    poll = api(alice).get(accepted["Location"])
+    assert (poll.json()["is_settled"], "Retry-After" in poll) == (False, True)
+
+
 def test_a_deletion_settles_can_be_repeated_and_a_purge_ends_its_window(api, alice, cluster):
     client, url = api(alice), f"{CLUSTERS}/{cluster.pk}"
     reconcile_until_idle(cluster)
