@@ -11,6 +11,7 @@ from datetime import timedelta
 from uuid import uuid4
 
 import pytest
+import urllib3
 from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
@@ -68,18 +69,24 @@ def key_in(file, store):
 def test_an_engines_key_reaches_only_its_folder_and_cannot_delete(harness, minio):
     desired, root = harness.desired(), StoreClient(minio.store)
     harness.with_settings(store=minio.store).start(desired, [0], fencing_token=1)
-    scoped, own = StoreClient(key_in(harness.folder(desired).store_key, minio.store)), f"{desired.cluster_id}/"
+    key, own = key_in(harness.folder(desired).store_key, minio.store), f"{desired.cluster_id}/"
+
+    def scoped():
+        # MinIO may close a connection after a refusal, and how fast it refuses does not matter here.
+        return StoreClient(key, timeout=urllib3.Timeout(60))
+
     root.write("other/object", b"theirs")
-    scoped.write(own + "object", b"ours")
-    assert scoped.read(own + "owner", max_bytes=9) is None
+    scoped().write(own + "object", b"ours")
+    assert scoped().read(own + "owner", max_bytes=9) is None
     for refused in (
-        lambda: scoped.read("other/object", max_bytes=9),
-        lambda: scoped.folders(""),
-        lambda: scoped.write(own + "owner", b"9"),
-        lambda: scoped.delete_as_given([Version(own + "object")]),
+        lambda: scoped().read("other/object", max_bytes=9),
+        lambda: scoped().folders(""),
+        lambda: scoped().write(own + "owner", b"9"),
+        lambda: scoped().delete_as_given([Version(own + "object")]),
     ):
-        with pytest.raises((Temporary, Permanent), match=r"denied access|refused to delete"):
+        with pytest.raises((Temporary, Permanent)) as refusal:
             refused()
+        assert "AccessDenied" in refusal.value.internal
     assert (list(root.keys(own)), list(root.keys("probes/"))) == ([own + "object"], [])
 
 
