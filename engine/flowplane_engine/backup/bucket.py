@@ -14,6 +14,8 @@ from minio.error import MinioException
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
 from flowplane_engine.backup.identity import StoreIdentity
+from flowplane_engine.backup.pool import RetryingPool
+from flowplane_engine.backup.retries import TRANSFER_RETRIES
 from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
@@ -23,11 +25,12 @@ if TYPE_CHECKING:
 
 PARALLEL_REQUESTS: Final = 8
 _TIMEOUT: Final = urllib3.Timeout(connect=5.0, read=30.0)
-_RETRY: Final = urllib3.Retry(total=3, backoff_factor=0.25, status_forcelist=(500, 502, 503, 504), redirect=False)
+# Only for requests without a response.
+_RETRY: Final = urllib3.Retry(total=3, backoff_factor=0.25, respect_retry_after_header=False, redirect=False)
 
 
 class Bucket:
-    """One bucket. Its methods raise the errors of the S3 and HTTP libraries."""
+    """One bucket. Its methods raise `TransferFailed` and the errors of the S3 and HTTP libraries."""
 
     def __init__(self, store: StoreSettings) -> None:
         address = urlsplit(store.endpoint)
@@ -39,11 +42,11 @@ class Bucket:
             address.netloc,
             access_key=store.access_key,
             secret_key=store.secret_key,
-            credentials=None if store.access_key else StoreIdentity(store),
+            credentials=None if store.access_key else StoreIdentity(store, TRANSFER_RETRIES),
             region=store.region,
             secure=is_secure,
-            http_client=urllib3.PoolManager(
-                timeout=_TIMEOUT, retries=_RETRY, maxsize=PARALLEL_REQUESTS, ssl_context=context
+            http_client=RetryingPool(
+                TRANSFER_RETRIES, timeout=_TIMEOUT, retries=_RETRY, maxsize=PARALLEL_REQUESTS, ssl_context=context
             ),
         )
         if not store.is_path_style:

@@ -187,6 +187,7 @@ class Reason(StrEnum):
 
     NO_STORE = "no_store"
     STORE_UNREACHABLE = "store_unreachable"
+    STORE_BUSY = "store_busy"
     STORE_REFUSED = "store_refused"
     NUMBER_TAKEN = "number_taken"
     BACKUP_MISSING = "backup_missing"

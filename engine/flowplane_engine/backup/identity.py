@@ -13,6 +13,8 @@ import urllib3
 from minio.credentials import providers
 
 from flowplane_engine.backup.contents import Reason, TransferFailed
+from flowplane_engine.backup.pool import RetryingPool
+from flowplane_engine.backup.retries import LOOKUP_RETRIES, RetryRule
 from flowplane_engine.storage.backup_location import IDENTITY_VARIABLES
 from flowplane_engine.support.trust import make_client_context
 
@@ -25,8 +27,8 @@ if TYPE_CHECKING:
 class StoreIdentity(providers.Provider):
     """Hides the library's errors, which quote the identity token or the file with the key."""
 
-    def __init__(self, store: StoreSettings) -> None:
-        self._provider = _choose_provider(store)
+    def __init__(self, store: StoreSettings, retries: RetryRule = LOOKUP_RETRIES) -> None:
+        self._provider = _choose_provider(store, retries)
 
     def retrieve(self) -> Credentials:
         """Return a current key. A credentials file is read each time. Raises `TransferFailed`."""
@@ -38,14 +40,14 @@ class StoreIdentity(providers.Provider):
             raise TransferFailed(Reason.STORE_REFUSED) from None
 
 
-def _choose_provider(store: StoreSettings) -> providers.Provider:
+def _choose_provider(store: StoreSettings, retries: RetryRule) -> providers.Provider:
     variable = next(filter(os.environ.get, IDENTITY_VARIABLES), None)
     if variable == "AWS_SHARED_CREDENTIALS_FILE":
         return providers.AWSConfigProvider()
     if variable is None or variable == "AWS_ACCESS_KEY_ID":
         return providers.EnvAWSProvider()
-    # A retry would log the URL.
-    pool = urllib3.PoolManager(timeout=5.0, retries=False, ssl_context=make_client_context())
+    # A retry by urllib3 would log the URL.
+    pool = RetryingPool(retries, timeout=5.0, retries=False, ssl_context=make_client_context())
     if variable != "AWS_WEB_IDENTITY_TOKEN_FILE":
         return providers.IamAwsProvider(http_client=pool)
     is_amazon = (urlsplit(store.endpoint).hostname or "").endswith(".amazonaws.com")

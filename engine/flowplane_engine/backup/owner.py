@@ -11,6 +11,7 @@ from contextlib import suppress
 from functools import cache, partial
 from http import HTTPStatus
 from http.client import HTTPException, HTTPResponse
+from itertools import count
 from types import SimpleNamespace
 from typing import TYPE_CHECKING, Annotated, Final, cast
 from urllib.parse import SplitResult, urlsplit
@@ -18,6 +19,7 @@ from urllib.parse import SplitResult, urlsplit
 import msgspec
 
 from flowplane_engine.backup.contents import TransferFailed
+from flowplane_engine.backup.retries import LOOKUP_RETRIES
 from flowplane_engine.storage.backup_location import Keys, StoreSettings, parse_owner
 from flowplane_engine.support.sigv4 import Signer
 from flowplane_engine.support.trust import make_client_context
@@ -63,13 +65,17 @@ class OwnerLookup:
         """Return the URL's number."""
         with suppress(*_ERRORS):
             if self._url:
-                status, body = await _get(url := urlsplit(self._url), {"host": url.netloc})
+                status, _, body = await _get(url := urlsplit(self._url), {"host": url.netloc})
                 return msgspec.json.decode(body, type=_Answer).placement if status == HTTPStatus.OK else None
         return None
 
     async def _read_object(self, store: StoreSettings) -> int | None:
         url, signer = _locate(store), Signer("s3", store.region, *await self._find_key(store))
-        status, body = await _get(url, signer.sign("GET", url.netloc, url.path))
+        for attempt in count(1):
+            status, retry_after, body = await _get(url, signer.sign("GET", url.netloc, url.path))
+            if (pause := LOOKUP_RETRIES.find_pause(attempt, status, retry_after, body)) is None:
+                break
+            await asyncio.sleep(pause)
         if status == HTTPStatus.NOT_FOUND and b"NoSuchKey" in body:
             return 0
         return parse_owner(body) if status == HTTPStatus.OK else None
@@ -98,8 +104,8 @@ def _locate(store: StoreSettings) -> SplitResult:
     return url._replace(netloc=f"{store.bucket}.{host}", path=f"/{key}")
 
 
-async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, bytes]:
-    """Return a response's status and body. A thread could not be stopped while a server answers slowly."""
+async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, str, bytes]:
+    """Return a response's status, Retry-After and body. A thread could not be stopped while a server answers slowly."""
     tls = _find_context() if url.scheme == "https" else None
     target = (url.path or "/") + (f"?{url.query}" if url.query else "")
     lines = [f"GET {target} HTTP/1.1", *map(": ".join, headers.items()), "connection: close", "", ""]
@@ -114,4 +120,4 @@ async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, bytes]:
             writer.transport.abort()
     with HTTPResponse(cast(socket.socket, SimpleNamespace(makefile=lambda _: io.BytesIO(content)))) as response:
         response.begin()
-        return response.status, response.read(_MAX_RESPONSE_BYTES)
+        return response.status, response.headers.get("retry-after", ""), response.read(_MAX_RESPONSE_BYTES)

@@ -56,6 +56,7 @@ _MIN_AGE_MS: Final = 1000
 _FAILURES: Final = {
     Reason.NO_STORE: (Problem.STORE_UNAVAILABLE, "no store is given (--backup-endpoint)"),
     Reason.STORE_UNREACHABLE: (Problem.STORE_UNAVAILABLE, "the store does not respond"),
+    Reason.STORE_BUSY: (Problem.STORE_UNAVAILABLE, "the store throttles requests, or times them out"),
     Reason.STORE_REFUSED: (Problem.STORE_UNAVAILABLE, "the store refuses the keys, or has no such bucket"),
     Reason.NODE_FAILED: (Problem.STORE_UNAVAILABLE, "the process that fetched it failed"),
     Reason.BACKUP_MISSING: (Problem.BACKUP_UNUSABLE, "the store has no such backup"),

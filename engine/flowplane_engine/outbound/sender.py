@@ -12,7 +12,7 @@ import h11
 from flowplane_engine import __version__
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.resolver import Resolver
-from flowplane_engine.outbound.retry_after import read_retry_after
+from flowplane_engine.support.retry_after import read_retry_after
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

@@ -45,6 +45,7 @@ _RESTART_HINT = "Suspend the cluster and resume it, then try again."
 _TRANSFER_FAILURES = {
     "no_store": f"The engine was started before its region had a backup store. {_RESTART_HINT}",
     "store_unreachable": "The engine cannot reach the backup store. Try again when an operator has checked it.",
+    "store_busy": "The backup store throttles requests, or times them out. Try again later.",
     "store_refused": with_note(
         "The backup store denies the engine access. Try again when an operator has checked it.",
         "Check the store's keys and bucket. The cluster needs a restart to apply new ones.",
@@ -62,6 +63,7 @@ _TRANSFER_FAILURES = {
 }
 _ARCHIVE_FAILURES = {
     "store_unreachable": "The engine cannot reach the backup store.",
+    "store_busy": "The backup store throttles requests, or times them out.",
     "store_refused": "The backup store denies the engine access.",
     "disk_full": "The engine's disk is full.",
     "timed_out": "The backup store is too slow.",
