@@ -12,6 +12,7 @@ from django.shortcuts import redirect
 from common.errors import ControlPlaneError, StaleGeneration
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage
+from console.workflows.probes import redirect_with_probe
 
 _LISTS = {"webhook": "alerts", "export": "exports", "source": "sources"}
 # No response has these, so their fields begin empty.
@@ -80,21 +81,21 @@ def edit(page: ViewPage, noun: str, setting: Json, form_class: type[SettingForm]
     context = _describe(page, noun, setting, address)
     if form.is_valid():
         try:
-            page.change(f"change_{noun}", setting["id"], body=form.as_change(), if_match=context["etag"])
+            saved = page.change(f"change_{noun}", setting["id"], body=form.as_change(), if_match=context["etag"])
         except ControlPlaneError as error:
             form.add_error(None, explain(error))
         else:
             messages.success(page.request, f"The {noun} was saved.")
-            return redirect(context["list_url"])
+            return redirect_with_probe(page, context["list_url"], saved)
     return page.render("setting_edit", context | {"form": form}, status_of(form))
 
 
 def set_paused(page: ViewPage, noun: str, setting_id: str) -> HttpResponse:
     """Pause or resume a setting."""
     is_paused = page.request.POST.get("is_paused") != "false"
-    page.change(f"change_{noun}", setting_id, body={"is_paused": is_paused})
+    saved = page.change(f"change_{noun}", setting_id, body={"is_paused": is_paused})
     messages.success(page.request, f"The {noun} was {'paused' if is_paused else 'resumed'}.")
-    return redirect(page.url(_LISTS[noun]))
+    return redirect_with_probe(page, page.url(_LISTS[noun]), saved)
 
 
 def rotate_secret(page: ViewPage, noun: str, setting: Json, address: str, **shown: Any) -> HttpResponse:

@@ -13,10 +13,12 @@ from console.workflows.editing import SettingForm
 from console.workflows.headers import HeadersField
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
-from provisioning.workflows.contract import max_length
+from provisioning.domain.releases import is_at_least
+from provisioning.workflows.contract import max_length, members_of
 
 # Browsers would otherwise fill in the member's own password.
 _SECRET = {"autocomplete": "new-password"}
+_EVENT_FORMATS = {"single": "Single events", "batch": "Batches"}
 EVENT_TYPES = {
     "flowplane.instance.started": "Instance started",
     "flowplane.instance.completed": "Instance completed",
@@ -57,6 +59,11 @@ class Setting(NamedTuple):
     value: str
     is_code: bool = False
     is_wide: bool = False
+
+
+def _list_headers(export: Json) -> Iterator[Setting]:
+    if names := export["destination"].get("header_names"):
+        yield Setting("Headers", ", ".join(names), is_code=True)
 
 
 FORMS: dict[str, type[ExportForm]] = {}
@@ -101,6 +108,9 @@ class ExportForm(SettingForm):
     def list_settings(cls, export: Json) -> Iterator[Setting]:
         """Yield what the list shows of an export besides its address and progress."""
         yield Setting("Variables", "Included" if export["includes_variables"] else "Left out")
+
+    def fit_release(self, release: str) -> None:
+        """Remove the fields that this engine release lacks."""
 
     def as_request(self) -> Json:
         """Return the body for the view."""
@@ -230,7 +240,32 @@ class ReceiverForm(_EventsForm):
     purpose = "What happens to each instance, as CloudEvents in signed requests, in order and at least once."
 
     url = _url("HTTPS, with a public address. Afterwards only its host is shown.")
+    format = forms.ChoiceField(
+        choices=_EVENT_FORMATS,
+        initial="single",
+        widget=forms.RadioSelect,
+        help_text="Any CloudEvents receiver takes single events. Batches are much faster, if yours can read them.",
+    )
+    headers = HeadersField()
+    handshake_origin = forms.CharField(
+        max_length=max_length("EventsDestination", "handshake_origin"),
+        required=False,
+        help_text="Only if the receiver wants the CloudEvents handshake: the DNS name that it allows as a sender.",
+    )
     ca_certificate = _certificate()
+
+    def fit_release(self, release: str) -> None:
+        for name, member in members_of("EventsDestination").items():
+            if "since" in member and not is_at_least(release, member["since"]):
+                self.fields.pop(name, None)
+
+    @classmethod
+    def list_settings(cls, export: Json) -> Iterator[Setting]:
+        yield Setting("Format", _EVENT_FORMATS[export["destination"].get("format", "batch")])
+        yield from _list_headers(export)
+        if origin := export["destination"].get("handshake_origin"):
+            yield Setting("Handshake origin", origin, is_code=True)
+        yield from super().list_settings(export)
 
 
 class TracesForm(ExportForm):
@@ -239,7 +274,7 @@ class TracesForm(ExportForm):
     name, kind, title, options, unit = "traces", "traces", "Traces", ("sampling",), "span"
     purpose = "Each instance as a trace in your OpenTelemetry collector or Zipkin, joined with its caller and workers."
 
-    url = _url("HTTPS, with a public address. Without a path, the format’s usual one is used.")
+    url = _url("HTTPS, with a public address. The format’s usual path is added where it is missing.")
     format = forms.ChoiceField(
         choices=[("otlp", "OTLP over HTTP"), ("zipkin", "Zipkin")], initial="otlp", widget=forms.RadioSelect
     )
@@ -272,5 +307,6 @@ class TracesForm(ExportForm):
     @classmethod
     def list_settings(cls, export: Json) -> Iterator[Setting]:
         yield Setting("Format", "Zipkin" if export["destination"]["format"] == "zipkin" else "OTLP")
+        yield from _list_headers(export)
         yield Setting("Service name", export["destination"]["service_name"], is_code=True)
         yield Setting("Sampling", f"{export['sampling'] * 100:g} %")

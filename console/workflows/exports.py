@@ -13,6 +13,7 @@ from console.views.common import status_of
 from console.workflows import editing
 from console.workflows.export_forms import FORMS, ExportForm
 from console.workflows.page import Json, ViewPage, find_item, view_page
+from console.workflows.probes import redirect_with_probe, render_with_probe
 from provisioning import policy
 from provisioning.errors import NoView
 from provisioning.workflows.changes import kind_refusal
@@ -28,7 +29,7 @@ def export_list(page: ViewPage) -> HttpResponse:
         exports = _query_exports(page)
     except NoView as error:
         return page.render("exports", {"problem": error.message})
-    return page.render("exports", {"exports": exports, "offers": _list_offers(page, exports)})
+    return render_with_probe(page, "exports", {"exports": exports, "offers": _list_offers(page, exports)})
 
 
 @require_http_methods(["GET", "POST"])
@@ -40,6 +41,7 @@ def export_new(page: ViewPage) -> HttpResponse:
     policy.enforce(kind_refusal(page.cluster, "create_export", form_class.kind))
     data = page.request.POST if page.request.method == "POST" else None
     form = form_class(data, initial={"index_prefix": f"flowplane-{page.cluster.row.pk.hex[-8:]}"})
+    form.fit_release(page.cluster.situation.release)
     if form.is_valid():
         try:
             export = page.change("create_export", body=form.as_request())
@@ -49,7 +51,7 @@ def export_new(page: ViewPage) -> HttpResponse:
             return (
                 page.render("export_secret", {"export": export, "form": form})
                 if "secret" in export
-                else redirect(page.url("exports"))
+                else redirect_with_probe(page, page.url("exports"), export)
             )
     return page.render("export_new", {"form": form}, status_of(form))
 

@@ -15,6 +15,7 @@ from console.views.common import status_of
 from console.workflows import editing
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json, ViewPage, find_item, view_page
+from console.workflows.probes import redirect_with_probe, render_with_probe
 from provisioning.errors import NoView
 from provisioning.workflows.contract import max_length
 from tenants.roles import Permission
@@ -94,7 +95,7 @@ def source_list(page: ViewPage) -> HttpResponse:
         return page.render("sources", {"problem": error.message})
     for rule in filter(None, (source["message"] for source in sources)):
         rule["time_to_live"] = _LIFETIMES.get(seconds := rule["time_to_live_seconds"], f"{seconds:,} s")
-    return page.render("sources", {"sources": sources})
+    return render_with_probe(page, "sources", {"sources": sources})
 
 
 @require_http_methods(["GET", "POST"])
@@ -106,11 +107,11 @@ def source_new(page: ViewPage) -> HttpResponse:
     form = MessagesForm(data) if kind == "messages" else EventsForm(data)
     if form.is_valid():
         try:
-            page.change("create_source", body=form.as_request())
+            source = page.change("create_source", body=form.as_request())
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
-            return redirect(page.url("sources"))
+            return redirect_with_probe(page, page.url("sources"), source)
     return page.render("source_new", {"form": form, "kind": kind}, status_of(form))
 
 

@@ -47,6 +47,8 @@ def change(
         policy.enforce(kind_refusal(cluster, operation, content["kind"]))
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)
+    if operation == "create_export" and content["kind"] == "events":
+        _check_events_destination(cluster, content["destination"])
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
     if operation == "assign_task":
@@ -75,6 +77,12 @@ def _check_name(route: ViewRoute, name: str) -> None:
             raise InvalidRequest(f"A {noun}’s id is a number.", field=f"{noun}_id")
     if "{monitor_id}" in route.path and not re.fullmatch("[a-z0-9-]+", name):
         raise NotFound("This cluster has no such monitor.")
+
+
+def _check_events_destination(cluster: ClusterDetail, destination: Json) -> None:
+    for name, member in members_of("EventsDestination").items():
+        if name in destination and "since" in member and cluster.situation.is_managed:
+            policy.enforce(policy.release_refusal(cluster.situation.release, member["since"], f"has no “{name}” here"))
 
 
 def _check_no_backup_has(actor: Actor, cluster: ClusterDetail, erasure_id: str) -> None:

@@ -364,14 +364,14 @@ class ViewRequests:
         events = {"kind": "events", "processes": [processes], "includes_history": True, "includes_variables": True}
         self.expect(400, "POST", "exports", events | {"destination": {"url": url}, "types": [secret]})
         for body in (
-            events | {"destination": {"url": url}},
+            events | {"destination": {"url": url, "format": "single", "headers": {"key": secret}}},
             events | {"destination": {"kafka": kafka, "topic": name}},
             {"kind": "traces", "destination": {"url": url, "headers": {"key": secret}, "service_name": name}},
         ):
             if "secret" in (created := self.expect(201, "POST", "exports", body).json()):
                 self._rotate(f"exports/{created['id']}", f"exports/{created['id']}")
         assert self.submit("exports/new?to=kafka", topic=name, tls="on", **kafka)
-        self.submit("exports/new?to=webhook", url=url, processes=processes)
+        self.submit("exports/new?to=webhook", url=url, processes=processes, format="single", headers=f"key: {secret}")
         assert self.expect(200, "GET", "exports").json()["total"] == 5
         self._wait_for_failed_export()
         for export in self.expect(200, "GET", "exports").json()["items"]:

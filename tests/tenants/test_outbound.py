@@ -1,10 +1,10 @@
 """Requests to customers' servers go only where they may, and end in time."""
 
-import inspect
 import time
+from pathlib import Path
 
+import flowplane_engine
 import pytest
-from flowplane_engine.outbound import addresses as engine_addresses
 
 from tenants import outbound
 from tests.receiver import receiver, serve
@@ -12,11 +12,14 @@ from tests.receiver import receiver, serve
 __all__ = ["receiver"]
 
 
-def test_the_address_rules_are_the_engines():
-    ours, theirs = (
-        inspect.getsource(it).partition("from __future__")[2] for it in (outbound.addresses, engine_addresses)
+@pytest.mark.parametrize("name", ["addresses", "retry_after"])
+def test_the_rules_are_the_engines(name):
+    (theirs,) = (
+        it
+        for part in ("outbound", "support")
+        for it in Path(flowplane_engine.__file__).with_name(part).glob(f"{name}.py")
     )
-    assert ours == theirs
+    assert Path(outbound.__file__).with_name(f"{name}.py").read_text() == theirs.read_text()
 
 
 def test_a_private_address_and_a_private_ca_need_the_operator(receiver, settings, monkeypatch):

@@ -84,6 +84,15 @@ def test_retries_keep_order_and_id_and_end(alice, receiver, django_assert_num_qu
     assert retry(503, refusals=0, created_at=Now() - timedelta(days=2))[0] == ("failed", 12)
 
 
+def test_a_retry_waits_as_long_as_the_receiver_asks(alice, receiver):
+    receiver.answers["/"] = lambda it: it.wfile.write(b"HTTP/1.1 429 Busy\r\nRetry-After: 500\r\n\r\n")
+    make_webhook(alice, url=receiver.url)
+    queue(alice)
+    delivery.deliver_due()
+    waiting = WebhookDelivery.objects.get()
+    assert waiting.due_at - waiting.created_at >= timedelta(seconds=500)
+
+
 def test_slow_receivers_delay_nobody_else(alice, charlie, receiver, monkeypatch):
     monkeypatch.setattr(delivery, "MAX_REQUESTS", 1)
     arrived = threading.Semaphore(0)

@@ -5,8 +5,8 @@ The `registry` imports only settings. A connector loads the rest when it is used
 To add an export destination:
 
 1. Subclass `Export` in a new folder of `connectors/`, with a tag and `first_release`. Its fields are the request.
-2. Write `clean`, `describe_destination` and `connect`, which returns a feed and a `Destination`. Send with `outbound`'s
-   `Sender`, and raise `RemoteFailed` for a retry. With credentials, override `change` and call `require_again`.
+2. Write `clean`, `describe_destination` and `connect`, which returns a feed and a `Destination` with a `probe`. Send
+   with `Sender`, and raise `RemoteFailed` for a retry. With credentials, override `change` and call `require_again`.
 3. Add it to `EXPORTS` in `connectors/registry.py`.
 4. Subclass `ExportForm` in `console/workflows/export_forms.py`.
 

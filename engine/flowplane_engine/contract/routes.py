@@ -17,7 +17,7 @@ from flowplane_engine.contract.requests import Request, Scope
 from flowplane_engine.contract.types import Input
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Awaitable, Callable, Iterable
 
 _Request_contra = TypeVar("_Request_contra", bound=Request, contravariant=True)
 
@@ -56,6 +56,7 @@ class Route(Generic[_Request_contra]):
         proxy_needs: a scope that only Flowplane's API and a cluster's credential need.
         proxy_status: of a success there. The engine responds with 200.
         max_body_bytes: a higher limit than usual for Flowplane's API, and for a route that a node answers.
+        probe: takes the view and the id of the setting that the handler has saved, and tries its server.
     """
 
     method: str
@@ -69,6 +70,7 @@ class Route(Generic[_Request_contra]):
     proxy_needs: Scope | None = None
     proxy_status: HTTPStatus = HTTPStatus.OK
     max_body_bytes: int = 0
+    probe: Callable[[Any, str], Awaitable[str]] | None = None
 
     @cached_property
     def types(self) -> dict[str, Any]:

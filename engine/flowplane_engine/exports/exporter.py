@@ -171,7 +171,7 @@ class Exporter:
         if first is None or last - first < self._max_lag_ms:
             return None
         since = self._follower.progress.now - (read_wall_ms() - first)
-        summary, explanation = "The destination rejects every record", self._position.error or ""
+        summary, explanation = "The destination keeps rejecting records", self._position.error or ""
         advice = "Check the destination, or edit the export. The rejected records are not sent again."
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
@@ -190,7 +190,7 @@ class Exporter:
         """Send a page and take a step of cleaning up. Return whether more work waits. Raises `RemoteFailed`."""
         try:
             await self._prepare()
-            await self._send_page()
+            has_more = await self._send_page()
         except RemoteFailed as error:
             self._note_failure(str(error))
             raise
@@ -202,7 +202,7 @@ class Exporter:
             raise RemoteFailed(_UNEXPECTED) from None
         await self._clean_up()
         # What has changed just now waits for others, because few large requests cost less than many small ones.
-        return self._position.is_copying or self._cleaning is not None or self._measure_lag() > 2 * SECOND
+        return has_more or self._cleaning is not None or self._measure_lag() > 2 * SECOND
 
     async def _prepare(self) -> None:
         position, now = self._position, time.monotonic()
@@ -215,22 +215,24 @@ class Exporter:
         if should_clean:
             self._cleaning, self._cleaned_at = self._cleaning or self.destination.clean_up(), now
 
-    async def _send_page(self) -> None:
+    async def _send_page(self) -> bool:
+        """Return whether the next page should follow at once."""
         # After a rebuild, which may have begun while the destination got ready, the entries would point at other rows.
         if not self.journal.is_current:
-            return
+            return False
         page = self._feed.read(self._position)
         rejected = 0
         if page.records:
             rejected, self._reached_at = await self.destination.send(page.records), time.monotonic()
-            has_arrived = rejected < len(page.records) or self.destination.shortens_rejected
-            page.position.rejecting_since = None if has_arrived else page.position.rejecting_since or read_wall_ms()
+            is_failure = self.destination.is_failure(rejected, len(page.records))
+            page.position.rejecting_since = (page.position.rejecting_since or read_wall_ms()) if is_failure else None
         page.position.sent_count += len(page.records) - rejected
         page.position.rejected_count += rejected
         page.position.failing_since, page.position.sent_until = None, self._position.sent_until
         self._move(page.position)
         if rejected:
             self._note_error(self.destination.rejection)
+        return page.is_full or page.position.is_copying
 
     async def _clean_up(self) -> None:
         """A destination that refuses to delete still gets its records."""
@@ -266,7 +268,7 @@ class Exporter:
     def _find_state(self, lag_ms: int) -> ExportState:
         if self.export.is_paused:
             return ExportState.PAUSED
-        if self._position.failing_since or self._find_rejection():
+        if self._position.failing_since or self._position.rejecting_since:
             return ExportState.FAILING
         if not self._follower.is_complete:
             return ExportState.WAITING

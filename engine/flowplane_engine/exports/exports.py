@@ -8,9 +8,11 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.connectors.base.export import Dependencies
 from flowplane_engine.connectors.registry import EXPORTS
 from flowplane_engine.contract.protocol import Section
+from flowplane_engine.outbound.probes import Inconclusive
 
 if TYPE_CHECKING:
     import sqlite3
+    from collections.abc import Iterable, Sequence
 
     from flowplane_engine.connectors.base.export import Export
     from flowplane_engine.contract.protocol import ViewSettings
@@ -38,7 +40,7 @@ class Exports:
         self._store = store
         self._is_sending = False
         self._journals: dict[type[Journal], Journal] = {}
-        self._tasks: list[asyncio.Task[None]] = []
+        self._tasks: dict[Exporter, asyncio.Task[None]] = {}
         self._has_any = asyncio.Event()
         self.reload()
 
@@ -55,7 +57,7 @@ class Exports:
     def add(self, export: Export) -> None:
         """Store an export. Raises `OSError`."""
         self._stored.put(export)
-        self._open([*self.list_all(), export])
+        self._update([*self.list_all(), export])
 
     def change(self, export: Export) -> None:
         """Replace an export, which continues at its position. Raises `OSError`."""
@@ -64,12 +66,22 @@ class Exports:
         if export.needs_copy(exporter.export):
             exporter.copy_again()
         self._stored.put(export)
-        self._open([export if it.id == export.id else it for it in self.list_all()])
+        self._update([export if it.id == export.id else it for it in self.list_all()])
 
     def delete(self, export_id: str) -> None:
         """Delete an export. Its destination keeps what it has. Raises `OSError`."""
         self._stored.delete(export_id)
-        self._open([it for it in self.list_all() if it.id != export_id])
+        self._update([it for it in self.list_all() if it.id != export_id])
+
+    async def probe(self, export_id: str) -> str:
+        """Try an export's destination, on other connections than those of its exporter."""
+        if (exporter := self.exporters.get(export_id)) is None:
+            raise Inconclusive("Somebody has removed the export meanwhile.")
+        _, destination = exporter.export.connect(self._view)
+        try:
+            return await destination.probe()
+        finally:
+            await destination.close()
 
     def find_lags(self) -> list[Stall]:
         """Return a stall for each export that lags."""
@@ -101,22 +113,26 @@ class Exports:
                     self._open(self.list_all())
                 self.note_progress()
                 active = [it for it in self.exporters.values() if self._is_sending and not it.export.is_paused]
-                self._tasks = self._tasks or [asyncio.create_task(it.run()) for it in active]
-                for task in self._tasks:
+                self._tasks |= {it: asyncio.create_task(it.run()) for it in active if it not in self._tasks}
+                for task in self._tasks.values():
                     if task.done():
                         task.result()
                 await asyncio.sleep(_CHECK_SECONDS)
         finally:
             self._stop()
 
-    def _stop(self) -> None:
-        while self._tasks:
-            self._tasks.pop().cancel()
+    def _stop(self, kept: Iterable[Exporter] = ()) -> None:
+        for exporter in self._tasks.keys() - kept:
+            self._tasks.pop(exporter).cancel()
 
-    def _open(self, exports: list[Export]) -> None:
+    def _update(self, exports: list[Export]) -> None:
+        """The unchanged ones go on. A new start would repeat their page, and end a pause that a server asked for."""
+        self._open(exports, [it for it in self.exporters.values() if it.export in exports and it.journal.is_current])
+
+    def _open(self, exports: list[Export], kept: Sequence[Exporter] = ()) -> None:
         from flowplane_engine.exports.exporter import Exporter  # noqa: PLC0415
 
-        self._stop()
+        self._stop(kept)
         parts = [(export, *export.connect(self._view)) for export in exports]
         for kind in {feed.journal for _, feed, _ in parts} - self._journals.keys():
             self._journals[kind] = kind(self._view.database)
@@ -128,7 +144,7 @@ class Exports:
         self.exporters = {
             export.id: Exporter(export, self._journals[feed.journal], feed, destination, self._view)
             for export, feed, destination in parts
-        }
+        } | {it.export.id: it for it in kept}
         if exports:
             self._has_any.set()
         else:

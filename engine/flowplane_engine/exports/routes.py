@@ -69,8 +69,12 @@ def _read_export(request: _Request) -> Export:
         return export.clean(request.view.settings.networks)
 
 
+async def _probe(view: _View, export_id: str) -> str:
+    return await view.exports.probe(export_id)
+
+
 # Whoever names the destination can read there.
-@route("POST", "exports", needs=Scope.READ, own_body=EXPORTS, proxy_status=HTTPStatus.CREATED)
+@route("POST", "exports", needs=Scope.READ, own_body=EXPORTS, proxy_status=HTTPStatus.CREATED, probe=_probe)
 def create_export(request: _Request) -> schemas.CreatedExport:
     """Export to a search server, a Kafka topic, a webhook or a collector of traces.
 
@@ -105,8 +109,9 @@ def get_export(request: _Request) -> schemas.Export:
     needs=Scope.READ,
     own_body=schemas.ExportChange,
     checks_etag=True,
+    probe=_probe,
 )
-def change_export(request: _Request) -> schemas.Export:
+def change_export(request: _Request) -> schemas.SavedExport:
     """Change, pause or resume an export.
 
     It keeps its position. A new address needs the credentials again. An export with variables needs `variables:read`,
@@ -126,7 +131,7 @@ def change_export(request: _Request) -> schemas.Export:
     if given or is_paused != earlier.is_paused:
         with writing("exports"):
             request.view.exports.change(export.revise(is_paused=is_paused, changed_by=request.actor_id))
-    return _describe(_find_exporter(request))
+    return cast("schemas.SavedExport", _describe(_find_exporter(request)))
 
 
 @route("POST", "exports/{export_id}/rotate-secret", since=FIRST_CHANGES, needs=Scope.READ, checks_etag=True)

@@ -9,6 +9,7 @@ from flowplane_engine.contract.changes import (
     make_change,
 )
 from flowplane_engine.contract.types import Pausable, about
+from flowplane_engine.outbound.probes import Probed
 
 
 def _merge(method: str) -> Any:
@@ -62,7 +63,11 @@ class Export(_Options, ExportProgress, Pausable):
     includes_variables: bool
 
 
-class CreatedExport(Export, _Secrets):
+class SavedExport(Export, Probed):
+    """An export after a change."""
+
+
+class CreatedExport(SavedExport, _Secrets):
     """A new export."""
 
     warnings: NotRequired[Annotated[list[str], about("Only from a creation: why nothing may arrive.")]]

@@ -194,6 +194,7 @@ class Page(Generic[_Record]):
 
     position: Position
     records: list[_Record]
+    is_full: bool = False
 
 
 class Feed(ABC, Generic[_Record]):

@@ -32,7 +32,7 @@ class Probed(TypedDict):
     """A setting that was just saved."""
 
     probe: NotRequired[
-        Annotated[Probe, about("From engine 1.7.0 on, after a creation or a change that does more than pause it.")]
+        Annotated[Probe, about("From engine 1.7.0 on, after a creation or a change, unless it is paused.")]
     ]
 
 
@@ -40,17 +40,18 @@ class Inconclusive(Exception):
     """The server responds, but does not show whether real requests will succeed."""
 
 
-async def run_probe(attempt: Awaitable[str]) -> Probe:
+async def run_probe(attempt: Awaitable[str], seconds: float = PROBE_SECONDS) -> Probe:
     """Await an attempt, which returns a sentence on what it has seen, or raises `RemoteFailed` or `Inconclusive`."""
+    seconds = min(max(seconds, 0), PROBE_SECONDS)
     try:
-        async with asyncio.timeout(PROBE_SECONDS):
+        async with asyncio.timeout(seconds):
             return {"outcome": "passed", "detail": await attempt}
     except Inconclusive as error:
         return {"outcome": "inconclusive", "detail": str(error)}
     except RemoteFailed as error:
         return {"outcome": "failed", "detail": str(error)}
     except TimeoutError:
-        detail = f"The server did not respond within {PROBE_SECONDS:g} s. It is slow, or a firewall is in the way."
+        detail = f"The server did not respond within {seconds:.0f} s. It is slow, or a firewall is in the way."
         return {"outcome": "inconclusive", "detail": detail}
     except Exception as error:  # noqa: BLE001 - the response must arrive, because only it has the new secret
         logger.error("probe_crashed reason=%s", describe_failure(error))

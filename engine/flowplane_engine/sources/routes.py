@@ -17,6 +17,7 @@ from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Json
 from flowplane_engine.events.schemas import FIRST_EVENTS
+from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.sources import schemas
 from flowplane_engine.sources.source import MessageRule, Source
@@ -38,7 +39,7 @@ _Request: TypeAlias = FeatureRequest[_View]
 route = Router[_Request](FIRST_EVENTS)
 
 
-def _describe(reader: Reader) -> schemas.Source:
+def _describe(reader: Reader) -> schemas.SavedSource:
     source = reader.source
     return {
         "id": source.id,
@@ -77,16 +78,25 @@ def _make_source(body: schemas.NewSource, view: ReadSide) -> Source:
     )
 
 
+async def _probe(view: _View, source_id: str) -> str:
+    from flowplane_engine.connectors.kafka.probe import KafkaProbe  # noqa: PLC0415
+
+    if (reader := view.sources.readers.get(source_id)) is None:
+        raise Inconclusive("Somebody has removed the source meanwhile.")
+    probe = KafkaProbe(reader.source.kafka, view.settings.networks, reader.source.topics)
+    return await probe.try_reading(reader.position.tally.topic_ids if reader.source.has_moved else {})
+
+
 @route("GET", "sources")
 def list_sources(request: _Request) -> schemas.Sources:
     """List sources with their state and lag."""
     readers = sorted(request.view.sources.readers.values(), key=lambda it: it.source.created_at)
-    items = [_describe(reader) for reader in readers]
+    items: list[schemas.Source] = [_describe(reader) for reader in readers]
     return {"items": items, "total": len(items)}
 
 
-@route("POST", "sources", needs=Scope.READ, proxy_status=HTTPStatus.CREATED)
-def create_source(request: _Request, body: schemas.NewSource) -> schemas.Source:
+@route("POST", "sources", needs=Scope.READ, proxy_status=HTTPStatus.CREATED, probe=_probe)
+def create_source(request: _Request, body: schemas.NewSource) -> schemas.SavedSource:
     """Read events or messages from Kafka topics.
 
     No response has the credentials.
@@ -117,8 +127,9 @@ def get_source(request: _Request) -> schemas.Source:
     needs=Scope.READ,
     own_body=schemas.SourceChange,
     checks_etag=True,
+    probe=_probe,
 )
-def change_source(request: _Request) -> schemas.Source:
+def change_source(request: _Request) -> schemas.SavedSource:
     """Change, pause or resume a source.
 
     It keeps its offsets, so new servers must belong to the same Kafka. They need the password again.

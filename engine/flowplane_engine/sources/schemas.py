@@ -11,6 +11,7 @@ from flowplane_engine.contract.changes import (
     make_change,
 )
 from flowplane_engine.contract.types import Input, Pausable, about
+from flowplane_engine.outbound.probes import Probed
 from flowplane_engine.sources.source import MessageRule
 
 MAX_TOPICS: Final = 20
@@ -69,6 +70,10 @@ class Source(SourceProgress, Pausable):
     kafka: Kafka
     topics: Sequence[str]
     message: MessageRule | None
+
+
+class SavedSource(Source, Probed):
+    """A source after its creation or a change."""
 
 
 class Sources(TypedDict):

@@ -26,6 +26,7 @@ from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.view.app import View
 from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
 from flowplane_engine.view.dispatch import count_events, respond_later, sends_commands
+from flowplane_engine.view.probing import add_probe
 from flowplane_engine.view.restored_history import open_history
 from flowplane_engine.view.startup import PATIENCE_SECONDS, start_view
 
@@ -41,6 +42,8 @@ _CATCH_UP_SECONDS: Final = 2.0
 # A long start is no reason for the node to think that the view hangs.
 _REPORT_SECONDS: Final = 5.0
 _ANSWER_SECONDS: Final = 5.0
+# A probe leaves this much of a request's time for the response to reach the client.
+_RETURN_SECONDS: Final = 2.0
 _POLL_SECONDS: Final = 0.01
 _MIRROR_SECONDS: Final = 1.0
 _UPKEEP_SECONDS: Final = 10.0
@@ -224,7 +227,10 @@ class ViewProcess:
             await view.connectors.refresh()
         if time.monotonic() > request.deadline:
             return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow.")
-        return await self._respond(view, request)
+        response = await self._respond(view, request)
+        if request.method == "GET":
+            return response
+        return await add_probe(view, request, response, request.deadline - time.monotonic() - _RETURN_SECONDS)
 
     async def _respond(self, view: View, request: ClientRequest) -> Response:
         """Acknowledge a change only when a majority of the log servers has it."""

@@ -3,17 +3,20 @@
 import asyncio
 import json
 from types import NoneType, UnionType
+from unittest.mock import patch
 from urllib.parse import urlencode
 
 import msgspec
 from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.contract.routes import match_path
+from flowplane_engine.outbound import probes
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import open_database
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond, respond_later, sends_commands
+from flowplane_engine.view.probing import add_probe
 from flowplane_engine.view.routes import ROUTES
 from tests.core.scenario import NOON, Scenario
 
@@ -70,6 +73,15 @@ class ViewScenario(Scenario):
         if response.status == 200 and scopes is None:
             check_type(match_path(ROUTES, path)[0][method], json.loads(response.body))
         return response
+
+    def save(self, path, method="POST", seconds=60, **body):
+        """Unlike `request`, this probes the setting's server, as the view's process does."""
+        response, call = self.request(path, None, method, body), ClientRequest(method, path, b"", None)
+        assert response.status == 200, response.detail
+        with patch.object(probes, "PROBE_SECONDS", 60):
+            saved = json.loads(asyncio.run(add_probe(self.view, call, response, seconds)).body)
+        check_type(match_path(ROUTES, path)[0][method], saved)
+        return saved
 
     def ask(self, path, **parameters):
         response = self.request(path, **parameters)

@@ -189,6 +189,18 @@ def test_instances_are_deleted_by_size_age_and_outcome(scenario, proxy, indices)
     assert (clean_up(60, max_bytes=0), len(indices.names())) == ({running}, 1)
 
 
+def test_a_probe_checks_credentials_and_prefix(scenario):
+    def probe(**destination):
+        return scenario.save(f"exports/{scenario.describe()['id']}", "PATCH", destination=destination)["probe"]
+
+    assert probe(index_prefix="probed")["outcome"] == "passed"
+    scenario.export()
+    assert probe()["outcome"] == "passed"
+    scenario.restart(cluster="other")
+    assert "another prefix" in probe()["detail"]
+    assert "401" in probe(api_key="wrong")["detail"]
+
+
 def test_another_cluster_cannot_use_the_same_prefix(scenario):
     scenario.export()
     scenario.restart(cluster="another")

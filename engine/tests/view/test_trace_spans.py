@@ -202,13 +202,13 @@ def test_a_collector_that_takes_nothing_for_five_minutes_is_a_stall_until_it_doe
         scenario.finish()
         return scenario.export()["state"]
 
-    assert send(401) == "current"
+    assert send(401) == "failing"
     wait(300)
     assert scenario.stalls() == []
     assert send(401) == "failing"
     scenario.restart()
     (stall,) = scenario.ask("stalls")["items"]
-    assert (stall["summary"], "401" in stall["explanation"]) == ("The destination rejects every record", True)
+    assert (stall["summary"], "401" in stall["explanation"]) == ("The destination keeps rejecting records", True)
     assert (send(200), scenario.stalls()) == ("current", [])
 
 
@@ -226,6 +226,7 @@ def test_a_partial_success_is_counted_and_not_repeated(scenario, backend):
     scenario.finish()
     export = scenario.export()
     assert (export["sent_count"], export["rejected_count"], len(backend.requests)) == (3, 1, 1)
+    assert export["state"] == "failing"
     assert ("rejected" in export["error"], "hidden" in export["error"]) == (True, False)
 
 
@@ -237,6 +238,28 @@ def test_it_pauses_as_long_as_the_collector_asks(scenario, backend, retry_after,
     with pytest.raises(RemoteFailed) as failure:
         scenario.export()
     assert seconds - 50 < failure.value.retry_after_seconds <= seconds
+
+
+@pytest.mark.parametrize(
+    ("given", "right"),
+    [("/otlp/?a=b", "/otlp/v1/traces?a=b"), ("/v1/traces/", "/v1/traces"), ("/v2/trace/otlp", "/v2/trace/otlp")],
+)
+def test_a_url_may_be_a_base_or_complete(tmp_path, backend, given, right):
+    scenario, misses = TraceScenario(tmp_path), given != right
+    scenario.trace(backend.url + given, headers={"Authorization": "Basic%20YQ=="})
+    backend.responses += [(404, {}, b"")] * misses
+    for _ in range(2):
+        scenario.finish()
+        assert scenario.export()["rejected_count"] == 0
+    assert [path for path, _ in backend.requests] == [given] * misses + [right] * 2
+    assert backend.requests[0][1]["authorization"] == "Basic YQ=="
+
+
+def test_a_probe_sends_no_span(scenario, backend):
+    backend.responses += [(200, {}, b""), (400, {}, b""), (401, {}, b""), (200, {}, b"<!DOCTYPE html>")]
+    path = f"exports/{scenario.describe()['id']}"
+    outcomes = [scenario.save(path, "PATCH", sampling=1)["probe"]["outcome"] for _ in range(4)]
+    assert (outcomes, backend.spans) == (["passed", "inconclusive", "failed", "failed"], [])
 
 
 def test_settings_are_taken_as_people_type_them_and_secrets_are_not_shown(tmp_path, backend):

@@ -16,6 +16,7 @@ from tests.rest.client import result_of
 from tests.servers.collector import Backend, running_collector
 from tests.servers.zipkin import running_zipkin
 from tests.view.client import ViewClient
+from tests.view.opensearch.exported import ExportScenario
 from tests.view.receiver import NETWORK
 
 OPTIONS = "--view", "yes", "--webhook-networks", NETWORK
@@ -44,6 +45,11 @@ def create_export(client, url, sampling=1, **destination):
     while not (items := client.ask("exports")["items"]):
         assert (response := client.request("POST", "exports", json=export)).status_code in (200, 503), response.text
     return items[0]["id"]
+
+
+def assert_probe_passes(folder, **destination):
+    probe = ExportScenario(folder).save("exports", kind="traces", destination=destination)["probe"]
+    assert probe["outcome"] == "passed", probe
 
 
 def run_sample(node, url):
@@ -77,8 +83,9 @@ def wait_until_sent(client, count):
 
 
 @pytest.mark.servers
-def test_caller_engine_and_worker_are_one_trace_in_a_collector(node, client, backend):
+def test_caller_engine_and_worker_are_one_trace_in_a_collector(node, client, backend, tmp_path):
     with running_collector(backend) as url:
+        assert_probe_passes(tmp_path, url=f"{url}/v1/traces/")
         node.deploy(GREET)
         create_export(client, url, sampling=0)
         run_sample(node, url)
@@ -92,8 +99,9 @@ def test_caller_engine_and_worker_are_one_trace_in_a_collector(node, client, bac
 
 
 @pytest.mark.servers
-def test_they_are_one_trace_in_zipkin_also_when_sent_twice(node, client, backend):
+def test_they_are_one_trace_in_zipkin_also_when_sent_twice(node, client, backend, tmp_path):
     with running_zipkin() as zipkin:
+        assert_probe_passes(tmp_path, url=str(zipkin.base_url), format="zipkin")
         node.deploy(GREET)
         create_export(client, str(zipkin.base_url), format="zipkin", service_name="engine")
         run_sample(node, backend.url)

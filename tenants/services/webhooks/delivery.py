@@ -24,6 +24,7 @@ from django.db.models.functions import Now
 
 from tenants import outbound, tokens
 from tenants.models import Webhook, WebhookDelivery
+from tenants.outbound.retry_after import read_retry_after
 from tenants.services.webhooks.outbox import TEST_EVENT
 
 TIMEOUT_SECONDS = 15
@@ -47,6 +48,7 @@ class _Attempt:
     error: str = "Flowplane could not send the message."
     is_refused: bool = False
     is_slow: bool = False
+    retry_after_seconds: float = 0
 
 
 def has_due() -> bool:
@@ -116,9 +118,10 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
         timestamp = f"{delivery.created_at:%Y-%m-%dT%H:%M:%SZ}"
         message = {"type": delivery.event, "timestamp": timestamp, "data": sender | delivery.data}
         body, url = json.dumps(message, default=str).encode(), tokens.unseal(webhook.url_sealed)
-        status = outbound.send(
+        response = outbound.send(
             "POST", url, headers=_sign(attempt, body), body=body, seconds=TIMEOUT_SECONDS, max_bytes=0
-        ).status
+        )
+        status, attempt.retry_after_seconds = response.status, read_retry_after(response.headers.get("retry-after", ""))
         attempt.error = "" if status in range(200, 300) else f"The receiver responded with status {status}."
         attempt.is_refused = bool(attempt.error) and status not in _TEMPORARY
     except outbound.OutboundFailed as error:
@@ -154,6 +157,7 @@ def _record(attempt: _Attempt) -> None:
     refusals, is_test = delivery.refusals + attempt.is_refused, delivery.event == TEST_EVENT
     is_last = is_test or refusals >= MAX_REFUSALS or attempt.started_at - delivery.created_at > RETRY_FOR
     delay = min(FIRST_DELAY * 2 ** min(delivery.attempts, 10), MAX_DELAY)
+    delay = max(delay, timedelta(seconds=attempt.retry_after_seconds))
     WebhookDelivery.objects.filter(pk=delivery.pk).update(
         attempts=delivery.attempts + 1,
         refusals=refusals,

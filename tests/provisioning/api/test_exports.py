@@ -104,6 +104,8 @@ def test_a_program_exports_events_and_traces(exports, view_engine, bearer, alice
         assert client.post(exports, wrong, format="json").status_code == 400
     created = [client.post(exports, body, format="json").json() for body in (webhook, topic, traces)]
     assert [it.get("secret", "")[:6] for it in created] == ["whsec_", "", ""]
+    assert {it["probe"]["outcome"] for it in created} <= {"failed", "inconclusive"}
+    assert created[0]["destination"]["format"] == "batch"
     listed = client.get(exports)
     first, second, third = listed.json()["items"]
     assert first["types"] == ["flowplane.incident.raised", "flowplane.incident.resolved"]
@@ -113,8 +115,11 @@ def test_a_program_exports_events_and_traces(exports, view_engine, bearer, alice
 
 def test_a_member_sets_each_kind_up_and_sees_the_secret_once(exports, view_engine, browser, bob):
     client, url = browser(bob), view_engine.webhook_url
-    webhook = {"url": url, "types": ["flowplane.incident.raised"], "processes": "a, b"}
-    (secret,) = set(re.findall('whsec_[^<"]+', client.post(f"{exports}/new?to=webhook", webhook).text))
+    webhook = {"url": url, "types": ["flowplane.incident.raised"], "processes": "a, b", "format": "single"}
+    webhook["headers"] = 'export OTEL_EXPORTER_OTLP_HEADERS="Key=a%20b,Team=c=="'
+    assert client.get(f"{exports}/new?to=webhook").context["form"]["format"].value() == "single"
+    shown = client.post(f"{exports}/new?to=webhook", webhook).text
+    (secret,) = set(re.findall('whsec_[^<"]+', shown))
     kafka = {"bootstrap_servers": f"localhost:{view_engine.port}", "tls": "on", "topic": "orders"}
     assert client.post(f"{exports}/new?to=kafka", kafka).status_code == 302
     traces = {"url": url, "format": "zipkin", "headers": "Authorization: Basic hidden==\r\n", "sampling": " 12,5 %"}
@@ -124,11 +129,24 @@ def test_a_member_sets_each_kind_up_and_sees_the_secret_once(exports, view_engin
     assert client.post(f"{exports}/new?to=traces", traces).status_code == 302
 
     html = text_of(client, exports)
-    assert [it for it in ("Incident raised", "a, b", "orders", "Zipkin", "12.5 %") if it not in html] == []
+    assert ["The connection test" in it for it in (shown, html, text_of(client, exports))] == [True, True, False]
+    assert [
+        it
+        for it in ("Single events", "key, team", "Incident raised", "a, b", "orders", "Zipkin", "12.5 %")
+        if it not in html
+    ] == []
     assert (secret in html, re.findall(r"\?to=(\w+)", html)) == (False, ["search", "kafka", "webhook"])
     for export_id in set(re.findall("ex_[0-9a-f]{16}", html)):
         assert "It keeps what it has" in text_of(client, f"{exports}/{export_id}/delete")
     assert client.get(f"{exports}/new?to=mail").status_code == 404
+
+
+def test_release_1_6_is_offered_only_batches(exports, cluster, view_engine, browser, bearer, alice):
+    Cluster.objects.filter(pk=cluster.pk).update(release="1.6.0")
+    created = browser(alice).post(f"{exports}/new?to=webhook", {"url": view_engine.webhook_url}).context["export"]
+    assert view_engine.read_stored("exports", created["id"])["destination"] == {"url": view_engine.webhook_url}
+    body = {"kind": "events", "destination": {"url": view_engine.webhook_url, "format": "single"}}
+    assert "Upgrade the cluster to 1.7.0" in bearer(alice, *SCOPES).post(f"/api/v1{exports}", body, format="json").text
 
 
 def test_release_1_5_is_offered_only_the_search_server(exports, cluster, view_engine, browser, bearer, alice):

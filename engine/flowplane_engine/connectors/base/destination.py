@@ -5,6 +5,8 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from typing import TYPE_CHECKING, Generic, TypeVar
 
+from flowplane_engine.outbound.probes import Inconclusive
+
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Sequence
 
@@ -16,11 +18,17 @@ class Destination(ABC, Generic[_Record]):
 
     Attributes:
         rejection: tells people why records were left out.
-        shortens_rejected: a rejected record still arrives, in a shorter form.
     """
 
     rejection: str
-    shortens_rejected = False
+
+    def is_failure(self, rejected: int, count: int) -> bool:
+        """Return whether the export is failing when so many of a page's records were rejected."""
+        return rejected == count
+
+    async def probe(self) -> str:
+        """Try the server without changing anything there. An attempt for `run_probe`."""
+        raise Inconclusive("This kind of destination cannot be tried without a record.")
 
     async def prepare(self) -> bool:
         """Get ready for records, and return whether the destination has lost those from earlier."""

@@ -24,13 +24,16 @@ class EventBatches(Destination[Transition]):
     """What all destinations of events share."""
 
     rejection = "Some events were too large for the destination. They were sent without their long values."
-    shortens_rejected = True
 
     def __init__(self, source: str) -> None:
         self._source = source
         # Both outlast a failure, so that a retry begins with the very batch that was not confirmed.
         self._batches: deque[list[Encoded]] = deque()
         self._confirmed: dict[str, bool] = {}
+
+    def is_failure(self, rejected: int, count: int) -> bool:
+        """A rejected event still arrives, in a shorter form."""
+        return False
 
     async def send(self, records: Sequence[Transition]) -> int:
         """Send the events, and return how many of them had to be shortened."""

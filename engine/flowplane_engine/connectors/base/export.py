@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from flowplane_engine.projection.follower import Follower
 
 Origin: TypeAlias = Annotated[str, about("Only for a destination with a URL.")]
+Format: TypeAlias = Annotated[str, about("Only for traces, and for events to a webhook.")]
 
 
 class Dependencies(NamedTuple):

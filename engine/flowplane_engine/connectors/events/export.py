@@ -95,7 +95,13 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
         """Send transitions to the topic or the webhook."""
         from flowplane_engine.feeds.transitions.feed import TransitionFeed  # noqa: PLC0415
 
-        feed = TransitionFeed(view.database, self._wants, includes_variables=self.includes_variables, since=self.since)
+        feed = TransitionFeed(
+            view.database,
+            self._wants,
+            includes_variables=self.includes_variables,
+            since=self.since,
+            is_single=self.destination.format == "single",
+        )
         return feed, self._make_destination(name_source(view.settings, self.id), view.settings.networks)
 
     def _make_destination(self, source: str, networks: Sequence[str]) -> Destination[Transition]:
@@ -105,7 +111,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
             return Topic(source, self.destination.kafka, self.destination.topic, networks)
         from flowplane_engine.connectors.webhook.receiver import Receiver  # noqa: PLC0415
 
-        return Receiver(source, self.destination.url, self.destination.ca_certificate, self.secret, networks)
+        return Receiver(source, self.destination, self.secret, networks)
 
     def _wants(self, transition: Transition) -> bool:
         has_type = not self.types or PREFIX + transition.type in self.types

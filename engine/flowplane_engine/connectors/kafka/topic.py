@@ -6,6 +6,7 @@ from collections import defaultdict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.connectors.base.event_batches import EventBatches
+from flowplane_engine.connectors.kafka.probe import KafkaProbe
 from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
 
 if TYPE_CHECKING:
@@ -23,6 +24,11 @@ class Topic(EventBatches):
     def __init__(self, source: str, settings: KafkaConnection, topic: str, networks: Sequence[str]) -> None:
         super().__init__(source)
         self._producer = Producer(settings, networks, topic)
+        self._probe = KafkaProbe(settings, networks, [topic])
+
+    async def probe(self) -> str:
+        """Reach the topic's leaders."""
+        return await self._probe.try_writing()
 
     async def prepare(self) -> bool:
         """Find the topic's partitions. Wrong settings so show before the first event."""

@@ -72,14 +72,17 @@ class SearchServer(Destination[Record]):
         # Kept across failures, because a server may store the template and then fail to say so.
         self._was_missing = False
 
+    async def probe(self) -> str:
+        """Only read, because the exporter must be the one that finds the template missing."""
+        # Any web server may respond with 404 for the template.
+        if not await self._has_template():
+            await self._client.request(f"POST {self._client.indices}/_search?size=0", dict)
+        return "The search server accepts the credentials, and no other cluster uses the prefix."
+
     async def prepare(self) -> bool:
         """Store the template, and return whether it is new."""
         client, path = self._client, f"_index_template/{self._prefix}"
-        found = (await client.request(f"GET {path}", _Templates, if_missing=_Templates([]))).index_templates
-        # Two clusters would overwrite and delete each other's documents.
-        if any(it.index_template.meta.get("cluster") != self._view.cluster for it in found):
-            raise RemoteFailed(_TAKEN)
-        self._was_missing |= not found
+        self._was_missing |= not await self._has_template()
         # Searches must find what was sent before a restart or a rebuild.
         await client.request(f"POST {client.indices}/_refresh", dict)
         await client.request(f"PUT {path}", dict, make_template(client.indices, self._view.cluster))
@@ -102,6 +105,14 @@ class SearchServer(Destination[Record]):
     def clean_up(self) -> AsyncIterator[None]:
         """Apply the retention."""
         return self._retention.apply()
+
+    async def _has_template(self) -> bool:
+        route = f"GET _index_template/{self._prefix}"
+        found = (await self._client.request(route, _Templates, if_missing=_Templates([]))).index_templates
+        # Two clusters would overwrite and delete each other's documents.
+        if any(it.index_template.meta.get("cluster") != self._view.cluster for it in found):
+            raise RemoteFailed(_TAKEN)
+        return bool(found)
 
     async def _find_earlier(self, records: Sequence[Record]) -> dict[str, Hit]:
         """Return the documents of instances whose start a rebuild has lost. It decides which index has them."""

@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.connectors.base.destination import Destination
 from flowplane_engine.connectors.traces import otlp, zipkin
 from flowplane_engine.connectors.traces.spans import Span
-from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.outbound.rules import HttpRules, Outcome
-from flowplane_engine.outbound.sender import Sender
+from flowplane_engine.outbound.sender import Response, Sender
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -27,24 +28,50 @@ class Collector(Destination[Span]):
     def __init__(self, settings: TracesDestination, networks: Sequence[str]) -> None:
         self._format = _FORMATS[settings.format]
         self._service_name = settings.service_name
-        self._target = parse_url(settings.url, allows_http=True)
+        self._targets = settings.list_targets()
         self._headers = {**settings.headers, "content-type": self._format.CONTENT_TYPE}
         self._sender = Sender(_RULES, networks, settings.ca_certificate)
 
+    def is_failure(self, rejected: int, count: int) -> bool:
+        """Any span that is left out breaks a trace."""
+        return rejected > 0
+
+    async def probe(self) -> str:
+        """Send a request without spans."""
+        response = await self._post([])
+        if response.status == HTTPStatus.BAD_REQUEST:
+            raise Inconclusive("The collector responded with 400 to a request without spans. Check the format.")
+        if refusal := _RULES.describe_refusal(response.status):
+            is_rejected = _RULES.classify(response.status) is Outcome.REJECTED
+            raise RemoteFailed(refusal + " Spans are lost until you correct the URL, format or headers." * is_rejected)
+        return "The collector accepted a request without spans."
+
     async def send(self, records: Sequence[Span]) -> int:
         """Send the spans, and return how many were rejected."""
-        body = self._format.encode(records, self._service_name)
-        response = await self._sender.send(self._target, self._headers, body)
+        response = await self._post(records)
         outcome = _RULES.classify(response.status)
         answered = f"The collector answered with status {response.status}"
         if outcome is Outcome.ACCEPTED:
             self.rejection = "The collector rejected some spans. They were left out, and its own log may say why."
             return min(max(int(self._format.count_rejected(response.body)), 0), len(records))
         if outcome is Outcome.REDIRECTED:
-            raise RemoteFailed(f"{answered}, a redirect. Create the export with the address that it leads to.")
+            raise RemoteFailed(f"{answered}, a redirect. Give the export the address that it leads to.")
         if outcome is Outcome.DEFERRED:
             raise RemoteFailed(
                 f"{answered}. The spans will be sent again.", retry_after_seconds=response.retry_after_seconds
             )
         self.rejection = f"{answered}, so these spans were left out. Check the export’s URL, format and headers."
         return len(records)
+
+    async def _post(self, spans: Sequence[Span]) -> Response:
+        body = self._format.encode(spans, self._service_name)
+        for target in self._targets:
+            response = await self._sender.send(target, self._headers, body)
+            if response.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED):
+                break
+        if _RULES.classify(response.status) is Outcome.ACCEPTED:
+            # A backend's user interface may respond with its page to any request.
+            if response.body.lstrip().lower().startswith((b"<!doctype html", b"<html")):
+                raise RemoteFailed("The URL leads to a web page, not to a collector. Check its port and path.")
+            self._targets.sort(key=lambda it: it != target)
+        return response

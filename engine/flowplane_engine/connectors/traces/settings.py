@@ -7,12 +7,12 @@ from urllib.parse import urlsplit
 
 import msgspec
 
-from flowplane_engine.connectors.base.export import Origin
+from flowplane_engine.connectors.base.export import Format, Origin
 from flowplane_engine.contract.changes import merge
 from flowplane_engine.contract.types import Json, about
-from flowplane_engine.outbound.addresses import parse_url
+from flowplane_engine.outbound.addresses import Target, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
-from flowplane_engine.outbound.headers import SecretHeaders, change_headers, clean_access
+from flowplane_engine.outbound.headers import HeaderNames, SecretHeaders, change_headers, clean_access
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 _DEFAULT_PATHS: Final = {"otlp": "/v1/traces", "zipkin": "/api/v2/spans"}
@@ -23,12 +23,13 @@ class ShownDestination(TypedDict):
     """What responses have of the destination."""
 
     origin: Origin
-    format: Annotated[str, about("Only for traces.")]
+    format: Format
+    header_names: HeaderNames
     service_name: Annotated[str, about("Only for traces.")]
 
 
 class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """A collector of spans. A URL without a path gets the format's usual one."""
+    """A collector of spans. The format's usual path is appended to a URL that has none, or gets 404 or 405."""
 
     url: Annotated[
         _Text, about("HTTPS with a public address, or HTTP within the networks that an operator has allowed.")
@@ -46,7 +47,19 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
     def describe(self) -> ShownDestination:
         """Return what may be shown."""
         origin = parse_url(self.url, allows_http=True).origin
-        return {"origin": origin, "format": self.format, "service_name": self.service_name}
+        return {
+            "origin": origin,
+            "format": self.format,
+            "service_name": self.service_name,
+            "header_names": sorted(self.headers),
+        }
+
+    def list_targets(self) -> list[Target]:
+        """Return where spans may go. Only trying tells: Grafana's /otlp is a base, and Splunk's /v2/trace/otlp not."""
+        target, usual = parse_url(self.url, allows_http=True), _DEFAULT_PATHS[self.format]
+        path, mark, query = target.path.partition("?")
+        completed = target._replace(path=path.rstrip("/").removesuffix(usual) + usual + mark + query)
+        return list(dict.fromkeys((target, completed)))
 
     def change(self, given: Json) -> TracesDestination:
         """Return the settings with these members, not yet cleaned. Raises `ValueError`."""

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
     from flowplane_engine.feeds.journal import Position
 
 PAGE_NOTES: Final = 1000
+# For a page of one transition, most of a long list would be read in vain.
+_SINGLE_NOTES: Final = 16
 # A page is held in memory several times while it is sent.
 _PAGE_CHARACTERS: Final = 500_000
 # The `source` of a position, before it is COPIED.
@@ -34,17 +36,31 @@ _LATER: Final = "SELECT change, key, name FROM transitions WHERE instance = ? AN
 
 
 class TransitionFeed(Feed[Transition]):
-    """Reads the transitions that an export `wants`. With `since`, it copies none from before that time."""
+    """Reads the transitions that an export `wants`. With `since`, it copies none from before that time.
+
+    With `is_single`, a page has one of them, so the position is stored after each request.
+    """
 
     journal = TransitionJournal
 
     def __init__(
-        self, database: sqlite3.Connection, wants: Callable[[Transition], bool], *, includes_variables: bool, since: int
+        self,
+        database: sqlite3.Connection,
+        wants: Callable[[Transition], bool],
+        *,
+        includes_variables: bool,
+        since: int,
+        is_single: bool = False,
     ) -> None:
         self._database = database
         self._wants = wants
         self._includes_variables = includes_variables
         self._since = since
+        self._is_single = is_single
+
+    @property
+    def _limit(self) -> int:
+        return _SINGLE_NOTES if self._is_single else PAGE_NOTES
 
     def read(self, position: Position) -> Page[Transition]:
         """Return the next page."""
@@ -60,7 +76,8 @@ class TransitionFeed(Feed[Transition]):
             if (transition := self._read(note)) is not None:
                 page.records.append(transition)
                 characters += sum(len(value) for value in transition.members.values() if isinstance(value, str))
-            if count >= PAGE_NOTES or characters > _PAGE_CHARACTERS:
+            if count >= self._limit or characters > _PAGE_CHARACTERS or (self._is_single and page.records):
+                page.is_full = True
                 break
         return page
 
@@ -72,20 +89,20 @@ class TransitionFeed(Feed[Transition]):
 
     def _follow(self, position: Position) -> Iterator[Note]:
         """Yield notes, each after moving the position behind it."""
-        for number, *note in self._database.execute(_NEXT_NOTES, (position.change, PAGE_NOTES)).fetchall():
+        for number, *note in self._database.execute(_NEXT_NOTES, (position.change, self._limit)).fetchall():
             position.change = number
             yield Note(*note)
 
     def _copy(self, position: Position) -> Iterator[Note]:
         """Yield notes, each after moving the position behind it."""
         yield from _finish_instance(position)
-        instances = self._database.execute(_NEXT_INSTANCES, (position.row, PAGE_NOTES)).fetchall()
+        instances = self._database.execute(_NEXT_INSTANCES, (position.row, self._limit)).fetchall()
         for key, restored_at, ended_at in instances:
             if (ended_at is None or ended_at >= self._since) and position.needs_copy(key, ended_at):
                 position.begun = self._list_earlier(key, restored_at, position)
                 yield from _finish_instance(position)
             position.row = key
-        if len(instances) < PAGE_NOTES:
+        if len(instances) < self._limit:
             position.source, position.row = COPIED, 0
 
     def _list_earlier(self, instance: int, restored_at: int | None, position: Position) -> list[Note]:

@@ -70,3 +70,19 @@ def test_a_wrong_address_shows_before_the_first_event(scenario, kafka):
     export = scenario.create({"kafka": {"bootstrap_servers": kafka.address}, "topic": "orders"})
     with pytest.raises(RemoteFailed, match="expects TLS or SASL"):
         scenario.export(export)
+
+
+def test_exports_and_sources_are_probed(scenario, kafka):
+    plain, topic = {"bootstrap_servers": kafka.address, "tls": False}, kafka.create_topic()
+    kafka.send(topic, b"{}")
+    wrong = {"bootstrap_servers": kafka.sasl_address, "ca_certificate": kafka.certificate}
+    for connection, name, outcomes in (
+        (plain, topic, ["passed", "passed"]),
+        (plain, f"{topic}-missing", ["inconclusive", "failed"]),
+        (wrong | {"username": "ann", "password": "expired"}, topic, ["failed", "failed"]),
+    ):
+        export = scenario.save("exports", kind="events", destination={"kafka": connection, "topic": name})["probe"]
+        source = scenario.save("sources", kind="events", kafka=connection, topics=name)["probe"]
+        assert [export["outcome"], source["outcome"]] == outcomes, (export, source)
+        assert "unexpectedly" not in export["detail"] + source["detail"]
+    assert len(kafka.read(topic)) == 1
