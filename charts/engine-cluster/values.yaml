@@ -215,8 +215,8 @@ networkPolicy:
   webhooks:
     # From release 1.4.0 on, nodes with a view may reach public addresses, for webhooks, exports and sources.
     enabled: true
-    # Their ports: HTTPS, OTLP over HTTP, the usual ones of Kafka, and Zipkin. Releases before 1.6.0 get only 443.
-    ports: [443, 4318, 9092, 9093, 9094, 9096, 9411]
+    # Their ports: HTTPS, OTLP over HTTP, Kafka (919x is Amazon MSK), and Zipkin. Releases before 1.6.0 get only 443.
+    ports: [443, 4318, 9092, 9093, 9094, 9096, 9194, 9196, 9198, 9411]
     # Public networks that stay closed. List those of your API server, machines, pods and edge, if they have any.
     except: []
   # Extra NetworkPolicy egress rules, for example for a service mesh's control plane or more store addresses.

@@ -203,7 +203,11 @@ def test_only_a_node_with_a_view_reaches_public_addresses(helm: str) -> None:
         return [port["port"] for port in find_policies(version, webhooks)[0]["egress"][0]["ports"]]
 
     # Null removes the default, as reused values do.
-    assert find_ports("1.6.0", {}) == find_ports("1.6.0", {"ports": None}) == [443, 4318, 9092, 9093, 9094, 9096, 9411]
+    assert (
+        find_ports("1.6.0", {})
+        == find_ports("1.6.0", {"ports": None})
+        == [443, 4318, 9092, 9093, 9094, 9096, 9194, 9196, 9198, 9411]
+    )
     assert [find_ports(version, {"ports": [443, 9196]}) for version in ("1.5.0", "1.10.0")] == [[443], [443, 9196]]
 
 

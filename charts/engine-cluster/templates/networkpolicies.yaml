@@ -104,7 +104,7 @@ spec:
         {{- end }}
       ports:
         {{- /* Release 1.6.0 is the first that reaches Kafka and collectors. Reused values lack their ports. */}}
-        {{- $ports := .Values.networkPolicy.webhooks.ports | default (list 443 4318 9092 9093 9094 9096 9411) }}
+        {{- $ports := .Values.networkPolicy.webhooks.ports | default (list 443 4318 9092 9093 9094 9096 9194 9196 9198 9411) }}
         {{- range regexMatch "^v?1\\.[45]\\.[0-9]" .Values.release.version | ternary (list 443) $ports }}
         - port: {{ int . }}
           protocol: TCP

@@ -190,6 +190,12 @@ spec:
       protocol: TCP
     - port: 9096
       protocol: TCP
+    - port: 9194
+      protocol: TCP
+    - port: 9196
+      protocol: TCP
+    - port: 9198
+      protocol: TCP
     - port: 9411
       protocol: TCP
 ---
