@@ -28,6 +28,7 @@ from flowplane_engine.settings.damaged_files import set_aside
 from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.storage.versions import RESTORED_SETTINGS
 from flowplane_engine.support.files import sync
+from flowplane_engine.support.sealed_keys import make_view_sealer
 from flowplane_engine.view.pausing import pause_outbound
 
 if TYPE_CHECKING:
@@ -105,7 +106,8 @@ def _has_read_log(database: sqlite3.Connection) -> bool:
 def read_restored(data: Path) -> Restored:
     """Return the documents that a restore has left, if any."""
     try:
-        return msgspec.json.decode((data / RESTORED_SETTINGS).read_bytes(), type=Restored)
+        content = (data / RESTORED_SETTINGS).read_bytes()
+        return msgspec.json.decode(make_view_sealer().open(RESTORED_SETTINGS, content) or content, type=Restored)
     except FileNotFoundError:
         pass
     except (msgspec.MsgspecError, UnicodeError):
