@@ -229,6 +229,8 @@ class TopicForm(_EventsForm, KafkaForm):
     @classmethod
     def list_settings(cls, export: Json) -> Iterator[Setting]:
         yield Setting("Topic", export["destination"]["topic"], is_code=True)
+        if expires_at := export["destination"]["kafka"].get("client_certificate_expires_at"):
+            yield Setting("Client certificate", f"Valid until {expires_at[:10]}")
         yield from super().list_settings(export)
 
 

@@ -50,7 +50,7 @@ class EventsForm(KafkaForm):
     def as_request(self) -> Json:
         """Return the body for the view."""
         data = self.cleaned_data
-        kafka = {name: data[name] for name in KafkaForm.base_fields}
+        kafka = {name: data[name] for name in KafkaForm.base_fields if name in data}
         return {"kind": "events", "kafka": kafka, "topics": [data["topics"]], "start": data["start"]}
 
 

@@ -19,6 +19,7 @@ from flowplane_engine.http_connectors.content import to_text
 from flowplane_engine.http_connectors.errors import Unusable
 from flowplane_engine.http_connectors.rest_request import READING_METHODS, OutgoingRequest, read_target
 from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.oauth import read_token
 from flowplane_engine.outbound.rules import HttpRules
 from flowplane_engine.outbound.sender import Response, Sender, Timeouts
 
@@ -37,9 +38,6 @@ _REDIRECTS: Final = (HTTPStatus.MOVED_PERMANENTLY, HTTPStatus.FOUND, HTTPStatus.
 # Any other header may be a credential.
 _PUBLIC_HEADERS: Final = ("accept", "accept-encoding", "accept-language", "user-agent")
 _MAX_TOKENS: Final = 100
-_MAX_TOKEN_LENGTH: Final = 16_000
-_TOKEN_SECONDS: Final = 300.0
-_USED_SHARE_OF_LIFETIME: Final = 0.8
 
 
 @dataclass(slots=True)
@@ -141,13 +139,7 @@ class RestClient:
 def _read_token(response: Response) -> tuple[str, float]:
     if refusal := _RULES.describe_refusal(response.status):
         raise RemoteFailed(refusal)
-    answer, seconds = content.decode_body(response.body, ""), _TOKEN_SECONDS
-    value = answer.get("access_token") if isinstance(answer, dict) else None
-    if not isinstance(value, str) or not 0 < len(value) <= _MAX_TOKEN_LENGTH:
-        raise RemoteFailed("Its response has no access_token.")
-    with suppress(ValueError):
-        seconds = float(to_text(answer.get("expires_in")))
-    return value, time.monotonic() + max(0, seconds) * _USED_SHARE_OF_LIFETIME
+    return read_token(content.decode_body(response.body, ""))
 
 
 def _require(settings: Json, name: str) -> str:

@@ -132,7 +132,7 @@ def get_source(request: _Request) -> schemas.Source:
 def change_source(request: _Request) -> schemas.SavedSource:
     """Change, pause or resume a source.
 
-    It keeps its offsets, so new servers must belong to the same Kafka. They need the password again.
+    It keeps its offsets, so new servers must belong to the same Kafka. They need the credentials again.
     """
     reader = _find_reader(request)
     request.check_etag(reader.source.etag)

@@ -3,6 +3,7 @@
 import argparse
 import asyncio
 import itertools
+import json
 import signal
 import subprocess
 import sys
@@ -12,6 +13,7 @@ from pathlib import Path
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
+from joserfc.jwk import ECKey
 from tests.rpc.certificates import issue
 from tests.servers.maven import java, provide_program
 from tests.servers.processes import reserve_port
@@ -29,6 +31,8 @@ class Kafka:
         address: without TLS.
         tls_address: with TLS, whose `certificate` is its own authority.
         sasl_address: with TLS, and PLAIN or SCRAM for USERNAME.
+        oauth_address: with TLS, and OAUTHBEARER for JWTs that `token_key` has signed. See Validator.java.
+        mutual_address: with TLS, only for `client_certificate` and its `client_key`.
         relayed_address: without TLS. The broker sends its clients on to `relay_address`, where a test may run a Relay.
     """
 
@@ -37,6 +41,9 @@ class Kafka:
         self.tls_address, self.sasl_address = addresses["TLS"], addresses["SASL"]
         self.controller_address = addresses["CONTROLLER"]
         self.relay_address, self.certificate = relay_address, certificate
+        self.oauth_address, self.mutual_address = addresses["OAUTH"], addresses["MUTUAL"]
+        self.token_key = ECKey.generate_key(auto_kid=True)
+        self.client_certificate, self.client_key = (it.decode() for it in issue())
         self._numbers = itertools.count(1)
 
     @asynccontextmanager
@@ -90,13 +97,18 @@ def running_kafka(folder, host=HOST, port=0):
     """Yield a broker whose data is in a folder. `host` and `port` are those of its `address`."""
     with ExitStack() as stack:
         addresses = {"PLAIN": _reserve(stack, host, port)}
-        addresses |= {name: _reserve(stack, HOST) for name in ("RELAYED", "TLS", "SASL", "CONTROLLER")}
+        addresses |= {
+            name: _reserve(stack, HOST) for name in ("RELAYED", "TLS", "SASL", "OAUTH", "MUTUAL", "CONTROLLER")
+        }
         relay_address = _reserve(stack, RELAY_HOST)
         certificate, key = issue()
         (folder / "broker.pem").write_bytes(key + certificate)
+        kafka = Kafka(addresses, relay_address, certificate.decode())
+        (folder / "clients.pem").write_text(kafka.client_certificate)
+        (folder / "keys.json").write_text(json.dumps({"keys": [kafka.token_key.as_dict(private=False)]}))
         users = [f"--add-scram=SCRAM-SHA-{bits}=[name={USERNAME},password={PASSWORD}]" for bits in (256, 512)]
         stack.enter_context(_serving(folder, _make_properties(folder, addresses, relay_address), *users))
-        yield Kafka(addresses, relay_address, certificate.decode())
+        yield kafka
 
 
 @contextmanager
@@ -114,7 +126,7 @@ def second_broker(folder, kafka):
 
 
 def provide_kafka():
-    return provide_program("kafka", FILES / "pom.xml", SHA256, FILES / "Broker.java")
+    return provide_program("kafka", FILES / "pom.xml", SHA256, FILES / "Broker.java", FILES / "Validator.java")
 
 
 @contextmanager
@@ -123,6 +135,7 @@ def _serving(folder, properties, *formatting):
     file.write_text((FILES / file.name).read_text() + "".join(f"{name}={it}\n" for name, it in properties.items()))
     formatting = "format", "--config", file, "--cluster-id", "Zmxvd3BsYW5lLWthZmthLQ", *formatting
     options = "-Djava.net.preferIPv4Stack=true", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error"
+    options += (f"-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls={(folder / 'keys.json').as_uri()}",)
     command = [*java(provide_kafka(), 192), *options, "Broker", file, *formatting]
     with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
         assert b"ready\n" in process.stdout, "Kafka did not start. Its errors are above."
@@ -147,6 +160,8 @@ def _make_properties(folder, addresses, relay_address):
         "controller.quorum.voters": f"1@{addresses['CONTROLLER']}",
         "ssl.keystore.location": folder / "broker.pem",
         "listener.name.sasl.plain.sasl.jaas.config": login,
+        "listener.name.mutual.ssl.truststore.location": folder / "clients.pem",
+        "sasl.oauthbearer.jwks.endpoint.url": (folder / "keys.json").as_uri(),
     }
 
 

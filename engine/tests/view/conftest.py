@@ -1,6 +1,7 @@
 import pytest
 from tests.node.process import NodeProcess
 from tests.servers.kafka import running_kafka
+from tests.servers.token_endpoint import TokenEndpoint
 from tests.view.client import ViewClient
 
 
@@ -25,3 +26,9 @@ def client(node):
 def kafka(tmp_path_factory):
     with running_kafka(tmp_path_factory.mktemp("kafka")) as kafka:
         yield kafka
+
+
+@pytest.fixture
+def token_endpoint(tmp_path, kafka):
+    with TokenEndpoint(tmp_path, kafka) as endpoint:
+        yield endpoint

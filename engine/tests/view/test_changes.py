@@ -121,7 +121,6 @@ def test_a_harmful_change_is_refused(view, tmp_path, kind, change, words):
         ("traces", "destination", {"format": "zipkin"}, {"url": f"{URL}/api/v2/spans"}),
         ("traces", "destination", {"url": f"{OTHER}/a", "headers": {"other": "new"}}, {}),
         ("source", "kafka", {"password": "new"}, {}),
-        ("source", "kafka", {"username": ""}, {"password": "", "sasl_mechanism": ""}),
         ("source", "message", {"correlation_key": "key"}, {}),
     ],
 )
@@ -129,6 +128,11 @@ def test_inner_members_are_merged(view, tmp_path, kind, member, change, implied)
     path, stored = view.add(kind), read_stored(tmp_path)
     view.ask(path, method="PATCH", body={member: change})
     assert read_stored(tmp_path) == stored | {member: stored[member] | change | implied}
+
+
+def test_an_empty_user_name_removes_the_password(view, tmp_path):
+    view.patch(view.add("source"), kafka={"username": ""})
+    assert read_stored(tmp_path)["kafka"] == {"bootstrap_servers": "one.test:9092"}
 
 
 def test_only_a_reader_of_variables_decides_where_they_go(view):

@@ -2,13 +2,16 @@
 
 import asyncio
 import logging
+import math
+import time
 from contextlib import closing
 
 import pytest
-from flowplane_engine.connectors.kafka import connections
+from flowplane_engine.connectors.kafka import connections, tokens
 from flowplane_engine.connectors.kafka.producer import OutgoingRecord, Producer
 from flowplane_engine.connectors.kafka.settings import KafkaConnection
 from flowplane_engine.outbound.errors import RemoteFailed, TooLarge
+from tests.rpc.certificates import issue
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 
@@ -114,3 +117,69 @@ def test_an_advertised_broker_is_checked_too(kafka):
         assert relay.connections == 0
         produce(topic, **settings)
         assert relay.connections == 1
+
+
+@pytest.mark.parametrize(("path", "requests"), [("/basic", 1), ("/body", 2)])
+def test_a_record_arrives_with_oauth(kafka, token_endpoint, path, requests):
+    settings = token_endpoint.settings | {"oauth_token_url": token_endpoint.url(path), "oauth_scope": "read write"}
+    produce(topic := kafka.create_topic(), **settings, sasl_extensions="logicalCluster=lkc-1,identityPoolId=pool-1")
+    assert (len(kafka.read(topic)), len(token_endpoint.requests)) == (1, requests)
+    assert token_endpoint.requests[0] == {"grant_type": "client_credentials", "scope": "read write"}
+
+
+def test_each_failure_of_oauth_has_its_sentence_and_spares_the_endpoint(kafka, token_endpoint, monkeypatch):
+    monkeypatch.setattr(tokens, "_REJECTED_SECONDS", 3600)
+    for changes, sentence, requests in [
+        ({"oauth_client_secret": "wrong"}, "401. Check the client ID and secret.$", 2),
+        ({"oauth_ca_certificate": ""}, "gave no token.*not trusted", 0),
+        ({"oauth_audience": "other"}, "rejects the token", 1),
+        ({"sasl_extensions": "logicalCluster=lkc-2"}, "rejects the token", 1),
+        ({"bootstrap_servers": kafka.sasl_address}, "does not offer", 1),
+        ({"bootstrap_servers": kafka.relay_address, "networks": ["127.0.0.2/32"]}, "gave no token.*not public", 0),
+    ]:
+        token_endpoint.requests.clear()
+        with pytest.raises(RemoteFailed, match=sentence):
+            produce("unused", **token_endpoint.settings | changes)
+        assert len(token_endpoint.requests) == requests
+
+
+def test_a_token_that_the_broker_no_longer_takes_is_replaced(kafka, token_endpoint, monkeypatch):
+    monkeypatch.setattr(tokens, "_REJECTED_SECONDS", 0)
+    token_endpoint.planned = [{"audience": "former"}]
+    produce(kafka.create_topic(), **token_endpoint.settings)
+
+
+@pytest.mark.parametrize("renews_early", [True, False])
+def test_the_end_of_a_session_is_no_error(kafka, token_endpoint, monkeypatch, renews_early):
+    async def send():
+        with closing(Producer(KafkaConnection(**token_endpoint.settings).clean(LOOPBACK), LOOPBACK, topic)) as producer:
+            await producer.send([RECORD])
+            await asyncio.sleep(2.1)
+            await producer.send([RECORD])
+
+    if not renews_early:
+        monkeypatch.setattr(connections, "_USED_SHARE_OF_SESSION", math.inf)
+    topic, token_endpoint.planned = kafka.create_topic(), [{"seconds": 2}]
+    asyncio.run(send())
+    assert len(kafka.read(topic)) == 2
+
+
+def test_a_token_for_msk_reaches_the_broker(kafka):
+    settings = {"bootstrap_servers": kafka.oauth_address, "ca_certificate": kafka.certificate}
+    settings |= {"aws_access_key_id": "id", "aws_secret_access_key": "secret"}
+    produce(topic := kafka.create_topic(), **settings, aws_region="eu-west-1")
+    with pytest.raises(RemoteFailed, match="rejects the AWS key"):
+        produce(topic, **settings, aws_region="us-east-1")
+
+
+def test_a_broker_takes_only_its_client_certificate_until_that_expires(kafka, monkeypatch):
+    settings = {"bootstrap_servers": kafka.mutual_address, "ca_certificate": kafka.certificate}
+    pair = {"client_certificate": kafka.client_certificate, "client_key": kafka.client_key}
+    produce(topic := kafka.create_topic(), **settings, **pair)
+    for certificate, sentence in [("", "needs a client"), (b"".join(issue()).decode(), "rejects the client")]:
+        with pytest.raises(RemoteFailed, match=sentence):
+            produce(topic, **settings, client_certificate=certificate)
+    later = time.time() + 2 * 86_400
+    monkeypatch.setattr(time, "time", lambda: later)
+    with pytest.raises(RemoteFailed, match="certificate expired on"):
+        asyncio.run(Producer(KafkaConnection(**settings, **pair), LOOPBACK, topic).send([]))

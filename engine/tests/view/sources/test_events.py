@@ -82,6 +82,19 @@ def test_a_source_keeps_its_offsets_through_changes_and_refuses_a_foreign_topic(
     wait_until(lambda: "is not the one" in client.wait_for(source, state="failing", taken_count=1)["error"])
 
 
+def test_a_source_keeps_its_offsets_from_oauth_to_a_client_certificate(client, node, kafka, token_endpoint):
+    kafka.send(topic := kafka.create_topic(), event(0, "rotated"))
+    source = client.add(topic, kafka=token_endpoint.settings)
+    client.wait_for(source, state="current", taken_count=1)
+    settings = {"bootstrap_servers": kafka.mutual_address, "oauth_client_id": ""}
+    settings |= {"client_certificate": kafka.client_certificate, "client_key": kafka.client_key}
+    result_of(client.request("PATCH", f"sources/{source}", json={"kafka": settings}))
+    kafka.send(topic, event(1, "rotated"))
+    shown = client.wait_for(source, state="current", taken_count=2, repeated_count=0)["kafka"]
+    assert (shown["sasl_mechanism"], "client_certificate_expires_at" in shown) == (None, True)
+    assert "PRIVATE KEY" not in (node.folder / "sources.json").read_text() + node.errors
+
+
 def test_an_event_without_a_time_has_that_of_its_record(client, kafka):
     topic = kafka.create_topic(config={"retention.ms": "-1"})
     values = event(1, "times"), event(2, "times", time="2021-01-01T00:00:00Z")
