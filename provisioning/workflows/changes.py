@@ -47,10 +47,10 @@ def change(
         policy.enforce(kind_refusal(cluster, operation, content["kind"]))
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)
-    if operation == "create_export" and content["kind"] == "events":
-        _check_events_destination(cluster, content["destination"])
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
+    if operation in ("create_export", "create_source"):
+        _check_members(cluster, route.kinds[content["kind"]]["body"] if route.kinds else route.body, content)
     if operation == "assign_task":
         content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"])
     if operation == "delete_erasure":
@@ -79,16 +79,19 @@ def _check_name(route: ViewRoute, name: str) -> None:
         raise NotFound("This cluster has no such monitor.")
 
 
-def _check_events_destination(cluster: ClusterDetail, destination: Json) -> None:
-    for name, member in members_of("EventsDestination").items():
-        if name in destination and "since" in member and cluster.situation.is_managed:
-            policy.enforce(policy.release_refusal(cluster.situation.release, member["since"], f"has no “{name}” here"))
-
-
 def _check_no_backup_has(actor: Actor, cluster: ClusterDetail, erasure_id: str) -> None:
     actor.require(Permission.CLUSTERS_READ)
     if not query(actor, cluster, f"erasures/{quote(erasure_id, safe='', errors='replace')}")["backups"]["is_clean"]:
         raise Conflict("The log or a backup may still have the data, so a restore needs this erasure. See its report.")
+
+
+def _check_members(cluster: ClusterDetail, request: str, given: Json) -> None:
+    """An earlier engine would only say that it does not know a member."""
+    for name, member in members_of(request).items():
+        if name in given and "since" in member:
+            policy.enforce(policy.release_refusal(cluster.situation.release, member["since"], f"has no “{name}” here"))
+        if "ref" in member and isinstance(given.get(name), dict):
+            _check_members(cluster, member["ref"], given[name])
 
 
 def _check_precondition(cluster: ClusterDetail, route: ViewRoute, if_match: str | None) -> str | None:

@@ -394,7 +394,12 @@ class ViewRequests:
             body = {"kind": "messages", "kafka": kafka, "topics": [topic], "message": {"name": topic}}
             self.expect(400, "POST", "sources", body | {"kind": topic})
             self.expect(201, "POST", "sources", body)
-            assert self.submit("sources/new", topics=topic, start="earliest", tls="on", **kafka)
+            address = kafka["bootstrap_servers"]
+            oauth = dict.fromkeys(("oauth_client_id", "oauth_client_secret", "oauth_scope"), secret)
+            oauth |= {"bootstrap_servers": address, "oauth_token_url": f"https://{address}/{topic}"}
+            for member in ("client_key", "aws_secret_access_key"):
+                self.expect(400, "POST", "sources", body | {"kafka": oauth | {member: secret}})
+            assert self.submit("sources/new", topics=topic, start="earliest", tls="on", **oauth)
             first, second = wait_for(find_failed, seconds=60, what="The sources' errors")
             assert topic in self._customer.page(self._address("sources"))
             source = f"sources/{first['id']}"

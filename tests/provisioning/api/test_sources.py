@@ -11,7 +11,7 @@ from tenants.roles import Role
 from tests.conftest import set_role
 from tests.console.pages import text_of
 from tests.factories import make_person
-from tests.views import view_engine
+from tests.views import view_engine, write_certificate
 
 __all__ = ["view_engine"]
 
@@ -70,6 +70,33 @@ def test_a_member_adds_a_source_reads_its_error_and_removes_it(sources, view_eng
     assert [it.post(removal).status_code for it in (viewer, client)] == [403, 302]
     assert client.get(removal).status_code == 404
     assert_audited_by_id(source_id)
+
+
+def test_a_member_replaces_and_removes_credentials(sources, view_engine, cluster, browser, api, alice, tmp_path):
+    def read():
+        return api(alice).get(f"/api/v1{sources}").json()["items"][0]
+
+    client, (chain, key) = browser(alice), (it.read_text() for it in write_certificate(tmp_path))
+    server = view_engine.kafka["bootstrap_servers"]
+    form = {"bootstrap_servers": server, "tls": "on", "topics": "orders", "start": "earliest"}
+    oauth = {"oauth_token_url": f"https://{server}/token", "oauth_client_id": "a", "oauth_client_secret": "hidden-word"}
+    refused = client.post(f"{sources}/new", form | oauth | {"client_certificate": key}).text
+    words = "must be PEM", " open><summary>OAuth", "hidden-word", "PRIVATE KEY"
+    assert [it in refused for it in words] == [True, True, False, False]
+    assert client.post(f"{sources}/new", form | oauth | {"client_certificate": chain + key}).status_code == 302
+    assert re.search("SASL OAUTHBEARER.*Valid until 20", text_of(client, sources), re.DOTALL)
+
+    edit = f"{sources}/{read()['id']}/edit"
+    aws = {"aws_access_key_id": "a", "aws_secret_access_key": "b", "aws_region": " EU-West-1"}
+    assert client.post(edit, form | aws | {"removed": "client_certificate"}).status_code == 302
+    assert list(read()["kafka"].values()) == [server, True, "AWS_MSK_IAM", "eu-west-1"]
+    changed = api(alice).patch(f"/api/v1{sources}/{read()['id']}", {"kafka": oauth}, format="json")
+    assert changed.json()["kafka"]["oauth_token_origin"] == f"https://{server}"
+
+    set_role("flowplane_system")
+    Cluster.objects.filter(pk=cluster.pk).update(release="1.6.0")
+    assert "Upgrade the cluster to 1.7.0" in client.post(f"{sources}/new", form | oauth).text
+    assert client.post(f"{sources}/new", form | view_engine.kafka).status_code == 302
 
 
 def test_an_earlier_release_is_told_to_upgrade(cluster, browser, api, alice):
