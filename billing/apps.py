@@ -6,9 +6,10 @@ class BillingConfig(AppConfig):
 
     def ready(self) -> None:
         """Let the mail queue, which knows nothing of billing, write billing's mails."""
-        from billing.services import budget_evaluation, invoice_mails, payment_mails, price_mails  # noqa: PLC0415
+        from billing.services import budget_evaluation, hold_mails, invoice_mails, payment_mails, price_mails  # noqa: PLC0415
 
         budget_evaluation.register_topics()
+        hold_mails.register_topics()
         invoice_mails.register_topics()
         payment_mails.register_topics()
         price_mails.register_topics()

@@ -82,3 +82,11 @@ class TaxCategory(StrEnum):
 def choices_of(enum: type[StrEnum]) -> list[tuple[str, str]]:
     """Return an enum as the choices of a model's field."""
     return [(member.value, member.name.replace("_", " ").capitalize()) for member in enum]
+
+
+class VatIdStatus(StrEnum):
+    """What the last check of a VAT ID found. An outage of VIES finds nothing."""
+
+    UNCONFIRMED = "unconfirmed"
+    CONFIRMED = "confirmed"
+    INVALID = "invalid"

@@ -15,6 +15,12 @@ class InvoiceFinal(Conflict):
     code = "invoice_final"
 
 
+class InvoiceHeld(Conflict):
+    """The draft lacks what VAT law needs."""
+
+    code = "invoice_held"
+
+
 class NoElectronicInvoice(NotFound):
     """EN 16931 cannot express this invoice, or it is still a draft."""
 
@@ -34,7 +40,7 @@ class NumbersHeld(Conflict):
 
 
 class InArrears(EntitlementExceeded):
-    """An invoice is still unpaid after the time that its warning stated."""
+    """An invoice is still unpaid, or still lacks billing details, after the time that its warning stated."""
 
     code = "in_arrears"
 

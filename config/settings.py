@@ -340,6 +340,9 @@ CLOSING_WINDOW_SECONDS = env.number("CLOSING_WINDOW_SECONDS", 604_800)
 BILLING_CURRENCY = env.currency("BILLING_CURRENCY", "EUR")
 BILLING_REVIEW_HOURS = env.number("BILLING_REVIEW_HOURS", 72)
 BILLING_DUE_DAYS = env.number("BILLING_DUE_DAYS", 14)
+# Neither has a default, so no installation, demo or test calls these services unasked.
+VIES_URL = env.optional_web_address("VIES_URL")
+ECB_RATES_URL = env.optional_web_address("ECB_RATES_URL")
 TOKEN_LIFETIME_SECONDS = env.number("TOKEN_LIFETIME_SECONDS", 43_200)
 
 # --- Payments: without Stripe, invoices are allocated to cost centres ------------------------------------------------

@@ -22,6 +22,7 @@ _OPERATOR_TARGETS = {
     "seller": "the seller",
     "subscription": "the organization’s subscription",
     "user": "a user",
+    "exchangerate": "an exchange rate",
     "vatrate": "a VAT rate",
 }
 
@@ -187,7 +188,10 @@ SENTENCES: dict[str, str] = {
     "invitation.resent": "Sent an invitation again",
     "invitation.revoked": "Revoked an invitation",
     "invitation.updated": "Changed an invitation",
+    "exchange_rate.fetched": "Fetched an exchange rate",
     "invoice.finalized": "Finalized an invoice",
+    "invoice.held": "Held an incomplete draft invoice",
+    "vat_id.checked": "Checked the VAT ID with VIES",
     "member.limits_changed": "Changed a member’s limits",
     "member.provisioned": "Added a member from the directory",
     "member.removed": "Removed a member",
@@ -216,6 +220,8 @@ SENTENCES: dict[str, str] = {
     "operator.invoice.review_extended": "Extended the review of a draft invoice",
     "operator.leftover.adopted": "Adopted an orphan as a cluster",
     "operator.leftover.removal_requested": "Asked to delete an orphan",
+    "operator.vat_id.check_discarded": "Discarded the check of the VAT ID",
+    "operator.vat_id.confirmed": "Confirmed the VAT ID",
     "operator.numberseries.resumed": "Confirmed the last number of invoices or credit notes",
     "operator.operatortoken.added": "Created an operator token",
     "operator.operatortoken.removed": "Revoked an operator token",

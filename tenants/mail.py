@@ -37,7 +37,7 @@ RETRY_FACTOR = 4
 # Lets the on-commit task run first. Polling only picks up mails that the task missed.
 POLL_GRACE = timedelta(seconds=5)
 # These go to thousands at once, so they have their own sender and delay no other mail. The most urgent kind is first.
-BULK_KINDS = (MailKind.SERVICE_NOTICE, MailKind.PRICES_RAISED)
+BULK_KINDS = (MailKind.SERVICE_NOTICE, MailKind.PRICES_RAISED, MailKind.INVOICE_HELD)
 _BULK_BATCH = 100
 
 # Many servers reject the client only at the recipient step, when they are shutting down or require a login.

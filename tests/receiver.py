@@ -26,7 +26,7 @@ class Handler(BaseHTTPRequestHandler):
             self.send_response(answer if isinstance(answer, int) else 200)
             self.send_header("Location", "/elsewhere")
             self.end_headers()
-            self.wfile.write(json.dumps(answer).encode())
+            self.wfile.write(answer if isinstance(answer, bytes) else json.dumps(answer).encode())
 
     def do_POST(self):
         self.do_GET()
@@ -44,7 +44,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 class Receiver(ThreadingHTTPServer):
-    """`answers` has a status, a JSON object or a function for a path."""
+    """`answers` has a status, a JSON object, bytes or a function for a path."""
 
     def __init__(self, tls):
         super().__init__(("127.0.0.1", 0), Handler)

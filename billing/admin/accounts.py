@@ -13,6 +13,7 @@ from django.http import HttpRequest
 from iso4217 import Currency
 
 from billing.admin.fields import MonthField
+from billing.admin.vat_checks import VatCheckAdmin
 from billing.models import BillingAccount, Seller, VatRate
 from billing.pricing.parties import clean_details, list_countries
 from billing.pricing.periods import Period
@@ -167,20 +168,20 @@ class AccountForm(PartyForm):
 
 
 @admin.register(BillingAccount)
-class BillingAccountAdmin(OperatorAdmin):
+class BillingAccountAdmin(VatCheckAdmin):
     """An organization without a row here is billed under its name, in the default currency."""
 
     list_display = ("organization", "legal_name", "country", "vat_id", "currency")
     list_select_related = ("organization",)
     search_fields = ("organization__name", "legal_name", "vat_id")
     autocomplete_fields = ("organization",)
-    fields = ("organization", "currency", "currency_this_month", *_PARTY, "reference")
+    fields = ("organization", "currency", "currency_this_month", *_PARTY, "reference", "vat_check")
     form = AccountForm
     may_add = may_change = True
 
     def get_readonly_fields(self, request: HttpRequest, obj: BillingAccount | None = None) -> tuple[str, ...]:
         """Prevent moving details to another organization."""
-        return ("currency_this_month", "organization") if obj else ("currency_this_month",)
+        return ("currency_this_month", "vat_check", *(["organization"] if obj else []))
 
     def currency_this_month(self, account: BillingAccount) -> str:
         """Return the running month's currency."""

@@ -9,18 +9,22 @@ from uuid import UUID
 
 from django import forms
 from django.contrib import admin
-from django.db.models import QuerySet
+from django.db.models import Q, QuerySet
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import get_object_or_404, redirect
 from django.urls import URLPattern, path, reverse
 from django.utils.html import format_html_join
 
+from billing.admin.vat_checks import describe_evidence
 from billing.documents.wording import describe_rule
 from billing.enums import Meter
-from billing.models import Invoice, InvoiceLine
+from billing.models import BillingAccount, Invoice, InvoiceLine, Seller
 from billing.models.invoices import MAX_REASON_LENGTH
 from billing.pricing.descriptions import describe_quantity
+from billing.pricing.exchange import choose_tax_currency
+from billing.pricing.holds import HoldReason
 from billing.pricing.money import format_money, parse_money
+from billing.selectors.holds import IS_HELD
 from billing.services import corrections
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import link, list_of, page_of
@@ -40,20 +44,25 @@ class CreditNoteForm(forms.Form):
     reason = forms.CharField(max_length=MAX_REASON_LENGTH, help_text="The credit note shows this text.")
 
 
+class WaiverForm(forms.Form):
+    """Asks why a draft's charges are given up."""
+
+    reason = forms.CharField(max_length=MAX_REASON_LENGTH, help_text="The invoice shows this text.")
+
+
 class DraftFilter(admin.SimpleListFilter):
     """Separates drafts from final invoices."""
 
     title = parameter_name = "state"
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> list[tuple[str, str]]:
-        """Return the two states."""
-        return [("draft", "Draft"), ("final", "Final")]
+        """Return the states."""
+        return [("draft", "Draft"), ("held", "Held draft"), ("final", "Final")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Invoice]) -> QuerySet[Invoice]:
         """Return the invoices in the chosen state."""
-        return {"draft": queryset.filter(number=""), "final": queryset.exclude(number="")}.get(
-            self.value() or "", queryset
-        )
+        states = {"draft": Q(number=""), "held": IS_HELD, "final": ~Q(number="")}
+        return queryset.filter(states.get(self.value() or "", Q()))
 
 
 class LineInline(ReadOnlyInline):
@@ -83,7 +92,7 @@ class LineInline(ReadOnlyInline):
 class InvoiceAdmin(OperatorAdmin):
     """Invoices, drafts and credit notes. Only their actions change them."""
 
-    list_display = ("__str__", "organization", "kind", "period", "issued_on", "amount")
+    list_display = ("__str__", "organization", "kind", "period", "issued_on", "amount", "held_for")
     list_filter = (DraftFilter, "kind", "currency")
     list_select_related = ("organization",)
     search_fields = ("number", "organization__name")
@@ -93,11 +102,18 @@ class InvoiceAdmin(OperatorAdmin):
     def get_fields(self, request: HttpRequest, obj: Invoice | None = None) -> tuple[str, ...]:
         """Return the fields that mean something in the invoice's state."""
         dates = ("issued_on", "due_on", "related") if obj and obj.is_final else ("review_until",)
-        return ("organization", "billed_to", "period", *dates, "amount", "of_which_tax", "next_steps")
+        checks = ("held_because",) if obj and obj.holds else ("vat_check",) if obj and obj.vat_evidence else ()
+        return ("organization", "billed_to", "period", *dates, "amount", "of_which_tax", *checks, "next_steps")
 
     def get_urls(self) -> list[URLPattern]:
         """Add the actions' URLs ahead of Django's catch-all object URL."""
-        views = {"redraft": self.redraft, "extend": self.extend, "finalize": self.finalize, "credit": self.credit}
+        views = {
+            "redraft": self.redraft,
+            "extend": self.extend,
+            "finalize": self.finalize,
+            "credit": self.credit,
+            "waive": self.waive,
+        }
         actions = [
             path(f"<uuid:object_id>/{name}/", self.admin_site.admin_view(view), name=f"billing_invoice_{name}")
             for name, view in views.items()
@@ -112,7 +128,26 @@ class InvoiceAdmin(OperatorAdmin):
     @admin.display
     def of_which_tax(self, invoice: Invoice) -> str:
         """Return the tax with its rate."""
-        return f"{format_money(invoice.tax, invoice.currency)} ({invoice.tax_rule})"
+        return (
+            f"{format_money(invoice.tax, invoice.currency)} ({invoice.tax_rule}) {invoice.converted_tax or ''}".strip()
+        )
+
+    @admin.display
+    def held_for(self, invoice: Invoice) -> str:
+        """Name what a draft lacks."""
+        return ", ".join(reason.replace("vat_id", "VAT ID").replace("_", " ") for reason in invoice.holds)
+
+    @admin.display
+    def held_because(self, invoice: Invoice) -> str:
+        """Say what a draft lacks, with a link to where it is entered."""
+        return format_html_join(
+            "", "<div>{} {}</div>", ((it.message, _link_remedy(invoice, it)) for it in invoice.holds)
+        )
+
+    @admin.display(description="Check of the VAT ID")
+    def vat_check(self, invoice: Invoice) -> str:
+        """Return the evidence for its reverse charge."""
+        return describe_evidence(invoice.vat_evidence or {})
 
     @admin.display
     def billed_to(self, invoice: Invoice) -> str:
@@ -133,6 +168,8 @@ class InvoiceAdmin(OperatorAdmin):
             return "-"
         in_review = {"redraft": "Compute again", "extend": "Extend the review", "finalize": "Finalize now"}
         actions = {"credit": "Issue a credit note"} if invoice.is_final else in_review
+        if invoice.holds:
+            actions["waive"] = "Waive the charges"
         urls = {text: reverse(f"admin:billing_invoice_{name}", args=[invoice.pk]) for name, text in actions.items()}
         urls["Add an adjustment"] = reverse(
             "admin:billing_adjustment_add", query={"organization": str(invoice.organization_id)}
@@ -177,6 +214,18 @@ class InvoiceAdmin(OperatorAdmin):
             success="The invoice is final.",
         )
 
+    def waive(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
+        """Give up a held draft's charges."""
+        return self.confirm(
+            request,
+            get_object_or_404(Invoice, pk=object_id),
+            _bind(corrections.waive_draft, request, object_id),
+            title="Waive the charges",
+            explanation="Use this if nobody will complete the draft. It is credited in full, and becomes final.",
+            success="The charges were waived.",
+            form_class=WaiverForm,
+        )
+
     def credit(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
         """Credit all or part of a final invoice."""
         invoice = get_object_or_404(Invoice, pk=object_id)
@@ -194,6 +243,19 @@ class InvoiceAdmin(OperatorAdmin):
             success="The credit note was issued.",
             form_class=CreditNoteForm,
         )
+
+
+def _link_remedy(draft: Invoice, reason: HoldReason) -> str:
+    if reason is HoldReason.SELLER_ADDRESS:
+        return link(list_of(Seller), "Open the seller")
+    if reason is HoldReason.EXCHANGE_RATE:
+        base = choose_tax_currency(draft.seller["country"], draft.currency, draft.period)
+        query = {"day": str(draft.period.days[-1]), "base": base, "quote": draft.currency}
+        return link(reverse("admin:billing_exchangerate_add", query=query), "Add the rate")
+    if account := BillingAccount.objects.for_organization(draft.organization_id).first():
+        return link(page_of(account), "Open the billing account")
+    query = {"organization": str(draft.organization_id)}
+    return link(reverse("admin:billing_billingaccount_add", query=query), "Add a billing account")
 
 
 def _bind(service: Callable[..., object], request: HttpRequest, invoice_id: UUID) -> Callable[..., object]:

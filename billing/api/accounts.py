@@ -33,6 +33,10 @@ class BillingAccountShape(serializers.Serializer[Any]):
         source="tax.category", help_text="EN 16931's code: S (standard rate), AE (reverse charge) or O (no tax)."
     )
     tax_percent = serializers.DecimalField(source="tax.percent", max_digits=5, decimal_places=2)
+    needs_address = serializers.BooleanField(help_text="Invoices stay drafts until street, city and country are set.")
+    vat_id_status = serializers.CharField(
+        help_text="The last check's result: `unconfirmed`, `confirmed` or `invalid`. Empty without reverse charge."
+    )
 
 
 class BillingAccountBody(StrictSerializer):

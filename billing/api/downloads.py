@@ -68,7 +68,10 @@ class UsageCsvView(DownloadView):
     @extend_schema(operation_id="get_usage_csv", responses={(200, CSV): OpenApiTypes.STR})
     @accepts(ExportQuery)
     def get(self, request: Request) -> HttpResponse:
-        """Download a month's charges without tax, with one row for each cluster and charge."""
+        """Download a month's charges without tax, with one row for each cluster and charge.
+
+        If your spreadsheet expects semicolons, use its import.
+        """
         return write_spreadsheet(export_month(actor_in(request), **self.query)).to_response()
 
 

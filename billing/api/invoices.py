@@ -5,11 +5,12 @@ from __future__ import annotations
 from typing import Any
 from uuid import UUID
 
-from drf_spectacular.utils import extend_schema
+from drf_spectacular.utils import extend_schema, extend_schema_field
 from rest_framework import serializers
 from rest_framework.request import Request
 from rest_framework.response import Response
 
+from billing.pricing.holds import HoldReason
 from billing.selectors import invoices
 from billing.selectors.payments import load_payment_states
 from tenants.api.base import actor_in, page_response, page_serializer
@@ -18,13 +19,32 @@ from tenants.api.serializers import Shape
 from tenants.api.strict import StrictView, accepts
 
 
+class InvoiceHoldShape(Shape):
+    """Something that the law needs and a draft lacks. The draft becomes final by itself once it lacks nothing."""
+
+    code = serializers.CharField(help_text=", ".join(f"`{reason}`" for reason in HoldReason))
+    message = serializers.CharField()
+    is_for_buyer = serializers.BooleanField(help_text="Whether you have to change the billing details.")
+
+
+class ConvertedTaxShape(Shape):
+    """The tax as an `amount` of the seller's `currency`, where 1 `base` was `rate` of `quote` on `day`."""
+
+    currency = serializers.CharField()
+    amount = serializers.IntegerField()
+    base = serializers.CharField()
+    quote = serializers.CharField()
+    rate = serializers.CharField()
+    day = serializers.DateField()
+
+
 class InvoiceShape(Shape):
     """An invoice or a credit note. Amounts are in the currency's minor unit, and positive in both."""
 
     id = serializers.UUIDField()
     kind = serializers.CharField(help_text="`invoice` or `credit_note`.")
     month = serializers.CharField(source="period", help_text="Such as `2026-11`.")
-    review_until = serializers.DateTimeField(help_text="When a draft becomes final.")
+    review_until = serializers.DateTimeField(help_text="When a draft becomes final, unless it is held.")
     number = serializers.CharField(allow_blank=True, help_text="Empty in a draft.")
     issued_on = serializers.DateField(allow_null=True)
     due_on = serializers.DateField(allow_null=True)
@@ -37,6 +57,12 @@ class InvoiceShape(Shape):
     total = serializers.IntegerField()
     status = serializers.SerializerMethodField(help_text="Such as `draft`, `open` or `paid`.")
     outstanding = serializers.SerializerMethodField(help_text="What is left to pay. Negative if a refund is due.")
+    holds = serializers.SerializerMethodField(help_text="Why it is still a draft after its review.")
+
+    @extend_schema_field(InvoiceHoldShape(many=True))
+    def get_holds(self, invoice: Any) -> list[dict[str, object]]:
+        """Return its reasons. A nested serializer would be built for each row of a list."""
+        return [{"code": it.value, "message": it.message, "is_for_buyer": it.is_for_buyer} for it in invoice.holds]
 
     def get_status(self, invoice: Any) -> str:
         """Return the code of its payment state."""
@@ -99,6 +125,7 @@ class InvoiceDetailShape(InvoiceShape):
 
     seller = InvoicePartyShape()
     buyer = InvoicePartyShape()
+    converted_tax = ConvertedTaxShape(allow_null=True)
     lines = InvoiceLineShape(many=True)
 
 

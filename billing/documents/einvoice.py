@@ -80,8 +80,19 @@ def _describe_invoice(invoice: Invoice) -> _Terms:
         "BT-110": tax,
         "BT-112": total,
         "BT-115": total,
+        **_describe_conversion(invoice),
         **_describe_payment(invoice, seller),
     }
+
+
+def _describe_conversion(invoice: Invoice) -> _Terms:
+    if (tax := invoice.converted_tax) is None:
+        return {}
+    # The standard has no term for the rate, nor for an amount with three decimals (BR-DEC-15).
+    terms: _Terms = {"BG-1": [{"BT-22": str(tax)}]}
+    if count_decimals(tax.currency) <= _MAX_DECIMALS:
+        terms |= {"BT-6": tax.currency, "BT-111": f"{to_decimal(tax.amount, tax.currency):f}"}
+    return terms
 
 
 def _describe_party(party: Party, other: Party, category: TaxCategory) -> _Terms:

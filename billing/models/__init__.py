@@ -3,6 +3,7 @@
 from billing.models.accounts import BillingAccount, Seller
 from billing.models.budgets import Budget, BudgetThreshold
 from billing.models.costs import RegionCost
+from billing.models.exchange import ExchangeRate
 from billing.models.invoices import Adjustment, DraftProgress, Invoice, InvoiceLine, NumberSeries, UnannouncedInvoice
 from billing.models.meters import (
     ClosedPeriod,
@@ -27,6 +28,7 @@ __all__ = [
     "ClosedPeriod",
     "Coupon",
     "DraftProgress",
+    "ExchangeRate",
     "FoldedUsage",
     "InstanceCount",
     "InstanceCounter",

@@ -8,8 +8,18 @@ from decimal import Decimal
 from django.core.validators import MaxValueValidator, MinValueValidator
 from django.db import models
 
+from billing.enums import VatIdStatus
 from billing.pricing.periods import Period
 from tenants.models import OwnedByOrganization
+
+NO_VAT_CHECK: dict[str, object] = {
+    "checked_vat_id": "",
+    "vat_status": VatIdStatus.UNCONFIRMED,
+    "vat_evidence": {},
+    "vat_confirmed_through": None,
+    "vat_error": "",
+    "vat_retry_at": None,
+}
 
 
 class PartyDetails(models.Model):
@@ -35,12 +45,25 @@ class BillingAccount(OwnedByOrganization, PartyDetails):
     # The last month of each, such as {"2026-11": "EUR"}. `currency` applies after them.
     former_currencies = models.JSONField(default=dict, editable=False)
     reference = models.CharField(max_length=100, blank=True, help_text="A cost centre or a purchase order.")
+    # The last check. It counts only while `checked_vat_id` is the account's ID.
+    checked_vat_id = models.CharField(max_length=30, default="", db_default="", editable=False)
+    vat_status = models.CharField(max_length=12, default="unconfirmed", db_default="unconfirmed", editable=False)
+    vat_evidence = models.JSONField(default=dict, db_default={}, editable=False)
+    # The last month of usage that the confirmation covers.
+    vat_confirmed_through = models.DateField(null=True, editable=False)
+    vat_error = models.TextField(default="", db_default="", editable=False)
+    vat_retry_at = models.DateTimeField(null=True, editable=False)
 
     class Meta:
         constraints = [models.UniqueConstraint(fields=["organization"], name="billing_account_once")]
 
     def __str__(self) -> str:
         return str(self.organization)
+
+    @property
+    def vat_id_status(self) -> VatIdStatus:
+        """What the last check of the present VAT ID found."""
+        return VatIdStatus(self.vat_status) if self.checked_vat_id == self.vat_id else VatIdStatus.UNCONFIRMED
 
     def currency_in(self, period: Period) -> str:
         """Return the currency of a month's charges."""

@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import uuid
 
+from django.contrib.postgres.fields import ArrayField
 from django.db import models
 from django.db.models import F, Q
 from django.db.models.functions import Now
 
 from billing.enums import ChargeKind, InvoiceKind, Meter, TaxCategory, choices_of
+from billing.pricing.exchange import ConvertedTax
+from billing.pricing.holds import HoldReason
 from billing.pricing.periods import Period
 from billing.pricing.rating import Tier
 from billing.pricing.tax import TaxRule
@@ -37,6 +40,13 @@ class Invoice(OwnedByOrganization):
     tax_percent = models.DecimalField(max_digits=5, decimal_places=2)
     net = models.BigIntegerField()
     tax = models.BigIntegerField()
+    # Both are set when it becomes final, if they apply: a `ConvertedTax`, and what confirmed the buyer's VAT ID.
+    conversion = models.JSONField(null=True, blank=True)
+    vat_evidence = models.JSONField(null=True, blank=True)
+    hold_reasons = ArrayField(models.CharField(max_length=24), default=list, db_default=[], blank=True)
+    mailed_reasons = ArrayField(models.CharField(max_length=24), default=list, db_default=[], blank=True)
+    # From then on, a draft that waits for its buyer counts like an unpaid invoice.
+    details_due_at = models.DateTimeField(null=True, blank=True)
 
     class Meta:
         constraints = [
@@ -70,6 +80,21 @@ class Invoice(OwnedByOrganization):
     def is_final(self) -> bool:
         """Whether it has been issued."""
         return bool(self.number)
+
+    @property
+    def holds(self) -> list[HoldReason]:
+        """Why it is still a draft after its review. The previous release finalizes one without clearing them."""
+        return [] if self.number else [HoldReason(reason) for reason in self.hold_reasons]
+
+    @property
+    def waits_for_buyer(self) -> bool:
+        """Whether the organization has to change its billing details."""
+        return any(reason.is_for_buyer for reason in self.holds)
+
+    @property
+    def converted_tax(self) -> ConvertedTax | None:
+        """The tax in the seller's currency, if that is another."""
+        return ConvertedTax(**self.conversion) if self.conversion else None
 
 
 class Adjustment(OwnedByOrganization):

@@ -104,7 +104,7 @@ class FoldedUsage(OwnedByOrganization):
 
 
 class ClosedPeriod(models.Model):
-    """A month whose usage no longer changes. `final_at` is set when all its invoices are final."""
+    """A month whose usage no longer changes. `final_at` is set when all its invoices are final or held."""
 
     month = models.DateField(primary_key=True)
     closed_at = models.DateTimeField(db_default=Now())

@@ -12,8 +12,10 @@ from django.conf import settings
 from django.db.models import QuerySet
 from django.db.models.functions import Now
 
+from billing.enums import TaxCategory
 from billing.models import BillingAccount, Seller, VatRate
 from billing.models.accounts import PartyDetails
+from billing.pricing.holds import HoldReason, find_missing_addresses
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party, TaxRule, choose_tax_rule
 from tenants.actor import Actor
@@ -32,6 +34,12 @@ class AccountDetail:
     currency: str
     next_currency: str
     tax: TaxRule
+    needs_address: bool
+
+    @property
+    def vat_id_status(self) -> str:
+        """What the last check found, or "" if the tax does not depend on the VAT ID."""
+        return self.row.vat_id_status if self.tax.category is TaxCategory.REVERSE_CHARGE else ""
 
 
 def get_account(actor: Actor) -> AccountDetail:
@@ -39,8 +47,10 @@ def get_account(actor: Actor) -> AccountDetail:
     actor.require(Permission.BILLING_READ)
     row = find_account(actor.organization)
     period = Period.at(database_now())
-    tax = choose_tax_rule(load_seller(), _to_party(row), load_vat_rates(period))
-    return AccountDetail(row, row.currency_in(period), row.currency_in(period.next), tax)
+    seller, buyer = load_seller(), _to_party(row)
+    tax = choose_tax_rule(seller, buyer, load_vat_rates(period))
+    needs_address = HoldReason.BUYER_ADDRESS in find_missing_addresses(seller, buyer, tax.category)
+    return AccountDetail(row, row.currency_in(period), row.currency_in(period.next), tax, needs_address)
 
 
 def find_account(organization_id: UUID) -> BillingAccount:

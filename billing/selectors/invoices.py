@@ -5,9 +5,10 @@ from __future__ import annotations
 from datetime import date
 from uuid import UUID
 
-from django.db.models import QuerySet, Sum
+from django.db.models import Q, QuerySet, Sum
 
 from billing.models import Invoice
+from billing.selectors.holds import WAITS_FOR_BUYER
 from common.errors import NotFound
 from tenants.actor import Actor
 from tenants.paging import Page, Slice, slice_newest_first
@@ -20,10 +21,12 @@ def list_invoices(actor: Actor) -> list[Invoice]:
     return list(_select_own(actor).order_by("-month", "created_at", "number"))
 
 
-def list_issued_since(actor: Actor, day: date) -> list[Invoice]:
-    """Return those that became final on this day or later, the newest first."""
+def list_news(actor: Actor, day: date) -> list[Invoice]:
+    """Return those that became final on this day or later, and the drafts that wait for billing details."""
     actor.require(Permission.BILLING_READ)
-    return list(_select_own(actor).filter(issued_on__gte=day).order_by("-issued_on", "-created_at"))
+    return list(
+        _select_own(actor).filter(Q(issued_on__gte=day) | WAITS_FOR_BUYER).order_by("-issued_on", "-created_at")
+    )
 
 
 def page_invoices(actor: Actor, page: Page) -> Slice[Invoice]:

@@ -6,12 +6,13 @@ from collections.abc import Sequence
 from datetime import datetime, timedelta
 
 from django.conf import settings
-from django.db.models import Min, QuerySet
+from django.db.models import Min, Q, QuerySet
 
 from billing.enums import InvoiceKind
 from billing.models import ClosedPeriod, DraftProgress, Invoice, NumberSeries, UsageSpan
 from billing.pricing.periods import Period
-from billing.services.drafts import set_parties_and_tax, write_drafts
+from billing.services.drafts import write_drafts
+from billing.services.holds import hold_incomplete
 from billing.services.numbers import issue_drafts, lock_invoices
 from billing.services.periods import close_period
 from common.errors import Conflict
@@ -25,7 +26,7 @@ BATCH = 250
 
 
 def has_due(*, now: datetime) -> bool:
-    """Return whether a run has something to do."""
+    """Return whether a run has something to do. Each run checks the held drafts again."""
     return bool(_list_due_periods(now)) or _select_reviewed(now).exists() or _select_completed().exists()
 
 
@@ -52,16 +53,22 @@ def draft_invoices(*, period: Period, now: datetime) -> int:
 
 def finalize_invoices(*, now: datetime) -> int:
     """Finalize the drafts whose review has ended, and mark the periods that have none left. Return how many."""
-    finalized = 0
-    while count := _finalize_batch(now):
-        finalized += count
+    finalized, rest = 0, Q()
+    while batch := _finalize_batch(rest, now):
+        finalized, last = finalized + sum(draft.is_final for draft in batch), batch[-1]
+        rest = Q(month__gt=last.month) | Q(month=last.month, organization__gt=last.organization_id)
     _select_completed().update(final_at=now)
     return finalized
 
 
 def finalize_drafts(*, actor: Actor, drafts: Sequence[Invoice], now: datetime) -> None:
-    """Finalize these drafts with today's billing details. Needs `lock_invoices`. Raises `NumbersHeld`."""
-    set_parties_and_tax(drafts)
+    """Finalize these drafts with today's details, or hold them. Needs `lock_invoices`. Raises `NumbersHeld`."""
+    if complete := hold_incomplete(drafts, now=now):
+        issue_invoices(actor=actor, drafts=complete, now=now)
+
+
+def issue_invoices(*, actor: Actor, drafts: Sequence[Invoice], now: datetime) -> None:
+    """Make these drafts final as they are. Needs `lock_invoices`. Raises `NumbersHeld`."""
     issue_drafts(kind=InvoiceKind.INVOICE, drafts=drafts, now=now)
     # The events also let a restored database notice that it lacks invoices (ADR 12).
     audit.record_each(
@@ -83,12 +90,12 @@ def _draft_batch(period: Period, now: datetime) -> int | None:
 
 
 @lock_invoices()
-def _finalize_batch(now: datetime) -> int:
+def _finalize_batch(rest: Q, now: datetime) -> list[Invoice]:
     # This order gives each invoice the same number however many runs share the work.
-    drafts = list(_select_reviewed(now).order_by("month", "organization_id")[:BATCH])
+    drafts = list(_select_reviewed(now).filter(rest).order_by("month", "organization_id")[:BATCH])
     if drafts:
         finalize_drafts(actor=SYSTEM, drafts=drafts, now=now)
-    return len(drafts)
+    return drafts
 
 
 def _list_due_periods(now: datetime) -> list[Period]:
@@ -115,5 +122,6 @@ def _select_reviewed(now: datetime) -> QuerySet[Invoice]:
 
 def _select_completed() -> QuerySet[ClosedPeriod]:
     drafted = DraftProgress.objects.filter(is_finished=True).values("month")
-    in_review = Invoice.objects.filter(number="").values("month")
+    # One held draft must not keep everybody's usage from being folded. It can be computed again from folded usage.
+    in_review = Invoice.objects.filter(number="", hold_reasons=[]).values("month")
     return ClosedPeriod.objects.filter(final_at=None, month__in=drafted).exclude(month__in=in_review)

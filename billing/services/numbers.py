@@ -20,7 +20,10 @@ from tenants.services.webhooks.outbox import Event
 
 _LOCK = "hashtext('flowplane.invoices')"
 _PREFIXES = {InvoiceKind.INVOICE: "INV", InvoiceKind.CREDIT_NOTE: "CN"}
-_SET_WHEN_ISSUED = ("number", "issued_on", "due_on", "seller", "buyer", "tax_category", "tax_percent", "tax")
+_SET_WHEN_ISSUED = (
+    *("number", "issued_on", "due_on", "seller", "buyer", "tax_category", "tax_percent", "tax"),
+    *("conversion", "vat_evidence", "hold_reasons"),
+)
 
 
 @contextmanager

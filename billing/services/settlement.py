@@ -26,7 +26,8 @@ def find_unsettled(organization: Organization, now: datetime) -> tuple[str, date
             return f"The invoice for {period.month:%B %Y} follows the end of that month.", period.until + DRAFT_DELAY
         period = period.previous
     if draft := invoices.filter(number="").first():
-        return "The last invoice is still a draft.", draft.review_until
+        reasons = (reason.message for reason in draft.holds[:1])
+        return " ".join(["The last invoice is still a draft.", *reasons]), draft.review_until
     if unpaid := query_balances().filter(organization=organization).exclude(balance=0).order_by("due_on").first():
         return "An invoice must be paid, refunded or written off.", _end_of(unpaid.due_on)
     if payment := Payment.objects.for_organization(organization.pk).filter(outcome=PaymentOutcome.PENDING).first():

@@ -50,6 +50,7 @@ TABS = {
         "billing.RegionCost",
         "billing.Seller",
         "billing.VatRate",
+        "billing.ExchangeRate",
         "billing.NumberSeries",
     ),
     "Catalogue": ("provisioning.Size", "billing.Plan", "billing.PriceBook", "billing.Coupon"),

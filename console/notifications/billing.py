@@ -10,7 +10,7 @@ from django.utils import timezone
 from billing.pricing.money import format_money
 from billing.selectors.arrears import load_arrears_notice
 from billing.selectors.budgets import find_budget, list_open_questions
-from billing.selectors.invoices import list_issued_since
+from billing.selectors.invoices import list_news
 from billing.selectors.price_changes import list_increases
 from console.navigation import organization_url
 from console.notifications.notification import SHOWN_FOR, Notification
@@ -35,8 +35,15 @@ def fired_thresholds(actor: Actor) -> Iterator[Notification]:
 
 
 def new_invoices(actor: Actor) -> Iterator[Notification]:
-    """Name the invoices and credit notes of the last days. They have only a day of issue, and no time."""
-    for row in list_issued_since(actor, (timezone.now() - SHOWN_FOR).date()):
+    """Name the invoices and credit notes of the last days. They have only a day of issue, and no time.
+
+    A draft that waits for billing details is named until it has them.
+    """
+    for row in list_news(actor, (timezone.now() - SHOWN_FOR).date()):
+        if row.holds:
+            title, url = "An invoice needs billing details", reverse("console:invoice", args=[row.pk])
+            yield Notification(f"held/{row.pk}", title, "waits", url, row.holds[0].message)
+            continue
         title, url = f"{row.get_kind_display()} {row.number} was issued", reverse("console:invoice", args=[row.pk])
         detail = f"{format_money(row.total, row.currency)} for {row.month:%B %Y}"
         yield Notification(f"invoice/{row.pk}", title, "done", url, detail)
@@ -52,7 +59,7 @@ def price_increases(actor: Actor) -> Iterator[Notification]:
 
 def arrears(actor: Actor) -> Iterator[Notification]:
     """Say what every page says to every member. Only those who may open the page *Payment* get its link."""
-    if notice := load_arrears_notice(actor.organization):
+    if (notice := load_arrears_notice(actor.organization)) and not notice.lacks_details:
         url = organization_url(actor, "billing_payment") if Permission.BILLING_READ in actor.permissions else ""
         mark, verb = ("stops", "cannot") if notice.is_restricted else ("waits", "will not be able to")
         detail = f"This organization {verb} create clusters until it is paid. Existing clusters keep working."

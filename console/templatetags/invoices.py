@@ -27,9 +27,10 @@ def with_payment_states(invoices: Sequence[Any]) -> list[tuple[Any, PaymentState
 
 
 @register.simple_tag
-def payment_status(state: PaymentState) -> SafeString:
+def payment_status(state: PaymentState, holds: Sequence[str] = ()) -> SafeString:
     """Render the mark and the word of an invoice's state."""
-    return format_html('<span class="state {}">{}</span>', _MARKS.get(state.code, "done"), state.label)
+    mark, label = ("waits", "Held draft") if holds else (_MARKS.get(state.code, "done"), state.label)
+    return format_html('<span class="state {}">{}</span>', mark, label)
 
 
 @register.filter

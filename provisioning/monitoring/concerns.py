@@ -12,7 +12,8 @@ from django.db.models.fields.json import KT
 from django.db.models.functions import Cast, Now
 from django.utils.timesince import timesince
 
-from billing.models import NumberSeries, Payer
+from billing.models import Invoice, NumberSeries, Payer
+from billing.selectors.holds import select_for_operators
 from provisioning import conditions, selectors, workqueue
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
 from provisioning.domain.enums import (
@@ -309,6 +310,7 @@ CONCERNS = {
     "closures": Concern("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
     "notice": Concern("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),
     "payments": Concern("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
+    "drafts": Concern("Held draft invoices", Invoice, select_for_operators),
     "numbers": Concern("Invoice numbers to confirm", NumberSeries, lambda rows: rows.filter(is_held=True)),
 }
 

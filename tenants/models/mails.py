@@ -27,6 +27,8 @@ class MailKind(models.TextChoices):
     WELL_AGAIN = "well_again"
     MAINTENANCE = "maintenance"
     BUDGET_THRESHOLD = "budget_threshold"
+    DRAFTS_HELD = "drafts_held"
+    INVOICE_HELD = "invoice_held"
     INVOICE_ISSUED = "invoice_issued"
     INVOICE_OVERDUE = "invoice_overdue"
     PRICES_RAISED = "prices_raised"

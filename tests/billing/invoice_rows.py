@@ -6,7 +6,7 @@ from billing.enums import Meter
 from billing.models import PriceBook, Seller
 from billing.services.corrections import add_adjustment
 from billing.services.drafts import write_drafts
-from billing.services.invoices import DRAFT_DELAY, finalize_drafts
+from billing.services.invoices import DRAFT_DELAY, issue_invoices
 from billing.services.numbers import lock_invoices
 from tenants.actor import SYSTEM
 from tests.billing.rows import NOVEMBER, make_count, make_price_book, make_resource, make_span
@@ -14,6 +14,7 @@ from tests.billing.rows import NOVEMBER, make_count, make_price_book, make_resou
 REVIEW = timedelta(hours=72)
 DRAFTED_AT = NOVEMBER.until + DRAFT_DELAY
 FINAL_AT = DRAFTED_AT + REVIEW
+ADDRESS = {"street": "Eichenweg 7", "city": "Hamburg", "country": "DE"}
 
 
 def make_usage(organization, period=NOVEMBER):
@@ -41,10 +42,10 @@ def make_draft(organization, period=NOVEMBER):
 
 
 def make_invoice(organization, period=NOVEMBER):
-    """Return a final invoice with the lines of `make_draft`, issued on the fourth of the next month."""
+    """Return a final invoice with the lines of `make_draft`, issued unchecked on the fourth of the next month."""
     invoice = make_draft(organization, period)
     with lock_invoices():
-        finalize_drafts(actor=SYSTEM, drafts=[invoice], now=invoice.review_until)
+        issue_invoices(actor=SYSTEM, drafts=[invoice], now=invoice.review_until)
     return invoice
 
 

@@ -12,13 +12,13 @@ from pypdf import PdfReader, PdfWriter
 from billing.documents.einvoice import write_xml
 from billing.documents.pdf import convert_html, write_pdf
 from billing.errors import NoElectronicInvoice, PdfUnavailable
-from billing.models import BillingAccount, Receivable, Resource, Seller
+from billing.models import BillingAccount, ExchangeRate, Receivable, Resource, Seller
 from billing.pricing.money import format_money
-from billing.services.corrections import add_adjustment, issue_credit_note
+from billing.services.corrections import add_adjustment, finalize_early, issue_credit_note
 from billing.services.receivables import take_in_invoices
 from tenants.actor import SYSTEM
 from tests.billing import mustang
-from tests.billing.invoice_rows import make_draft, make_invoice
+from tests.billing.invoice_rows import ADDRESS, make_draft, make_invoice
 from tests.billing.rows import NOVEMBER, backdate, make_price_book, make_resource, make_span
 from tests.factories import make_organization
 
@@ -56,6 +56,18 @@ def bill(currency="EUR", *, is_allocated=False, **details):
     return invoice if is_allocated else leave_open(invoice)
 
 
+def bill_with_rate(currency, national, country):
+    """Return a final invoice that also states its tax in the national currency."""
+    organization = make_organization()
+    backdate(organization)
+    BillingAccount.objects.create(organization=organization, currency=currency, **ADDRESS | {"country": country})
+    ExchangeRate.objects.create(day=NOVEMBER.month, base=national, quote=currency, rate="162.5")
+    draft = make_draft(organization)
+    finalize_early(actor=SYSTEM, invoice_id=draft.pk, now=draft.review_until)
+    draft.refresh_from_db()
+    return leave_open(draft)
+
+
 @pytest.fixture
 def price_books(plans):
     for currency in ("EUR", "JPY", "KWD"):
@@ -86,10 +98,11 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
     internal = bill(country="NL", is_allocated=True)
     Seller.objects.create(**GERMAN_SELLER)
     domestic = bill(legal_name=ODD_NAME, street="Eichenweg 7", city="Hamburg", country="DE", reference="PO 4711")
+    converted = bill_with_rate("JPY", "EUR", "DE")
     pdfs = {
         "domestic": domestic,
         "credit-note": issue_credit_note(
-            actor=SYSTEM, invoice_id=domestic.pk, net=1001, reason="Outage", now=domestic.review_until
+            actor=SYSTEM, invoice_id=converted.pk, net=1001, reason="Outage", now=domestic.review_until
         ),
     }
     xmls = {
@@ -101,6 +114,8 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
     }
     Seller.objects.update(country="SG", vat_id="M90000000A", tax_percent=9, iban="")
     xmls["seller-outside-the-eu"] = bill(country="SG", vat_id="M80000000B")
+    Seller.objects.update(country="BH")
+    xmls |= {"tax-in-euros": converted, "tax-with-three-decimals": bill_with_rate("EUR", "BHD", "BH")}
     files = {f"{name}.pdf": write_pdf(invoice).content for name, invoice in pdfs.items()}
     files |= {f"{name}.xml": write_xml(invoice).content for name, invoice in xmls.items()}
     damaged = {
@@ -116,10 +131,12 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
         "without-colour-profile.pdf": "PDF:invalid XML:valid",
         "wrong-sum.xml": "PDF:absent XML:invalid",
     }, log
-    assert [find_texts(files[f"{name}.xml"], "CategoryCode")[-1] for name in xmls] == ["O", "AE", "S", "O", "S", "S"]
+    assert [find_texts(files[f"{name}.xml"], "CategoryCode")[-1] for name in xmls] == ["O", "AE", "S", "O", *"SSSS"]
     assert find_texts(files["consumer-in-yen.xml"], "GrandTotalAmount") == [str(xmls["consumer-in-yen"].total)]
     assert find_texts(read_attachment(files["domestic.pdf"]), "Name").count(ODD_NAME) == 1
-    assert "reduces invoice " + domestic.number in read_text(files["credit-note.pdf"])
+    assert "reduces invoice " + converted.number in read_text(files["credit-note.pdf"])
+    assert "VAT in EUR: €1.17, at 1 EUR = 162.5 JPY" in read_text(files["credit-note.pdf"])
+    assert find_texts(files["tax-in-euros.xml"], "TaxCurrencyCode") == ["EUR"]
 
 
 @pytest.mark.product

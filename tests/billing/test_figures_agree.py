@@ -18,6 +18,7 @@ from billing.pricing.money import format_money
 from billing.pricing.periods import Period
 from billing.selectors.months import load_months
 from billing.selectors.revenue import sum_revenue
+from billing.services.accounts import change_details
 from billing.services.corrections import issue_credit_note
 from billing.services.invoices import run_invoices
 from billing.services.rollup import roll_up_final_periods
@@ -26,7 +27,7 @@ from provisioning.monitoring.revenue import find_kept, keep_revenue
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tenants.scoping import scope
-from tests.billing.invoice_rows import adjust, make_taxing_seller
+from tests.billing.invoice_rows import ADDRESS, adjust, make_taxing_seller
 from tests.billing.rows import backdate, make_count, make_price_book, make_resource, make_span
 from tests.conftest import WebClient, web_role
 from tests.console.pages import page, text_of
@@ -45,6 +46,7 @@ def month(alice, period):
     """A month in which nothing divides evenly: three clusters in two regions, and new prices at an odd second."""
     backdate(alice.organization, period.since)
     make_taxing_seller()
+    change_details(actor=alice.actor, details=ADDRESS)
     make_price_book(monthly_fee=999, discount_percent=7)
     make_price_book(version=2, valid_from=period.since + timedelta(seconds=1_000_003), monthly_fee=1999)
     for number, (name, region) in enumerate([("orders", "local"), ("payments", "north"), ("returns", "north")], 1):

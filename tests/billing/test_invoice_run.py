@@ -14,6 +14,7 @@ from billing.services import corrections, invoices
 from billing.services.invoice_mails import queue_due_mails
 from billing.services.invoices import has_due, run_invoices
 from billing.services.numbers import resume_numbers
+from billing.services.vat_checks import confirm_vat_id
 from common.errors import Conflict, InvalidRequest
 from provisioning.management.commands.clock import are_invoices_due
 from provisioning.services import stale_database
@@ -21,7 +22,15 @@ from tenants import mail
 from tenants.actor import SYSTEM
 from tenants.models import AuditEvent, OutgoingMail
 from tenants.roles import Role
-from tests.billing.invoice_rows import DRAFTED_AT, FINAL_AT, make_draft, make_invoice, make_taxing_seller, make_usage
+from tests.billing.invoice_rows import (
+    ADDRESS,
+    DRAFTED_AT,
+    FINAL_AT,
+    make_draft,
+    make_invoice,
+    make_taxing_seller,
+    make_usage,
+)
 from tests.billing.rows import NOVEMBER, make_price_book
 from tests.factories import make_organization, make_person
 
@@ -94,10 +103,10 @@ def test_details_that_were_corrected_in_review_are_on_the_invoice(used):
     make_taxing_seller()
     run_invoices(now=DRAFTED_AT)
     assert Invoice.objects.get().tax == 5431
-    BillingAccount.objects.create(
-        organization=used, currency="EUR", legal_name="Acorn SARL", country="FR", vat_id="FR40303265045"
-    )
-    run_invoices(now=FINAL_AT)
+    details = ADDRESS | {"legal_name": "Acorn SARL", "country": "FR", "vat_id": "FR40303265045"}
+    account = BillingAccount.objects.create(organization=used, currency="EUR", **details)
+    confirm_vat_id(actor=SYSTEM, account_id=account.pk, vat_id=account.vat_id, reason="Letter", now=DRAFTED_AT)
+    assert run_invoices(now=FINAL_AT) == (0, 1)
     invoice = Invoice.objects.get()
     assert (invoice.buyer["name"], invoice.tax_category, invoice.tax) == ("Acorn SARL", "AE", 0)
 

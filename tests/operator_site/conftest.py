@@ -7,6 +7,7 @@ import pytest
 from billing.models import (
     BillingAccount,
     Coupon,
+    ExchangeRate,
     LimitException,
     Payer,
     Plan,
@@ -75,6 +76,7 @@ def cluster(alice: Person, region: FakeRegion) -> Cluster:
     take_in_invoices(now=database_now())
     Payer.objects.create(organization=alice.organization, customer_id="cus_1")
     VatRate.objects.create(country="FI", month=NOVEMBER.month, percent=26)
+    ExchangeRate.objects.create(day=NOVEMBER.month, base="EUR", quote="USD", rate="1.25")
     RegionCost.objects.create(region=cluster.region_id, month=NOVEMBER.month, fixed=100, memory=10, storage=1)
     Announcement.objects.create(text="Hello")
     OperatorToken.objects.create(owner=alice.user, name="old", roles=[], digest="old", expires_at=database_now())

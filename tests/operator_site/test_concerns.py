@@ -23,6 +23,7 @@ from provisioning.models import Announcement, Cluster, Installation, KeptFigures
 from provisioning.monitoring import survey
 from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
+from tests.billing.invoice_rows import make_draft
 from tests.factories import make_closure
 from tests.operator_site.pages import make_orphan, page
 from tests.provisioning.conftest import cluster_request, make_clusters
@@ -38,6 +39,7 @@ EARLIER = Now() - timedelta(hours=3)
 CALLS_FOR_OPERATOR = re.compile(r"\b(an operator (must|has to)|(until|when) an operator)\b", re.IGNORECASE)
 # The modules with such messages, and the concerns under which an operator finds them.
 MESSAGES = {
+    "billing/pricing/holds.py": {"drafts"},
     "billing/services/numbers.py": {"numbers"},
     "provisioning/backends/engine/endpoint.py": {"unhealthy"},
     "provisioning/backends/engine/node.py": {"unhealthy", "degraded", "backup_failed"},
@@ -129,6 +131,7 @@ def break_rows(person):
     rows["closures"] = make_closure(expected_at=Now() - timedelta(days=2))
     rows["notice"] = Announcement.objects.create(text="Unreachable", is_draft=True, is_automatic=True)
     rows["payments"] = Payer.objects.create(organization=person.organization, customer_id="c", last_error="No.")
+    rows["drafts"] = update(make_draft(person.organization), hold_reasons=["exchange_rate"])
     rows["numbers"] = NumberSeries.objects.update_or_create(kind="invoice", defaults={"is_held": True})[0]
     return rows
 

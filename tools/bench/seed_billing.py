@@ -30,6 +30,8 @@ INSERT INTO billing_billingaccount (id, organization_id, currency, former_curren
 SELECT organization, organization, 'EUR', '{{}}', 'Company ' || n, 'Main Street ' || n, '12345', 'Town',
     (ARRAY['DE', 'FR', 'NL', 'US'])[1 + n % 4], CASE WHEN n % 4 = 1 THEN 'FR40303265045' ELSE '' END,
     'accounts-' || n || '@example.com', 'PO-' || n FROM seed WHERE c = 1;
+UPDATE billing_billingaccount SET checked_vat_id = vat_id, vat_status = 'confirmed', vat_confirmed_through = now(),
+    vat_evidence = jsonb_build_object('source', 'operator', 'reference', reference) WHERE vat_id <> '';
 
 INSERT INTO billing_pricebook (id, plan_id, currency, version, published_at, valid_from, monthly_fee, commitment,
     discount_percent)

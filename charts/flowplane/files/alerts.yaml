@@ -334,6 +334,14 @@ groups:
           concern: numbers
           summary: No invoice is issued until an operator confirms the last number.
           runbook: docs/runbook.md#stale-database
+      - alert: FlowplaneInvoicesHeld
+        expr: max without (instance, pod) (flowplane_concerns{concern="drafts"}) > 0
+        for: 6h
+        labels: {severity: warning}
+        annotations:
+          concern: drafts
+          summary: Invoices stay drafts, because they lack an address, an exchange rate or a confirmed VAT ID.
+          runbook: docs/billing/invoices.md#held-drafts
       - alert: FlowplaneMetricsAbsent
         expr: absent(flowplane_turns_overdue_seconds)
         for: 5m

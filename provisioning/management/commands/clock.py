@@ -13,7 +13,17 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
-from billing.services import arrears, backup_storage, collection, invoice_mails, invoices, receivables, rollup
+from billing.services import (
+    arrears,
+    backup_storage,
+    collection,
+    exchange_rates,
+    invoice_mails,
+    invoices,
+    receivables,
+    rollup,
+    vat_checks,
+)
 from common import pulse
 from provisioning.monitoring import readings, revenue, stores, survey
 from provisioning.monitoring.status import recording, static_copy
@@ -72,6 +82,7 @@ SUPPORT_EVERY_SECONDS = 300.0
 INVENTORY_EVERY_SECONDS = 60.0
 ALERTS_EVERY_SECONDS = 30.0
 INVOICES_EVERY_SECONDS = 60.0
+EXCHANGE_RATES_EVERY_SECONDS = 900.0
 RECEIVABLES_EVERY_SECONDS = 30.0
 PAYMENTS_EVERY_SECONDS = 2.0
 STORE_USAGE_EVERY_SECONDS = 30.0
@@ -131,6 +142,8 @@ class Command(BaseCommand):
             (INVENTORY_EVERY_SECONDS, schedules.fail_timed_out_drills),
             (INVENTORY_EVERY_SECONDS, take_inventories),
             (INVOICES_EVERY_SECONDS, BackgroundTask(_run_invoices, is_due=are_invoices_due)),
+            (INVOICES_EVERY_SECONDS, BackgroundTask(_check_vat_ids, is_due=_are_vat_checks_due)),
+            (EXCHANGE_RATES_EVERY_SECONDS, BackgroundTask(exchange_rates.fetch_due, is_due=exchange_rates.has_due)),
             (MAIL_EVERY_SECONDS, invoice_mails.queue_due_mails),
             (RECEIVABLES_EVERY_SECONDS, review_receivables),
             (PAYMENTS_EVERY_SECONDS, BackgroundTask(_collect_payments, is_due=are_payments_due)),
@@ -189,6 +202,14 @@ def are_invoices_due() -> bool:
 
 def _run_invoices() -> None:
     invoices.run_invoices(now=database_now())
+
+
+def _are_vat_checks_due() -> bool:
+    return vat_checks.has_due(now=database_now())
+
+
+def _check_vat_ids() -> None:
+    vat_checks.check_due(now=database_now())
 
 
 def _may_revoke_expired() -> bool:

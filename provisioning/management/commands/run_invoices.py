@@ -6,7 +6,7 @@ from typing import Any
 
 from django.core.management.base import BaseCommand, CommandError
 
-from billing.services import invoices
+from billing.services import exchange_rates, invoices, vat_checks
 from provisioning.services import stale_database
 from tenants.db_time import database_now
 
@@ -21,6 +21,8 @@ class Command(BaseCommand):
         if stale_database.is_stale():
             raise CommandError("The database is stale. Acknowledge that on the operator site first.")
         drafted = invoices.draft_due_invoices(now=database_now())
+        exchange_rates.fetch_due()
+        vat_checks.check_due(now=database_now())
         # The time is read again. Without a review, this run then also takes the drafts of one that started after it.
         finalized = invoices.finalize_invoices(now=database_now())
         self.stdout.write(f"{drafted} drafted, {finalized} finalized")

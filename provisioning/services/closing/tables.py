@@ -10,6 +10,7 @@ from uuid import UUID
 from django.apps import apps
 from django.db.models import QuerySet
 
+from billing.models.accounts import NO_VAT_CHECK
 from billing.services.accounts import DETAILS
 
 
@@ -85,7 +86,13 @@ ORGANIZATION_TABLES = (
     OwnedTable("billing.Payment", "payments", is_kept=True),
     OwnedTable("billing.Receivable", "receivables", is_kept=True),
     # The revenue of past months is computed from these.
-    OwnedTable("billing.BillingAccount", "billing details", is_kept=True, cleared=dict.fromkeys(DETAILS, "")),
+    OwnedTable(
+        "billing.BillingAccount",
+        "billing details",
+        hidden=("vat_error",),
+        is_kept=True,
+        cleared=dict.fromkeys(DETAILS, "") | NO_VAT_CHECK,
+    ),
     OwnedTable(
         "billing.Resource", "resources", is_kept=True, cleared={"name": "Deleted", "tags": {}, "measure_due_at": None}
     ),
