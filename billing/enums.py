@@ -71,6 +71,34 @@ class PaymentOutcome(StrEnum):
     FAILED = "failed"
 
 
+class PaymentKind(StrEnum):
+    """Why an amount moved."""
+
+    PAYMENT = "payment"
+    REFUND = "refund"
+    DISPUTE = "dispute"
+    REVERSAL = "reversal"
+
+
+class DisputeStatus(StrEnum):
+    """Where a cardholder's dispute stands, seen from the seller."""
+
+    OPEN = "open"
+    WON = "won"
+    LOST = "lost"
+
+
+class ChargeStop(StrEnum):
+    """Why the stored card is not charged for an open invoice, even on request."""
+
+    REOPENED = "reopened"
+    CHECKOUT_OPEN = "checkout_open"
+    NO_CARD = "no_card"
+    CARD_REFUSED = "card_refused"
+    AUTHENTICATION_REQUIRED = "authentication_required"
+    TOO_MANY_ATTEMPTS = "too_many_attempts"
+
+
 class TaxCategory(StrEnum):
     """How an invoice is taxed. The values are EN 16931's codes."""
 

@@ -166,7 +166,7 @@ class ReceivableAdmin(OperatorAdmin):
             partial(payments.write_off, actor=operator_of(request), invoice_id=row.pk),
             title="Write off",
             explanation=(
-                f"The balance of {self.outstanding(row)} is given up, which cannot be undone. The invoice and its tax "
+                f"The balance of {self.outstanding(row)} is given up. The invoice and its tax "
                 "stay as they are. If the invoice was wrong, issue a credit note instead."
             ),
             success="The balance was written off.",

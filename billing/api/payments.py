@@ -29,11 +29,23 @@ class PaymentShape(serializers.Serializer[Any]):
     method = serializers.CharField(help_text="`allocation`, `card`, `bank_transfer` or `write_off`.")
     outcome = serializers.CharField(help_text="`pending`, `succeeded` or `failed`. Only `succeeded` counts.")
     currency = serializers.CharField(source="invoice.currency")
-    amount = serializers.IntegerField(help_text="In the currency's minor unit. Negative for a refund or a reversal.")
+    amount = serializers.IntegerField(help_text="In the currency's minor unit. Negative for what has gone back.")
     reference = serializers.CharField(
         allow_blank=True, help_text="The cost centre, the card, the bank's reference, or the reason for a write-off."
     )
-    failure_code = serializers.CharField(allow_blank=True, help_text="Stripe's code, such as `insufficient_funds`.")
+    failure_code = serializers.CharField(
+        source="public_failure_code",
+        allow_blank=True,
+        help_text="Stripe's code, such as `insufficient_funds`. A lost card or suspected fraud is `generic_decline`. "
+        "`test_mode` is a sandbox's payment, which does not count under a live key.",
+    )
+    kind = serializers.CharField(help_text="`payment`, `refund`, `dispute` or `reversal`.")
+    dispute_status = serializers.CharField(
+        allow_blank=True,
+        help_text="`open`, or `won` or `lost` by the seller. The outcome is `succeeded` while the bank has the money.",
+    )
+    reverses = serializers.UUIDField(allow_null=True, help_text="The payment that an operator has reversed.")
+    livemode = serializers.BooleanField(allow_null=True, help_text="False in a sandbox. Null unless seen at Stripe.")
 
 
 class PaymentsView(StrictView):
@@ -42,7 +54,7 @@ class PaymentsView(StrictView):
     @extend_schema(operation_id="list_payments", responses=page_serializer("Payment", PaymentShape))
     @accepts(TimeRangeQuery)
     def get(self, request: Request) -> Response:
-        """List allocations, charges, refunds, bank transfers and write-offs, newest first."""
+        """List allocations, charges, refunds, disputes, bank transfers and write-offs, newest first."""
         return page_response(list_payments(actor_in(request), self.page), lambda row: dict(PaymentShape(row).data))
 
 
@@ -54,6 +66,12 @@ class OpenInvoiceShape(Shape):
     currency = serializers.CharField(source="row.currency")
     balance = serializers.IntegerField(source="row.balance", help_text="What is left to pay, in minor units.")
     next_attempt_at = serializers.DateTimeField(allow_null=True, help_text="When the card is charged next.")
+    stop_reason = serializers.CharField(
+        allow_null=True,
+        help_text="Why the stored card is not charged, even on request: `reopened`, `checkout_open`, `no_card`, "
+        "`card_refused`, `authentication_required` or `too_many_attempts`. A member can still pay at `card_url`.",
+    )
+    advice = serializers.CharField(allow_blank=True, help_text="`stop_reason` for people.")
 
 
 class PaymentMethodShape(Shape):

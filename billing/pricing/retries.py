@@ -7,6 +7,8 @@ from datetime import datetime, timedelta
 
 # Counted from the first attempt, so that a member's own attempts do not use up the schedule.
 RETRY_AFTER = tuple(timedelta(days=days) for days in (1, 3, 7, 14))
+# For one invoice and card, with the requested ones. Banks may take more for fraud.
+MAX_ATTEMPTS = 8
 
 
 def find_next_attempt(failed_at: Sequence[datetime], requested_at: datetime | None, now: datetime) -> datetime | None:

@@ -6,15 +6,25 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from billing.enums import PaymentMethod, PaymentOutcome
+from billing.enums import ChargeStop, PaymentKind, PaymentMethod, PaymentOutcome
 from billing.models import BillingAccount, Invoice, Payer, Payment
-from billing.pricing.retries import find_next_attempt
+from billing.pricing.declines import AUTHENTICATION_REQUIRED, TEST_MODE, is_final_decline
+from billing.pricing.retries import MAX_ATTEMPTS, find_next_attempt
 from billing.providers import has_provider, load_provider
 from billing.selectors.balances import query_unpaid
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
+
+_ADVICE = {
+    ChargeStop.REOPENED: "A card is charged only once for an invoice, and never after a reversal. Use “Pay now”.",
+    ChargeStop.CHECKOUT_OPEN: "A member has begun to pay at Stripe. “Pay now” continues there.",
+    ChargeStop.NO_CARD: "This organization has no card. Add one, or use “Pay now”.",
+    ChargeStop.CARD_REFUSED: "The card was declined and is not tried again. Replace it.",
+    ChargeStop.AUTHENTICATION_REQUIRED: "The bank wants you to confirm this payment. Use “Pay now”.",
+    ChargeStop.TOO_MANY_ATTEMPTS: f"The card was declined {MAX_ATTEMPTS} times. Replace it, or use “Pay now”.",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,6 +34,12 @@ class OpenInvoice:
     row: Any
     next_attempt_at: datetime | None
     is_being_charged: bool
+    stop_reason: ChargeStop | None
+
+    @property
+    def advice(self) -> str:
+        """What a member can do about `stop_reason`."""
+        return _ADVICE[self.stop_reason] if self.stop_reason else ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -50,7 +66,7 @@ def load_payment_overview(actor: Actor) -> PaymentOverview:
     now = database_now()
     return PaymentOverview(
         takes_cards=has_provider(),
-        card=payer.card_label if payer else "",
+        card=payer.card_label if payer and not payer.is_elsewhere else "",
         cost_centre=account.reference if account else "",
         open_invoices=[_describe(invoice, payer, now) for invoice in unpaid],
     )
@@ -58,28 +74,47 @@ def load_payment_overview(actor: Actor) -> PaymentOverview:
 
 def _describe(invoice: Invoice, payer: Payer | None, now: datetime) -> OpenInvoice:
     attempt_at = plan_next_attempt(invoice, payer, now) if payer else None
-    return OpenInvoice(invoice, attempt_at, has_pending_charge(invoice) or bool(attempt_at and attempt_at <= now))
+    is_being_charged = has_pending_charge(invoice) or bool(attempt_at and attempt_at <= now)
+    return OpenInvoice(invoice, attempt_at, is_being_charged, _find_stop(invoice, payer) if has_provider() else None)
 
 
 def plan_next_attempt(invoice: Invoice, payer: Payer, now: datetime) -> datetime | None:
     """Return when the card is charged next for an unpaid invoice. A charge that has not failed is its last."""
-    charges = _list_charges(invoice)
-    if not payer.card_id or any(row.outcome != PaymentOutcome.FAILED for row in charges):
+    if has_pending_charge(invoice) or _find_stop(invoice, payer):
         return None
-    return find_next_attempt([row.created_at for row in charges], payer.requested_at, now)
+    failed_at = [row.created_at for row in list_card_payments(invoice, PaymentKind.PAYMENT)]
+    return find_next_attempt(failed_at, payer.requested_at, now)
 
 
-def was_charged(invoice: Invoice) -> bool:
-    """Return whether a charge for this invoice has succeeded. A refund at the provider may have opened it again."""
-    return any(row.outcome == PaymentOutcome.SUCCEEDED for row in _list_charges(invoice))
+def _find_stop(invoice: Invoice, payer: Payer | None) -> ChargeStop | None:
+    if payer and payer.checkout_invoice == invoice.pk:
+        return ChargeStop.CHECKOUT_OPEN
+    counted = [row for row in invoice.payments.all() if row.outcome == PaymentOutcome.SUCCEEDED]
+    if any(row.method == PaymentMethod.CARD or row.reverses for row in counted):
+        return ChargeStop.REOPENED
+    if not payer or not payer.card_id or payer.is_elsewhere:
+        return ChargeStop.NO_CARD
+    # A card that is entered again gets a new try, but its attempts go on counting.
+    attempts = [row for row in list_card_payments(invoice, PaymentKind.PAYMENT) if row.reference == payer.card_label]
+    codes = {row.failure_code for row in attempts if row.created_at >= (payer.card_changed_at or row.created_at)}
+    if payer.is_card_refused or any(map(is_final_decline, codes)):
+        return ChargeStop.CARD_REFUSED
+    if AUTHENTICATION_REQUIRED in codes:
+        return ChargeStop.AUTHENTICATION_REQUIRED
+    return ChargeStop.TOO_MANY_ATTEMPTS if len(attempts) >= MAX_ATTEMPTS else None
 
 
-def _list_charges(invoice: Invoice) -> list[Payment]:
-    return [row for row in _list_card_payments(invoice) if row.amount > 0]
+def list_card_payments(invoice: Invoice, kind: PaymentKind | None = None) -> list[Payment]:
+    """Return an invoice's card payments of one kind or all, without those that going live has cancelled."""
+    rows = [row for row in invoice.payments.all() if row.method == PaymentMethod.CARD and row.failure_code != TEST_MODE]
+    return [row for row in rows if kind in (None, row.kind)]
 
 
-def _list_card_payments(invoice: Invoice) -> list[Payment]:
-    return [row for row in invoice.payments.all() if row.method == PaymentMethod.CARD]
+def is_followed(payment: Payment, payer: Payer | None) -> bool:
+    """Return whether the clock process compares this payment with the provider."""
+    return bool(
+        has_provider() and payment.provider_id and payer and not payer.is_elsewhere and payer.origin == payment.origin
+    )
 
 
 def has_pending_charge(invoice: Invoice) -> bool:
@@ -87,9 +122,13 @@ def has_pending_charge(invoice: Invoice) -> bool:
     return any(row.outcome == PaymentOutcome.PENDING for row in invoice.payments.all())
 
 
-def has_failed_refund(invoice: Invoice) -> bool:
-    """Return whether a refund to the card has failed. An operator then has to find another way."""
-    return any(row.amount < 0 and row.outcome == PaymentOutcome.FAILED for row in _list_card_payments(invoice))
+def compute_card_refund(invoice: Any, payer: Payer | None) -> int:
+    """Return what is to go back to the card. After a failed refund, an operator has to find another way."""
+    if any(row.outcome == PaymentOutcome.FAILED for row in list_card_payments(invoice, PaymentKind.REFUND)):
+        return 0
+    followed = [row for row in invoice.payments.all() if is_followed(row, payer)]
+    paid = sum(row.amount for row in followed if row.outcome == PaymentOutcome.SUCCEEDED)
+    return max(0, min(-int(invoice.balance), paid))
 
 
 def is_card_refund_due(invoice: Any) -> bool:
@@ -97,11 +136,10 @@ def is_card_refund_due(invoice: Any) -> bool:
 
     This holds until the refund is stored, so also while the call to the provider is open or has timed out.
     """
-    if invoice.balance >= 0 or not has_provider() or has_failed_refund(invoice):
+    if invoice.balance >= 0 or not has_provider():
         return False
-    paid = sum(row.amount for row in _list_card_payments(invoice) if row.outcome == PaymentOutcome.SUCCEEDED)
-    amount = load_provider().round_down(min(-invoice.balance, paid), invoice.currency)
-    return amount > 0 and Payer.objects.for_organization(invoice.organization_id).exists()
+    amount = compute_card_refund(invoice, Payer.objects.for_organization(invoice.organization_id).first())
+    return load_provider().round_down(amount, invoice.currency) > 0
 
 
 def list_payments(actor: Actor, page: Page) -> Slice[Payment]:

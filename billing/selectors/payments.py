@@ -10,7 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from django.contrib.postgres.expressions import ArraySubquery
-from django.db.models import OuterRef, Q
+from django.db.models import OuterRef, Q, Sum
 from django.db.models.functions import Now, TruncDate
 
 from billing.enums import PaymentMethod, PaymentOutcome
@@ -58,6 +58,8 @@ def load_payment_states(invoices: Iterable[Invoice]) -> dict[UUID, PaymentState]
     """Return the state of each invoice. A draft is `Draft`, and a final credit note `Issued`. One query."""
     states = {invoice.pk: PaymentState("Issued" if invoice.number else "Draft") for invoice in invoices}
     methods = Payment.objects.filter(invoice=OuterRef("pk"), outcome=PaymentOutcome.SUCCEEDED).values("method")
+    # A method whose money has all gone back has settled nothing.
+    methods = methods.annotate(net=Sum("amount")).filter(net__gt=0).values("method")
     rows = query_balances().filter(pk__in=states).annotate(methods=ArraySubquery(methods), today=TruncDate(Now()))
     return states | {row.pk: PaymentState(_choose_label(row), row.balance) for row in rows.defer("seller", "buyer")}
 

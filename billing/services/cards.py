@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-from contextlib import contextmanager
 from datetime import datetime, timedelta
 
 from django.db import transaction
@@ -12,13 +10,12 @@ from django.db.models.functions import Least, Now
 from billing.models import Payer
 from billing.providers import load_provider
 from billing.providers.base import Card
-from billing.selectors.charges import load_payment_overview, was_charged
+from billing.selectors.charges import load_payment_overview
+from billing.services.payers import ensure_payer, transaction_of
 from common.errors import Conflict
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
-from tenants.models import Organization
 from tenants.roles import Permission
-from tenants.scoping import scope
 
 # The provider's event usually announces a new card. If it is lost, a check after this time finds the card.
 SETUP_TIME = timedelta(minutes=10)
@@ -32,22 +29,12 @@ def start_card_setup(*, actor: Actor, return_url: str) -> str:
     """
     actor.require(Permission.BILLING_WRITE)
     provider, payers = load_provider(), Payer.objects.for_organization(actor.organization)
-    with _transaction_of(actor):
-        payer, name = payers.first(), Organization.objects.get(pk=actor.organization).name
-    customer_id = payer.customer_id if payer else provider.ensure_customer(actor.organization, name)
-    url = provider.start_card_setup(customer_id, return_url)
-    with _transaction_of(actor):
-        payer, _ = payers.get_or_create(organization_id=actor.organization, defaults={"customer_id": customer_id})
+    payer = ensure_payer(actor=actor, provider=provider)
+    url = provider.start_card_setup(payer.customer_id, return_url)
+    with transaction_of(actor):
         payers.update(due_at=Least("due_at", Now() + SETUP_TIME))
         audit.record(actor, action="card.setup_started", target=payer)
     return url
-
-
-@contextmanager
-def _transaction_of(actor: Actor) -> Iterator[None]:
-    with transaction.atomic():
-        scope(organization_id=actor.organization)
-        yield
 
 
 @transaction.atomic
@@ -57,8 +44,8 @@ def request_payment(*, actor: Actor) -> None:
     overview = load_payment_overview(actor)
     if not overview.open_invoices:
         raise Conflict("No invoice is open, so there is nothing to pay.")
-    if all(was_charged(invoice.row) for invoice in overview.open_invoices):
-        raise Conflict("A card is charged only once for an invoice. Ask an operator how to pay what is left.")
+    if all(invoice.stop_reason for invoice in overview.open_invoices):
+        raise Conflict(overview.open_invoices[0].advice)
     if not overview.card:
         raise Conflict("This organization has no card. Add one, and the open invoices are charged to it.")
     payers = Payer.objects.for_organization(actor.organization)
@@ -75,4 +62,5 @@ def record_card(*, payer: Payer, card: Card | None, now: datetime) -> None:
         return
     audit.record(SYSTEM, action="card.changed", target=payer, changes={"card": (payer.card_label, card.label)})
     payer.card_id, payer.card_label, payer.requested_at = card.id, card.label, now
-    payer.save(update_fields=["card_id", "card_label", "requested_at"])
+    payer.card_changed_at, payer.is_card_refused = now, False
+    payer.save(update_fields=["card_id", "card_label", "requested_at", "card_changed_at", "is_card_refused"])

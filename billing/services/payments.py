@@ -5,22 +5,26 @@ Every writer of payments holds `lock_invoices`, so a balance that it has read st
 
 from __future__ import annotations
 
+from datetime import UTC, datetime, time, timedelta
 from typing import Any
 from uuid import UUID
 
-from django.db.models.functions import Now
+from django.db.models import Value
+from django.db.models.functions import Greatest, Now
 
-from billing.enums import PaymentMethod
-from billing.models import Invoice, Payer, Payment
+from billing.enums import PaymentMethod, PaymentOutcome
+from billing.models import Invoice, Payer, Payment, Receivable
 from billing.pricing.money import AMOUNT_LIMIT, format_money
 from billing.selectors.balances import query_balances
-from billing.selectors.charges import has_pending_charge, is_card_refund_due
+from billing.selectors.charges import has_pending_charge, is_card_refund_due, is_followed
 from billing.services.numbers import lock_invoices
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
 
 TOO_SMALL = "Too small to charge"
+# Time for the credit note that belongs to a refund, before the invoice's recipients are warned.
+REOPENED_GRACE = timedelta(days=3)
 
 
 def build_payment(invoice: Invoice, method: PaymentMethod, amount: int, reference: str) -> Payment:
@@ -34,6 +38,17 @@ def describe_payment(payment: Payment) -> audit.Changes:
     invoice = payment.invoice
     amount = format_money(payment.amount, invoice.currency)
     return {"invoice": (None, invoice.number), "method": (None, payment.method), "amount": (None, amount)}
+
+
+def save_payment(payment: Payment) -> None:
+    """Save a payment that may open its invoice again. That gets a new warning, so no old deadline applies."""
+    invoices = query_balances().filter(pk=payment.invoice_id)
+    was_settled = invoices.filter(balance__lte=0).exists()
+    payment.save()
+    if was_settled and (invoice := invoices.filter(balance__gt=0).first()):
+        overdue_at = datetime.combine(invoice.due_on + timedelta(days=1), time.min, UTC)
+        check_at = Greatest(Value(overdue_at), Now() + REOPENED_GRACE)
+        Receivable.objects.filter(pk=invoice.pk).update(check_at=check_at, warned_at=None, restricted_from=None)
 
 
 @lock_invoices()
@@ -70,6 +85,48 @@ def write_off(*, actor: Actor, invoice_id: UUID, reason: str) -> None:
     payment = build_payment(invoice, PaymentMethod.WRITE_OFF, invoice.balance, reason)
     payment.save(force_insert=True)
     audit.record(actor, action="operator.payment.written_off", target=payment, changes=describe_payment(payment))
+
+
+@lock_invoices()
+def reverse_payment(*, actor: Actor, payment_id: UUID, amount: int | None, reason: str) -> None:
+    """Take a part of a payment off the books, or with None all that is left. Raises `Conflict` or `InvalidRequest`.
+
+    A reversal, or a charge whose outcome can no longer be read, is cancelled whole.
+    """
+    payment = Payment.objects.get(pk=payment_id)
+    payers = Payer.objects.for_organization(payment.organization_id)
+    if payment.outcome == PaymentOutcome.FAILED:
+        raise Conflict("This payment does not count, so there is nothing to reverse.")
+    if is_followed(payment, payers.first()):
+        raise Conflict("Flowplane follows this payment at Stripe. Refund it there, and the refund appears here.")
+    if payment.reverses or payment.outcome == PaymentOutcome.PENDING:
+        if amount not in (None, abs(payment.amount)):
+            raise InvalidRequest("This can only be cancelled whole. Leave the amount empty.", field="amount")
+        payment.outcome, payment.failure_code = PaymentOutcome.FAILED, "canceled"
+    else:
+        payment = _build_reversal(payment, amount, reason)
+    save_payment(payment)
+    changes = {**describe_payment(payment), "outcome": (None, payment.outcome), "reason": (None, reason)}
+    audit.record(actor, action="operator.payment.reversed", target=payment, changes=changes)
+    payers.update(due_at=Now())
+
+
+def _build_reversal(payment: Payment, amount: int | None, reason: str) -> Payment:
+    invoice = payment.invoice
+    counted = invoice.payments.filter(method=payment.method, outcome=PaymentOutcome.SUCCEEDED)
+    left = abs(payment.amount + sum(row.amount for row in counted if row.reverses == payment.pk))
+    if payment.amount > 0:
+        left = min(left, sum(row.amount for row in counted))
+    if left <= 0:
+        raise Conflict("All of this payment has already been reversed or refunded.")
+    amount = left if amount is None else amount
+    if not 0 < amount <= left:
+        raise InvalidRequest(
+            f"Enter more than zero and at most {format_money(left, invoice.currency)}.", field="amount"
+        )
+    reversal = build_payment(invoice, PaymentMethod(payment.method), -amount if payment.amount > 0 else amount, reason)
+    reversal.reverses, reversal.livemode = payment.pk, payment.livemode
+    return reversal
 
 
 def _get_unsettled(invoice_id: UUID) -> Any:

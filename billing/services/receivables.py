@@ -68,7 +68,7 @@ def _find_minimums(currencies: set[str]) -> dict[str, int]:
 
 def _settle(invoice: Any, cost_centres: Mapping[UUID, str], minimums: Mapping[str, int]) -> Iterator[Payment]:
     if invoice.balance < 0:
-        yield from _reverse(invoice)
+        yield from build_reversals(invoice)
     elif invoice.balance and not has_provider():
         cost_centre = cost_centres.get(invoice.organization_id, "")
         yield build_payment(invoice, PaymentMethod.ALLOCATION, invoice.balance, cost_centre)
@@ -76,7 +76,7 @@ def _settle(invoice: Any, cost_centres: Mapping[UUID, str], minimums: Mapping[st
         yield build_payment(invoice, PaymentMethod.WRITE_OFF, invoice.balance, TOO_SMALL)
 
 
-def _reverse(invoice: Any) -> Iterator[Payment]:
+def build_reversals(invoice: Any) -> Iterator[Payment]:
     """Take a credit from what was written off or allocated, because nobody paid that. Only the rest is refunded."""
     credit = -invoice.balance
     for method in (PaymentMethod.WRITE_OFF, PaymentMethod.ALLOCATION):

@@ -13,10 +13,10 @@ from django.views.decorators.http import require_GET, require_POST
 
 from billing.errors import ProviderUnavailable
 from billing.selectors.charges import list_payments, load_payment_overview
-from billing.services import cards
+from billing.services import cards, checkouts
 from common.errors import Conflict
 from console.navigation import organization_url
-from console.views.common import call_and_redirect, organization_page
+from console.views.common import organization_page
 from tenants.actor import Actor
 from tenants.paging import parse_page
 
@@ -47,22 +47,22 @@ def payment_page(request: HttpRequest, actor: Actor) -> HttpResponse:
 @require_POST
 @organization_page
 def pay_now(request: HttpRequest, actor: Actor) -> HttpResponse:
-    """Have the open invoices charged to the card."""
-    success = "The payment was requested. This page shows its outcome."
-    return call_and_redirect(request, partial(cards.request_payment, actor=actor), success, "console:billing_payment")
+    """Send the browser to Stripe's page for paying an invoice."""
+    start = partial(checkouts.start_checkout, number=request.POST.get("invoice", ""))
+    return _AfterCommit(partial(_forward_to_stripe, request, actor, start))
 
 
 @require_POST
 @organization_page
 def enter_card(request: HttpRequest, actor: Actor) -> HttpResponse:
     """Send the browser to Stripe's page for a new card."""
-    return _AfterCommit(partial(_forward_to_stripe, request, actor))
+    return _AfterCommit(partial(_forward_to_stripe, request, actor, cards.start_card_setup))
 
 
-def _forward_to_stripe(request: HttpRequest, actor: Actor) -> HttpResponse:
+def _forward_to_stripe(request: HttpRequest, actor: Actor, start: Callable[..., str]) -> HttpResponse:
     page = organization_url(actor, "billing_payment")
     try:
-        url = cards.start_card_setup(actor=actor, return_url=f"{settings.PUBLIC_URL}{page}&from_stripe=1")
+        url = start(actor=actor, return_url=f"{settings.PUBLIC_URL}{page}&from_stripe=1")
     except (Conflict, ProviderUnavailable) as error:
         messages.error(request, error.message)
         return redirect(page)

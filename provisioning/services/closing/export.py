@@ -16,7 +16,8 @@ from django.db.models import QuerySet
 from billing.documents.einvoice import explain_missing_xml, write_xml
 from billing.documents.pdf import write_pdf
 from billing.errors import PdfUnavailable
-from billing.models import Invoice
+from billing.models import Invoice, Payment
+from billing.pricing.declines import mask_failure_code
 from common.errors import Temporary
 from common.zip_stream import stream_zip
 from provisioning.domain.operator_notes import without_notes
@@ -80,6 +81,8 @@ def _read(table: OwnedTable, rows: QuerySet[Any], organization_id: UUID | None, 
         with transaction.atomic():
             scope(organization_id=organization_id, user_id=user_id)
             page = list(rest.order_by("pk").values(*columns)[:PAGE_ROWS])
+        if rows.model is Payment:
+            page = [row | {"failure_code": mask_failure_code(row["failure_code"])} for row in page]
         yield from map(_for_team, page)
         if len(page) < PAGE_ROWS:
             return

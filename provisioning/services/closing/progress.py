@@ -13,7 +13,8 @@ from django.db.models.functions import Now
 
 from billing.errors import ProviderUnavailable
 from billing.models import Payer
-from billing.providers import has_provider, load_provider
+from billing.providers import has_provider
+from billing.services.payers import delete_customer
 from billing.services.settlement import find_unsettled
 from provisioning import executor
 from provisioning.domain.enums import BackupState
@@ -156,7 +157,7 @@ def _settle(closure: Closure) -> None:
     customers = Payer.objects.for_organization(closure.subject_id).values_list("customer_id", flat=True)
     if (customer_id := customers.first()) and has_provider():
         try:
-            load_provider().delete_customer(customer_id)
+            delete_customer(customer_id=customer_id)
         except ProviderUnavailable:
             _update(closure, waits_for="The payment provider has not deleted the card yet.")
             return

@@ -77,7 +77,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("billing.Budget", "budgets"),
     OwnedTable("billing.BudgetThreshold", "budget thresholds"),
     OwnedTable("billing.LimitException", "limit exceptions"),
-    OwnedTable("billing.Payer", "payment customers", hidden=("last_error", "card_id")),
+    OwnedTable("billing.Payer", "payment customers", hidden=("last_error", "card_id", "checkout_id")),
     # The books, unchanged.
     OwnedTable("billing.Invoice", "invoices", is_kept=True),
     OwnedTable("billing.InvoiceLine", "invoice lines", is_kept=True),

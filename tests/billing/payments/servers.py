@@ -1,7 +1,7 @@
 """Stripe on loopback. stripe-mock checks the shape of every request, and localstripe then answers it.
 
-localstripe lacks Checkout, the search for customers, a customer's payment intents, Stripe's order of cards and
-idempotency keys.
+localstripe lacks the search for customers, a customer's payment intents, Stripe's order of cards and
+idempotency keys. `additions.py` has the rest.
 """
 
 import json
@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 from contextlib import ExitStack, contextmanager, suppress
+from functools import lru_cache
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
@@ -19,6 +20,7 @@ from urllib.parse import parse_qsl, urlencode
 
 from billing.providers.stripe import API_VERSION
 from engine.tests.go_tools import build_go_tool
+from tests.billing.payments.additions import Additions
 from tools.scratch import free_port
 
 HOST = "127.0.0.1"
@@ -29,7 +31,7 @@ import sys, aiohttp.web, localstripe.server as server
 type(server.store).dump_to_disk = lambda store: None
 aiohttp.web.run_app(server.app, host=sys.argv[1], port=int(sys.argv[2]))
 """
-UNKNOWN_TO_LOCALSTRIPE = ("description", "off_session")
+UNKNOWN_TO_LOCALSTRIPE = ("description", "off_session", "expand[0]")
 
 
 def call(port, method, path, fields=()):
@@ -46,7 +48,11 @@ def call(port, method, path, fields=()):
         connection.close()
 
 
-class LoopbackStripe(ThreadingHTTPServer):
+# stripe-mock has no state.
+_check = lru_cache(call)
+
+
+class LoopbackStripe(Additions, ThreadingHTTPServer):
     """Passes requests to both servers, adds what localstripe lacks, and receives its events."""
 
     def __init__(self):
@@ -56,6 +62,7 @@ class LoopbackStripe(ThreadingHTTPServer):
         self.requests, self.invalid_requests, self.idempotent_answers, self.forced_answers = [], [], {}, {}
 
     def reset(self):
+        self.reset_additions()
         self.local("DELETE", "/_config/data")
         for memory in (self.requests, self.invalid_requests, self.idempotent_answers, self.forced_answers):
             memory.clear()
@@ -69,35 +76,41 @@ class LoopbackStripe(ThreadingHTTPServer):
         """Return all objects of a kind, oldest first."""
         return self.local("GET", f"/v1/{kind}", {"limit": 100})["data"]
 
+    def make_card(self, number):
+        card = {"card[number]": number, "card[exp_month]": 4, "card[exp_year]": 2099, "card[cvc]": "123"}
+        return self.local("POST", "/v1/payment_methods", {"type": "card", **card})["id"]
+
     def attach_card(self, customer_id, number):
         """Do what a person does on Stripe's page."""
-        card = {"card[number]": number, "card[exp_month]": 4, "card[exp_year]": 2099, "card[cvc]": "123"}
-        method = self.local("POST", "/v1/payment_methods", {"type": "card", **card})
-        self.local("POST", f"/v1/payment_methods/{method['id']}/attach", {"customer": customer_id})
+        self.local("POST", f"/v1/payment_methods/{self.make_card(number)}/attach", {"customer": customer_id})
 
     def answer(self, method, path, fields, idempotency_key):
         with self._lock:
             self.requests.append((method, path, fields))
-            status, sample = call(self.mock_port, method, path, fields)
+            status, sample = _check(self.mock_port, method, path, tuple(fields.items()))
             if status != 200:
                 self.invalid_requests.append((method, path, sample))
-            if forced := self.forced_answers.get((method, path)):
-                return forced
-            if path == "/v1/checkout/sessions":
-                return status, sample | {"url": f"{self.url}/checkout"}
+            if own := self.forced_answers.get((method, path)) or self.answer_addition(method, path, fields, sample):
+                return own
+            known = {name: value for name, value in fields.items() if name not in UNKNOWN_TO_LOCALSTRIPE}
             if method == "GET":
-                return self._read(path, fields)
+                status, answer = self._read(path, known)
+                for row in answer.get("data", [answer]):
+                    self.complete(row, "expand[0]" in fields)
+                return status, answer
             if method == "DELETE":
                 return call(self.local_port, method, path)
-            if idempotency_key not in self.idempotent_answers:
-                known = {name: value for name, value in fields.items() if name not in UNKNOWN_TO_LOCALSTRIPE}
-                self.idempotent_answers[idempotency_key] = call(self.local_port, method, path, known)
-            return self.idempotent_answers[idempotency_key]
+            key = self.account, idempotency_key
+            if key not in self.idempotent_answers:
+                self.idempotent_answers[key] = call(self.local_port, method, path, known)
+                self.owners[self.idempotent_answers[key][1].get("id")] = self.account
+            return self.idempotent_answers[key]
 
     def _read(self, path, fields):
         if path == "/v1/customers/search":
             query = "metadata['flowplane_organization']:'{flowplane_organization}'"
             found = [row for row in self.list("customers") if query.format(**row["metadata"]) == fields["query"]]
+            found = [row for row in found if self.is_visible(row["id"])]
             return 200, {"object": "search_result", "data": found, "has_more": False}
         if path == "/v1/payment_intents":
             found = [row for row in self.list("payment_intents") if row["customer"] == fields["customer"]]

@@ -1,22 +1,25 @@
 """What people and the clock process do in the tests of payments."""
 
+import json
 from contextlib import contextmanager
 from datetime import date, timedelta
 from itertools import count
 from unittest.mock import patch
 
 from django.db import transaction
-from stripe import RequestsClient
+from stripe import RequestsClient, WebhookSignature
 
-from billing.models import Payer
+from billing.models import Payer, Payment
 from billing.pricing.periods import Period
 from billing.selectors.payments import load_payment_states
-from billing.services import arrears, cards, collection, corrections, receivables
+from billing.services import arrears, cards, checkouts, collection, corrections, receivables
 from tenants import mail
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tenants.models import OutgoingMail
 from tests.billing.invoice_rows import make_invoice
+from tests.billing.payments.servers import WEBHOOK_SECRET
+from tests.conftest import WebClient
 
 PAYS, DECLINES, NEEDS_AUTHENTICATION = "4242424242424242", "4000000000000341", "4000002760003184"
 # Their invoices are long overdue.
@@ -49,10 +52,41 @@ def run_clock(later=timedelta(0)):
     collection.collect_due(now=now)
 
 
+def check_again():
+    """Run the daily comparison now, without any event."""
+    Payer.objects.update(due_at=database_now())
+    run_clock()
+
+
+def pay_by_card(stripe, person):
+    """Return a paid invoice and its charge."""
+    invoice = issue(person)
+    add_card(stripe, person)
+    run_clock()
+    return invoice, Payment.objects.get(invoice=invoice)
+
+
+def pay_now(person, invoice):
+    return checkouts.start_checkout(actor=person.actor, number=invoice.number, return_url="https://flowplane.example/")
+
+
 def warn(ago=timedelta(0)):
     now = database_now() - ago
     receivables.take_in_invoices(now=now)
     return arrears.warn_of_arrears(now=now)
+
+
+def sign(body, secret=WEBHOOK_SECRET, ahead_seconds=0):
+    return WebhookSignature.generate_signature_header(body, secret, int(database_now().timestamp()) + ahead_seconds)
+
+
+def send(body, signature=None):
+    headers = {"Stripe-Signature": sign(body) if signature is None else signature}
+    return WebClient(enforce_csrf_checks=True).post("/stripe/events", body, "application/json", headers=headers)
+
+
+def send_event(event_id, **about):
+    assert send(json.dumps({"id": event_id, "data": {"object": about}})).status_code == 204
 
 
 def state_of(invoice):

@@ -176,7 +176,7 @@ def test_an_outage_is_shown_without_the_key_and_uses_up_no_attempt(stripe, alice
     add_card(stripe, alice)
     stripe.forced_answers["POST", "/v1/payment_intents"] = 401, {"error": {"message": "Invalid key sk_test_***1234"}}
     run_clock()
-    assert (Payer.objects.get().last_error, Payment.objects.count()) == ("AuthenticationError 401", 0)
+    assert (Payer.objects.get().last_error, Payment.objects.count()) == (f"{invoice}: AuthenticationError 401", 0)
     assert "sk_test" not in caplog.text
     stripe.forced_answers.clear()
     run_clock(HOUR)

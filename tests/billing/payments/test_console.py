@@ -31,7 +31,7 @@ def test_a_member_is_sent_to_stripe_for_a_card(stripe, alice, browser, settings)
     assert "Add card" in text_of(client, page("billing_payment"))
     response = client.post(page("billing_card"))
 
-    assert response.headers["Refresh"] == f"0; url={stripe.url}/checkout"
+    assert response.headers["Refresh"] == f"0; url={stripe.url}/checkout/cs_0"
     assert response.headers["Content-Security-Policy"] == POLICY
     *_, (_, _, session) = stripe.requests
     assert (session["mode"], session["customer"]) == ("setup", Payer.objects.get().customer_id)
@@ -47,23 +47,24 @@ def test_an_outage_of_stripe_is_explained(stripe, alice, browser):
 def test_paying_now(stripe, alice, browser):
     client = browser(alice)
     assert "nothing to pay" in post(client, "billing_pay")
-    issue(alice)
-    assert "has no card" in post(client, "billing_pay")
+    invoice = issue(alice)
     add_card(stripe, alice, DECLINES)
     run_clock()
     text = text_of(client, page("billing_payment"))
     assert ("The card was declined." in text, "Pay now" in text, POLLS in text) == (True, True, False)
 
-    assert POLLS in post(client, "billing_pay")
-    assert AuditEvent.objects.get(action="payment.requested").actor_id == str(alice.user.pk)
+    assert "nothing to pay" in client.post(page("billing_pay"), {"invoice": "INV-9"}, follow=True).text
+    assert stripe.pay_checkout(client.post(page("billing_pay"), {"invoice": invoice.number}).headers["Refresh"])
+    run_clock()
+    assert "Paid by card" in text_of(client, page("billing_payment"))
+    assert AuditEvent.objects.get(action="payment.checkout_started").actor_id == str(alice.user.pk)
 
 
 def test_a_developer_can_neither_see_nor_pay(stripe, bob, browser):
     client = browser(bob)
     assert client.get(page("billing_payment")).status_code == 403
     assert client.post(page("billing_card")).status_code == 403
-    client.post(page("billing_pay"))
-    assert "needs the role Owner, Admin or Billing" in text_of(client, page("clusters"))
+    assert client.post(page("billing_pay")).status_code == 403
     assert stripe.requests == []
 
 

@@ -4,29 +4,17 @@ import json
 from datetime import timedelta
 
 import pytest
-from stripe import WebhookSignature
 
 from billing.models import Payer, Payment, ProviderEvent
 from billing.services import collection
 from tenants.db_time import database_now
-from tests.billing.payments.servers import WEBHOOK_SECRET
-from tests.billing.payments.steps import DAY, DECLINES, add_card, issue, run_clock, state_of
-from tests.conftest import WebClient
+from tests.billing.payments.steps import DAY, DECLINES, add_card, issue, run_clock, send, sign, state_of
 
 pytestmark = pytest.mark.django_db
 
 
 def build_event(customer_id, event_id="evt_1", kind="payment_intent.succeeded"):
     return json.dumps({"id": event_id, "type": kind, "data": {"object": {"customer": customer_id, "amount": 10**9}}})
-
-
-def sign(body, secret=WEBHOOK_SECRET, ahead_seconds=0):
-    return WebhookSignature.generate_signature_header(body, secret, int(database_now().timestamp()) + ahead_seconds)
-
-
-def send(body, signature=None):
-    headers = {"Stripe-Signature": sign(body) if signature is None else signature}
-    return WebClient(enforce_csrf_checks=True).post("/stripe/events", body, "application/json", headers=headers)
 
 
 @pytest.fixture

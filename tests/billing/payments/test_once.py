@@ -23,8 +23,9 @@ from tests.billing.payments.steps import (
 
 pytestmark = pytest.mark.django_db
 
-# Both begin by listing cards and charges. A charge then creates, confirms and reads; a refund lists and creates.
-CHARGE_CALLS, REFUND_CALLS = range(5), range(4)
+# After reading the account and the customer, both list cards and charges.
+# A charge then creates, confirms and reads; a refund lists and creates.
+CHARGE_CALLS, REFUND_CALLS = range(2, 7), range(2, 6)
 
 
 class Killed(BaseException):
@@ -81,7 +82,7 @@ def test_a_transfer_prevents_the_charge_or_has_it_refunded(stripe, alice, positi
     with after_call(position, lambda: record(payments.record_transfer, invoice, invoice.total)):
         run_clock()
     assert state_of(invoice) == ("Paid", 0)
-    assert list_taken(stripe) == list_refunded(stripe) == ([] if position < 3 else [invoice.total])
+    assert list_taken(stripe) == list_refunded(stripe) == ([] if position < 5 else [invoice.total])
 
 
 def test_a_transfer_after_the_charge_is_refunded_to_the_card(stripe, alice):
