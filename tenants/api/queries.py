@@ -47,6 +47,10 @@ class ChoicesParameter(serializers.ListField):
             child=ChoiceParameter(values), source=source, required=False, help_text="Repeat it for several."
         )
 
+    def run_child_validation(self, data: Any) -> list[Any]:
+        """Report an error without its position, because programs expect the parameter's plain name."""
+        return [self.child.run_validation(it) for it in data]
+
 
 class Query(serializers.Serializer[Any]):
     """Base class for query parameters. It accepts none itself."""
@@ -63,14 +67,7 @@ class Query(serializers.Serializer[Any]):
                 data[name] = values
             elif len(values) > 1:
                 raise InvalidRequest(f"The query parameter “{name}” is given more than once.", field=name)
-        if not query.is_valid():
-            # A list's errors come by position, but programs expect the field `state` without one.
-            raise serializers.ValidationError(
-                {
-                    name: next(iter(it.values())) if isinstance(it, dict) and name == "state" else it
-                    for name, it in query.errors.items()
-                }
-            )
+        query.is_valid(raise_exception=True)
         return dict(query.validated_data)
 
 
