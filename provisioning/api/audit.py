@@ -17,6 +17,7 @@ from tenants.api.base import page_response, page_serializer
 from tenants.api.queries import ChoiceParameter, PageQuery, Query
 from tenants.api.serializers import AuditEventShape
 from tenants.api.strict import AnyMediaType, accepts
+from tenants.api.times import InstantField
 
 
 class AuditFilters(Query):
@@ -28,8 +29,8 @@ class AuditFilters(Query):
     target_kind = serializers.CharField(required=False)
     target_id = serializers.CharField(required=False)
     cluster = serializers.UUIDField(required=False, help_text="Includes its backups, operations and credentials.")
-    since = serializers.DateTimeField(required=False, help_text="At or after this time. UTC without an offset.")
-    until = serializers.DateTimeField(required=False, help_text="Before this time. UTC without an offset.")
+    since = InstantField("At or after this time.", is_exact=True, required=False)
+    until = InstantField("Before this time.", is_exact=True, required=False)
     order = ChoiceParameter(
         ("desc", "asc"),
         help_text="`asc` lists the oldest first, and holds an event back while an earlier one can still be committed.",

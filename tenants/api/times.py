@@ -21,8 +21,8 @@ _TIME = re.compile(
 _EXAMPLES = "2030-03-31T14:03Z or 2030-03-31T16:03:20+02:00"
 
 
-def parse_time(value: Any, *, field: str) -> datetime:
-    """Return an ISO 8601 time in UTC, to the millisecond. Raises `InvalidTime`."""
+def parse_time(value: Any, *, field: str, is_exact: bool = False) -> datetime:
+    """Return an ISO 8601 time in UTC, to the millisecond unless `is_exact`. Raises `InvalidTime`."""
     found = _TIME.fullmatch(value.strip().upper()) if isinstance(value, str) else None
     if found and not (found["utc"] or found["offset"]):
         raise InvalidTime(
@@ -33,7 +33,8 @@ def parse_time(value: Any, *, field: str) -> datetime:
     if found:
         with suppress(ValueError, OverflowError):
             moment = datetime.fromisoformat(f"{found['local']}{found['sign'] or '+'}{found['offset'] or '00'}")
-            return moment.astimezone(UTC).replace(microsecond=moment.microsecond // 1000 * 1000)
+            unit = 1 if is_exact else 1000
+            return moment.astimezone(UTC).replace(microsecond=moment.microsecond // unit * unit)
     raise InvalidTime(
         f"“{field}” is not a valid time. Give a date, a time of day and a zone, such as {_EXAMPLES}.", field=field
     )
@@ -41,12 +42,13 @@ def parse_time(value: Any, *, field: str) -> datetime:
 
 @extend_schema_field({"type": "string", "format": "date-time"})
 class InstantField(serializers.Field[datetime, Any, str, Any]):
-    """A time with a zone. `purpose` begins its description."""
+    """A time with a zone. `purpose` begins its description, and `is_exact` keeps microseconds."""
 
-    def __init__(self, purpose: str, **options: Any) -> None:
+    def __init__(self, purpose: str, *, is_exact: bool = False, **options: Any) -> None:
+        self._is_exact = is_exact
         formats = f"ISO 8601 with Z or an offset, with or without seconds: {_EXAMPLES}."
         super().__init__(help_text=f"{purpose} {formats}", **options)
 
     def to_internal_value(self, data: Any) -> datetime:
         """Parse the time."""
-        return parse_time(data, field=str(self.field_name))
+        return parse_time(data, field=str(self.field_name), is_exact=self._is_exact)

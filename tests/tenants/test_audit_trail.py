@@ -45,13 +45,14 @@ def test_lists_and_downloads_agree_on_every_filter(api, browser, alice, bob, cha
         ({"action": "group.*"}, [1]),
         ({"target_id": bob.membership.pk}, [5]),
         ({"cluster": cluster.pk, "order": "asc"}, [0, 2, 3, 4]),
-        ({"since": "2001-01-01", "until": "2001-01-02"}, []),
+        ({"since": "2001-01-01T00:00Z", "until": "2001-01-02T00:00+02:00"}, []),
     ):
         expected = [trail[it]["action"] for it in positions]
         assert [it["action"] for it in client.get(EVENTS, query).json()["items"]] == expected
         assert [it.action for it, *_ in session.get("/audit", query).context["events"]] == expected
         for download in (client.get(f"{EVENTS}.csv", query), session.get("/audit-events.csv", query)):
             assert [it["Action"] for it in read_download(download)] == expected
+    assert "no time zone" in client.get(EVENTS, {"since": "2001-01-01T00:00"}).text
     assert client.get(EVENTS, {"since": trail[1]["at"], "until": trail[2]["at"]}).json()["items"] == [trail[1]]
     assert client.get(EVENTS, {"target_kind": "backup"}).json()["items"] == [trail[3]]
     follow = {"order": "asc", "after": trail[0]["id"], "limit": 3}
