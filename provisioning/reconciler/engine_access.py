@@ -85,9 +85,10 @@ def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster)
     """Serve the nodes that need it. Otherwise this takes neither a statement nor a request."""
     deadline, number = time.monotonic() + SYNC_SECONDS, row.audience.revocation_number
     behind = [it.node_id for it in observed.nodes if number and it.revoked_through not in (None, number)]
+    revocations = list_revocations(row.audience_id) if behind else []
     try:
         while behind and time.monotonic() < deadline:
-            send_revocations(backend.reach_node(row.pk, behind[-1]), list_revocations(row.audience_id))
+            send_revocations(backend.reach_node(row.pk, behind[-1]), revocations)
             behind.pop()
     except (Temporary, Permanent) as error:
         logger.warning("sending revocations failed: %s", error.message, extra={"cluster_id": row.pk})
