@@ -120,8 +120,11 @@ class ViewEngine:
         Cluster.objects.filter(pk=cluster.pk).update(audience=audience, endpoint_grpc=f"{HOST}:{self.port}")
         cluster.refresh_from_db()
 
+    def issue_token(self):
+        return self._issuer.token(f"{self.audience_id}/1")
+
     def request(self, method, path, token="", headers=None, **options):
-        headers = {"Authorization": f"Bearer {token or self._issuer.token(f'{self.audience_id}/1')}", **(headers or {})}
+        headers = {"Authorization": f"Bearer {token or self.issue_token()}", **(headers or {})}
         with requests.Session() as session:
             session.trust_env = False
             address = f"https://127.0.0.1:{self.port}{path}"
@@ -250,6 +253,10 @@ class ViewEngine:
     def add_source(self):
         body = {"kind": "messages", "kafka": self.kafka, "topics": ["orders"]}
         return {"source_id": self.request("POST", "/view/v1/sources", json=body).json()["id"]}
+
+    def add_sender_key(self):
+        body = {"name": secrets.token_hex(4)}
+        return {"sender_key_id": self.request("POST", "/view/v1/sender-keys", json=body).json()["id"]}
 
     def delete_sources(self):
         for source in self.request("GET", "/view/v1/sources").json()["items"]:

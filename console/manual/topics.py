@@ -21,6 +21,7 @@ TOPICS = {
     "docs/integrate/connectors.md": ("view_connector",),
     "docs/integrate/events.md": ("view_received_events",),
     "docs/integrate/exports.md": ("view_export",),
+    "docs/integrate/events.md#sender-keys": ("view_sender_key",),
     "docs/integrate/kafka.md": ("view_source",),
     "docs/run/alerts.md": ("view_alert", "view_webhook", "view_delivery"),
     "docs/run/api.md": ("api_",),

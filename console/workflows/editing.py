@@ -14,7 +14,7 @@ from console.views.common import status_of
 from console.workflows.page import Json, ViewPage
 from console.workflows.probes import redirect_with_probe
 
-_LISTS = {"webhook": "alerts", "export": "exports", "source": "sources"}
+_LISTS = {"webhook": "alerts", "export": "exports", "source": "sources", "sender_key": "sender_keys"}
 # No response has these, so their fields begin empty.
 _UNSHOWN = ("url", "username", "password", "api_key", "headers", "ca_certificate")
 _FIXED = ("start", "includes_history")
@@ -94,7 +94,7 @@ def set_paused(page: ViewPage, noun: str, setting_id: str) -> HttpResponse:
     """Pause or resume a setting."""
     is_paused = page.request.POST.get("is_paused") != "false"
     saved = page.change(f"change_{noun}", setting_id, body={"is_paused": is_paused})
-    messages.success(page.request, f"The {noun} was {'paused' if is_paused else 'resumed'}.")
+    messages.success(page.request, f"The {noun.replace('_', ' ')} was {'paused' if is_paused else 'resumed'}.")
     return redirect_with_probe(page, page.url(_LISTS[noun]), saved)
 
 

@@ -43,7 +43,7 @@ RETRY_FOR_SECONDS = 3600
 SYNC_SECONDS = 3.0
 # A later release may have further operations.
 UNKNOWN_CHANGE = "cluster.setting_changed"
-_SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure"}
+_SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure", "sk": "sender_key"}
 
 
 def _due() -> QuerySet[Cluster]:

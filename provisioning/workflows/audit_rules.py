@@ -22,6 +22,7 @@ _GENERATED_IDS = {
     "webhook": "wh_[0-9a-f]{16}",
     "export": "ex_[0-9a-f]{16}",
     "source": "so_[0-9a-f]{16}",
+    "sender_key": "sk_[0-9a-f]{16}",
     "erasure": "er_[0-9a-f]{16}",
 }
 
@@ -101,6 +102,9 @@ RULES = {
     "create_source": Rule("cluster.source_created", of_response=_id_of("source")),
     "change_source": Rule("cluster.source_changed", _id_of("source")),
     "delete_source": Rule("cluster.source_deleted", _id_of("source")),
+    "create_sender_key": Rule("cluster.sender_key_created", of_response=_id_of("sender_key")),
+    "change_sender_key": Rule("cluster.sender_key_changed", _id_of("sender_key")),
+    "delete_sender_key": Rule("cluster.sender_key_revoked", _id_of("sender_key")),
     "try_decision": Rule("cluster.decision_tried", needs=_READ),
     "change_connectors": Rule("cluster.connectors_switched"),
     "store_connector_secret": Rule("cluster.connector_secret_stored"),

@@ -30,7 +30,7 @@ from tenants.scoping import scope
 PAGE_ITEMS = 200
 _LISTS = (
     *("incidents", "jobs", "timers", "subscriptions", "messages", "events", "repairs", "alerts", "erasures"),
-    *("webhooks", "exports", "sources", "monitors", "secrets", "documents"),
+    *("webhooks", "exports", "sources", "monitors", "secrets", "documents", "sender-keys"),
 )
 _SETTINGS = ("retention", "limits", "connectors")
 _INSTANCE_COLUMNS = {

@@ -75,6 +75,7 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
         "kind": "search",
         "destination": {"url": "https://search.test"},
     },
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/sender-keys"): {"name": "shop"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/sources"): {
         "kind": "events",
         "kafka": {"bootstrap_servers": "kafka.test"},

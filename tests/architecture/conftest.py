@@ -39,6 +39,7 @@ VIEW_IDS |= {"key": "1", "action": "cancel", "webhook_id": f"wh_{1:016}", "deliv
 VIEW_IDS |= {"alert_id": "1", "monitor_id": "orders", "wait_key": "1", "verb": "complete", "erasure_id": f"er_{1:016}"}
 VIEW_IDS |= {"decision_key": "1", "result_key": "1"}
 VIEW_IDS |= {"export_id": f"ex_{1:016}", "source_id": f"so_{1:016}", "secret_name": "KEY"}
+VIEW_IDS |= {"sender_key_id": f"sk_{1:016}"}
 VIEW_IDS |= {"task_key": "1", "draft_id": "order"}
 
 

@@ -67,6 +67,8 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.add_draft()
         if "secret_name" in route.pattern:
             engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
+        if "sender_key_id" in route.pattern:
+            ids |= engine.add_sender_key()
         if "source_id" in route.pattern:
             engine.delete_sources()
             ids |= engine.add_source()
@@ -116,6 +118,8 @@ def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
         return engine.kafka | {"tls": "on", "topics": unique("orders"), "start": "latest"}
     if route.pattern.endswith("source_id>/edit"):
         return engine.kafka | {"tls": "on", "topics": "orders", "time_to_live_seconds": 60}
+    if "/sender-keys" in route.pattern:
+        return {"name": unique("shop")}
     if route.pattern.endswith("exports"):
         return {"destination": engine.destination}
     if route.pattern.endswith("exports/new"):

@@ -209,6 +209,7 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
         try_decision(view, customer, cluster_id, canaries)
         view.export()
         view.read_kafka()
+        view.manage_sender_keys()
         view.repair(SampleShop(variables))
         view.alert()
         as_of = mark_time()

@@ -49,7 +49,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
         decode_variables(ada, checker, shop, cluster, tmp_path, refresh)
         assert_finder_opens_instance(ada, checker, key)
         lists = "attention", "instances", "jobs", "subscriptions", "messages", "timers", "repairs"
-        for path in (*lists, "connectors", "secrets/new"):
+        for path in (*lists, "connectors", "secrets/new", "sender-keys"):
             ada.open(f"{cluster}/view/{path}")
             expect(page.locator("tbody tr" if path in lists else "h1").first).to_be_visible()
             checker.check()

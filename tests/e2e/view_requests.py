@@ -59,6 +59,8 @@ CONSOLE_PAGES = (
     "delete-messages?name={message_name}",
     "sources",
     "sources/new?kind=messages",
+    "sender-keys",
+    "sender-keys/new",
     "connectors",
     "secrets/new?name={request_text}",
     "exports/new?to=kafka",
@@ -126,6 +128,7 @@ QUESTIONS = (
     "deliveries",
     "connectors",
     "secrets",
+    "sender-keys",
 )
 REFUSED = {
     "alerts/1": 404,
@@ -407,6 +410,18 @@ class ViewRequests:
             self.expect(204, "DELETE", source)
             assert self.submit(f"sources/{second['id']}/delete")
         self.expect(404, "DELETE", "sources/{source_credentials}")
+
+    def manage_sender_keys(self):
+        """A key's name is a setting of the view, like a source's topic."""
+        name = self._names["source_topic"]
+        first, second = (
+            f"sender-keys/{self.expect(201, 'POST', 'sender-keys', {'name': name + it}).json()['id']}" for it in "12"
+        )
+        self.expect(409, "PATCH", first, {"name": f"{name}2"})
+        self.submit("sender-keys/new", name=f"{name}3")
+        self._change(first, {"name": name}, first, name=name)
+        self.expect(204, "DELETE", first)
+        assert self.submit(f"{second}/delete")
 
     def ask_in_vain(self, status):
         """Ask a view that cannot answer."""

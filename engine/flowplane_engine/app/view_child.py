@@ -30,6 +30,7 @@ from flowplane_engine.contract.protocol import (
 )
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.roles import Generation
+from flowplane_engine.contract.sender_keys import ReadSenderKeys
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.rpc.http import HttpError, HttpHead
 from flowplane_engine.storage.backup_location import Source
@@ -134,7 +135,9 @@ class ViewChild:
         positions = self.stored.positions
         return sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
 
-    async def call(self, request: ClientRequest | InboundRequest | Presence | Appended, deadline: float) -> bytes:
+    async def call(
+        self, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys, deadline: float
+    ) -> bytes:
         """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
         if isinstance(request, InboundRequest) or (isinstance(request, ClientRequest) and request.rest_route):
             await self._wait_for_acknowledged()
@@ -142,7 +145,7 @@ class ViewChild:
             await self._is_connected.wait()
         if channel.unsent_bytes > _MAX_UNSENT_BYTES:
             raise Unavailable("The view takes nothing.")
-        if not isinstance(request, Appended):
+        if not isinstance(request, Appended | ReadSenderKeys):
             request.progress = self._describe_progress()
         if not isinstance(request, ClientRequest | InboundRequest):
             return await channel.request(protocol.encode(request))

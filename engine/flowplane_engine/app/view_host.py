@@ -19,6 +19,8 @@ from flowplane_engine.contract.events import Appended, Counted
 from flowplane_engine.contract.history import ReadCheckpoint
 from flowplane_engine.contract.http_connectors import NO_WEBHOOK, InboundResponse
 from flowplane_engine.contract.protocol import ClientRequest, InboundRequest, Presence, Response
+from flowplane_engine.contract.roles import Fitness
+from flowplane_engine.contract.sender_keys import KeyDigests, ReadSenderKeys
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.rpc.http import HttpError
@@ -97,6 +99,17 @@ class ViewHost:
             detail = "The cluster has not confirmed this request, which may have taken effect."
             return InboundResponse(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail)
 
+    async def read_sender_keys(self) -> KeyDigests | None:
+        """Return None if no view can tell. A stranger must not start the view of an unused cluster."""
+        election = self._keeper.look_around()
+        is_idle = [not it.is_needed and it.fitness == Fitness.CURRENT for it in election.views.values()]
+        if not self._has_view or (election.active in election.views and all(is_idle)):
+            return KeyDigests()
+        with suppress(*_NO_RESPONSE):
+            if not election.has_earlier_view and any(it.is_needed for it in election.views.values()):
+                return msgspec.msgpack.decode(await self._ask_active(ReadSenderKeys()), type=KeyDigests)
+        return None
+
     async def run(self) -> None:
         """Keep the view running and informed, until this is cancelled."""
         if self._has_view:
@@ -133,7 +146,7 @@ class ViewHost:
             return _read_counted(await self._ask_active(appended))
         return None
 
-    async def _ask_active(self, request: ClientRequest | InboundRequest | Appended) -> bytes:
+    async def _ask_active(self, request: ClientRequest | InboundRequest | Appended | ReadSenderKeys) -> bytes:
         """Wait for an election. A read is repeated if its view fails meanwhile."""
         deadline = time.monotonic() + RESPONSE_SECONDS
         while time.monotonic() < deadline:
@@ -145,12 +158,15 @@ class ViewHost:
                     pass
                 except _NO_RESPONSE:
                     is_read = isinstance(request, ClientRequest) and request.method == "GET"
+                    is_read |= isinstance(request, ReadSenderKeys)
                     if not is_read or self._keeper.look_around().active == active:
                         raise
             await asyncio.sleep(TICK_SECONDS)
         raise Unavailable("No history is active.")
 
-    async def _ask(self, node_id: int, request: ClientRequest | InboundRequest | Presence | Appended) -> bytes:
+    async def _ask(
+        self, node_id: int, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys
+    ) -> bytes:
         if node_id == self._node.layout.node_id:
             self._keeper.wake()
             async with asyncio.timeout(RESPONSE_SECONDS):
@@ -166,7 +182,7 @@ class ViewHost:
                     return protocol.encode(await self._answer(request))
                 case ReadCheckpoint():
                     return await self._keeper.checkpoints.serve(request)
-                case Presence() | Appended() | InboundRequest():
+                case Presence() | Appended() | InboundRequest() | ReadSenderKeys():
                     return await self._ask(self._node.layout.node_id, request)
         return b""
 

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.app.control_routes import NO_STORE, PREFIX, ControlRoutes
+from flowplane_engine.app.sender_access import SenderAccess
 from flowplane_engine.contract.protocol import ClientRequest
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.rest.service import check_access, check_scopes
@@ -45,11 +46,14 @@ class ViewRoutes:
         self._read_scopes = read_scopes
         self._find_archived_ends = find_archived_ends
         self._otherwise = otherwise
+        self._senders = SenderAccess(view.read_sender_keys, read_scopes, self._respond)
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `HttpError`."""
         if not head.target.startswith(PREFIX):
             return self._otherwise(head)
+        if for_sender := self._senders.find(head):
+            return for_sender
         scopes = check_access(head, self._read_scopes)
         own = {f"{PREFIX}nodes": self._list_nodes, f"{PREFIX}archive": self._describe_archive}
         if head.method == "GET" and head.target in own:

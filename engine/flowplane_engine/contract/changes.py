@@ -19,7 +19,7 @@ _UNDESCRIBED: Final = msgspec.Meta(extra_json_schema={"description": None})
 
 
 class OutboundSetting(msgspec.Struct, frozen=True, kw_only=True):
-    """A webhook, an export or a source.
+    """A webhook, an export, a source or a sender key.
 
     Attributes:
         revision: random, and new with each change. A digest of the content would let a reader guess its secrets.

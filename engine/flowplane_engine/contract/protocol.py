@@ -12,6 +12,7 @@ from flowplane_engine.contract.documents import Mark, ReadDocuments, Replica, Wr
 from flowplane_engine.contract.events import Appended, AppendEvents
 from flowplane_engine.contract.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
 from flowplane_engine.contract.http_connectors import ReadModels
+from flowplane_engine.contract.sender_keys import ReadSenderKeys
 from flowplane_engine.log.client import LogAccess
 from flowplane_engine.log.heads import Head
 
@@ -44,6 +45,7 @@ class Section(StrEnum):
     CONNECTORS = "connectors"
     SECRETS = "secrets"
     BUSINESS_KEYS = "business_keys"
+    SENDER_KEYS = "sender_keys"
 
 
 def has_settings(data: Path) -> bool:
@@ -293,7 +295,9 @@ class Response(msgspec.Struct):
 
 
 encode = msgspec.msgpack.Encoder().encode
-NodeRequest: TypeAlias = Progress | Presence | ClientRequest | InboundRequest | Appended | ReadCheckpoint
+NodeRequest: TypeAlias = (
+    Progress | Presence | ClientRequest | InboundRequest | Appended | ReadCheckpoint | ReadSenderKeys
+)
 _requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode

@@ -86,7 +86,7 @@ class Attributed(TypedDict):
 
 
 class Pausable(Tagged, Attributed):
-    """A setting that makes outbound connections."""
+    """A setting that connects the cluster with the outside."""
 
     is_paused: NotRequired[bool]
 

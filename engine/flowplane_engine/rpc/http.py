@@ -25,7 +25,7 @@ class HttpHead:
     Attributes:
         event_headers: the attributes of a CloudEvent, without their prefix `ce-`.
         base_url: the scheme and host by which the client has reached the server.
-        all_headers: only of a request to a webhook.
+        all_headers: only of a request to a webhook, and of a sender's handshake.
     """
 
     method: str
@@ -60,7 +60,7 @@ class HttpHead:
             if_match,
             key,
             base_url,
-            _list_headers(fields) if request[1].startswith(INBOUND_PREFIX) else (),
+            _list_headers(fields) if request[1].startswith(INBOUND_PREFIX) or method == b"OPTIONS" else (),
         )
 
 

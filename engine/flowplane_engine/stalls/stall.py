@@ -42,6 +42,7 @@ class Reason(StrEnum):
     WAITING_CASE = "waiting_case", "Stuck cases of monitors"
     LAGGING_EXPORT = "lagging_export", "An export that lags"
     LAGGING_SOURCE = "lagging_source", "A Kafka source that lags, or loses or skips records"
+    RESTORED_KEY = "restored_key", "Sender keys that a restore has paused"
     UNREADABLE_DATA = "unreadable_data", "Stored data that cannot be read"
 
 

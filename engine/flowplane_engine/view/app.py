@@ -24,6 +24,7 @@ from flowplane_engine.queries.commands import NodeCommands
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
 from flowplane_engine.replication.replicator import RETRY_SECONDS
+from flowplane_engine.senders.keys import SenderKeys
 from flowplane_engine.settings.retention import Retention
 from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.sources.dependencies import Dependencies
@@ -106,6 +107,7 @@ class View:
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
         self.drafts = DraftStore(store)
+        self.sender_keys = SenderKeys(store)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
@@ -121,6 +123,7 @@ class View:
             part.reload()
         self.connectors.settings.reload()
         self.drafts.reload()
+        self.sender_keys.reload()
         self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
 
     def find_stalls(self, now: int | None) -> list[Stall]:
@@ -130,7 +133,7 @@ class View:
         progress = self.follower.progress
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]
         unreadable = [stall for it in (self.store, self.events, self._replicator) if it for stall in it.find_stalls()]
-        return [*of_nodes, *in_workflows, *lags, *unreadable]
+        return [*of_nodes, *in_workflows, *lags, *self.sender_keys.find_stalls(), *unreadable]
 
     def _forget_copies(self) -> None:
         self.stalls.forget()

@@ -16,6 +16,7 @@ from flowplane_engine.contract.events import Appended, AppendEvents
 from flowplane_engine.contract.http_connectors import Models, ReadModels
 from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.sender_keys import ReadSenderKeys
 from flowplane_engine.core.seal import SEALED_REASON
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import transaction
@@ -182,6 +183,9 @@ class ViewProcess:
                 self._follow(request.progress)
                 await self._is_active.wait()
                 return protocol.encode(await self._started.result().connectors.inbound.respond(request))
+            case ReadSenderKeys():
+                await self._is_active.wait()
+                return protocol.encode(self._started.result().sender_keys.list_digests())
             case Appended():
                 return protocol.encode(await count_events(await self._started, request))
         assert isinstance(request, ClientRequest)

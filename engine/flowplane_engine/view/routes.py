@@ -34,6 +34,7 @@ from flowplane_engine.running import events as sent_events
 from flowplane_engine.running import starts
 from flowplane_engine.running import steps as waiting_steps
 from flowplane_engine.running.sample import routes as sample
+from flowplane_engine.senders import routes as senders
 from flowplane_engine.sources import routes as sources
 
 if TYPE_CHECKING:
@@ -70,6 +71,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     case_routes.route,
     comparison_routes.route,
     sources.route,
+    senders.route,
     drafts.route,
     http_connectors.route,
     erasure.route,

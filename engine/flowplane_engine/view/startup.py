@@ -24,6 +24,7 @@ from flowplane_engine.replication.part import Origin, Part, write_documents
 from flowplane_engine.replication.positions import Positions
 from flowplane_engine.replication.replicator import RETRY_SECONDS, Replicator
 from flowplane_engine.replication.rows import Rows, Table
+from flowplane_engine.senders.keys import SenderKeys
 from flowplane_engine.settings.damaged_files import set_aside
 from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.storage.versions import RESTORED_SETTINGS
@@ -76,6 +77,8 @@ async def start_view(
     write_documents(files, restored.documents, origin)
     if restored.is_copy:
         pause_outbound(SettingsStore(data))
+    if restored.documents and origin is not Origin.NEWER_REPLICA:
+        SenderKeys(SettingsStore(data)).disable_restored(is_copy=restored.is_copy)
     replicator.add([files], replica)
     view = make_view(replicator)
     view.store.on_change, files.on_reload = files.note_change, view.reload

@@ -10,7 +10,7 @@ from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK
 from tests.rest.client import SCAN
 from tests.view.client import ViewClient
-from tests.view.events.sending import event, send
+from tests.view.events.sending import create_key, event, send, wait_for_status
 from tests.view.manual_work import assert_task_is_kept, hand_over_task
 from tests.view.receiver import Receiver
 from tests.view.settings import (
@@ -74,6 +74,8 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     client = connect(other := (first + 1) % 3)
     set_up(client, cluster.nodes[other].port)
     add_draft(client)
+    (_, sender_key), (path, revoked_key) = (create_key(client, it) for it in ("kept", "revoked"))
+    assert client.request("DELETE", path).is_success
     hook = change(client, "POST", "webhooks", url=receiver.url("/hook"), reasons=["incident", "node_down"])
     change(client, "POST", "exports", kind="events", destination={"url": receiver.url("/export")})
     # The logs lose these, so that only the views' files have them.
@@ -107,6 +109,8 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     assert read_past(client) == past
     assert read_files(cluster.nodes[wait_for_views(cluster)]) == files
     assert_task_is_kept(client, *handed_over)
+    wait_for_status(client, sender_key, 200)
+    wait_for_status(client, revoked_key, 401)
     wait_until(lambda: client.ask(f"repairs/{repair}")["state"] == "done")
     assert client.ask(f"instances/{key}")["state"] == "canceled"
     assert client.get(f"batch-operations/{waiting}")["state"] == "SUSPENDED"

@@ -15,7 +15,7 @@ from tests.node.process import ONE_TASK, ROOT, NodeProcess
 from tests.node.small_disk import mounted
 from tests.rest.client import assert_refused
 from tests.view.client import ViewClient, find_view, has_ended
-from tests.view.events.sending import event, post, send
+from tests.view.events.sending import create_key, event, post, send, wait_for_status
 
 pytestmark = pytest.mark.faults
 
@@ -195,3 +195,9 @@ def test_every_node_of_a_cluster_answers_for_all_partitions(tmp_path):
         assert send(client, b"12", headers) == (1, 0)
         assert sum(send(client, [event(1, data="x" * 250_000)] * 16)) == 16
         assert [it["data"] for it in client.ask("events")["items"]] == ["12"]
+        (_, kept), (path, revoked) = (create_key(client, it) for it in ("kept", "revoked"))
+        client.request("DELETE", path)
+        for node in cluster.nodes.values():
+            with ViewClient(node.port) as sender:
+                wait_for_status(sender, kept, 200)
+                wait_for_status(sender, revoked, 401)

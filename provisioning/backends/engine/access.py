@@ -57,7 +57,7 @@ def read_changes(client: NodeClient) -> list[EngineChange]:
                 datetime.fromtimestamp(it["at"] / 1000, UTC),
                 _keep_if("fpc_[A-Za-z0-9]{20}", it["client_id"]),
                 str(it["operation"]),
-                _keep_if("(wh|ex|so|er)_[0-9a-f]{16}", it["setting_id"]),
+                _keep_if("(wh|ex|so|er|sk)_[0-9a-f]{16}", it["setting_id"]),
                 it["is_confirmed"] is True,
                 it.get("covers_repeats") is True,
             )

@@ -1,4 +1,4 @@
-"""A cluster's sources through the REST API and the console, with a real engine behind them."""
+"""A cluster's sources and sender keys through the REST API and the console, with a real engine behind them."""
 
 import re
 
@@ -106,3 +106,21 @@ def test_an_earlier_release_is_told_to_upgrade(cluster, browser, api, alice):
     assert (sentence in html, "Read events" in html) == (True, False)
     problem = api(alice).get(f"/api/v1{sources}").json()
     assert (problem["code"], sentence in problem["detail"]) == ("no_view", True)
+
+
+def test_a_member_manages_a_sender_key_that_is_shown_once(sources, view_engine, browser, api, bob):
+    client, keys = browser(bob), sources.replace("sources", "sender-keys")
+    page = client.post(f"{keys}/new", {"name": "<b>shop"})
+    key = page.context["key"]
+    assert f"/view/v1/events?access_token={key['secret']}" in page.text
+    assert "no-store" in page.headers["Cache-Control"]
+    assert "has this name already" in client.post(f"{keys}/new", {"name": "<b>shop"}).text
+    path = f"{keys}/{key['id']}"
+    assert client.post(f"{path}/edit", {"name": "<b>store"}).status_code == 302
+    assert api(bob).patch(f"/api/v1{path}", {"is_paused": True}, format="json").json()["name"] == "<b>store"
+    html = client.get(keys).text + client.get(f"{path}/delete").text
+    assert [it in html for it in ("&lt;b&gt;store", "Resume", "<b>store", key["secret"])] == [True, True, False, False]
+    assert [client.post(f"{path}/delete").status_code for _ in range(2)] == [302, 404]
+    set_role("flowplane_system")
+    events = AuditEvent.objects.filter(action__contains=".sender_key_")
+    assert [it.changes for it in events] == [{"sender_key": [None, key["id"]]}] * 4

@@ -101,6 +101,7 @@ def test_every_route_of_the_view_is_served_and_matches_its_schema(client, view, 
     ids |= view_engine.find_wait(key, "timer")
     ids["alert_id"] = read(client, f"{view}/alerts")["items"][0]["id"]
     ids |= view_engine.add_webhook() | view_engine.add_export() | view_engine.add_source() | view_engine.add_erasure()
+    ids |= view_engine.add_sender_key()
     view_engine.send_events("1", "shop:order.placed", "bank:order.checked", "shop:order.shipped", data={"total": 1})
     ids |= view_engine.add_decision()
     ids |= view_engine.add_draft()

@@ -57,3 +57,15 @@ def connect_intake(scenario):
 def deliver(scenario, body, **options):
     """Return the answer of a scenario's view."""
     return asyncio.run(connect_intake(scenario).receive(to_question(body, **options), scenario.now))
+
+
+def create_key(client, name, token=None):
+    """Return a new sender key's path and secret."""
+    wait_until(lambda: client.request("GET", "sender-keys", token=token).is_success)
+    key = client.request("POST", "sender-keys", json={"name": name}, token=token).json()
+    return f"sender-keys/{key['id']}", key["secret"]
+
+
+def wait_for_status(client, key, status):
+    """Send an empty batch with a sender key until it gets this status."""
+    return wait_until(lambda: (it := post(client, [], {"authorization": key})).status_code == status and it)

@@ -1,0 +1,26 @@
+"""How a node learns the sender keys from the active view."""
+
+from __future__ import annotations
+
+import hashlib
+from typing import Final
+
+import msgspec
+
+KEY_PREFIX: Final = "fpe_"
+
+
+class ReadSenderKeys(msgspec.Struct, tag=True):
+    """Asks for the `KeyDigests`."""
+
+
+class KeyDigests(msgspec.Struct, frozen=True):
+    """Those of all sender keys."""
+
+    active: frozenset[str] = frozenset()
+    paused: frozenset[str] = frozenset()
+
+
+def digest_key(key: str) -> str:
+    """Return what is stored of a key. It is random and long, so it needs neither a salt nor a slow hash."""
+    return hashlib.sha256(key.encode()).hexdigest()
