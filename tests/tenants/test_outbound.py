@@ -12,14 +12,10 @@ from tests.receiver import receiver, serve
 __all__ = ["receiver"]
 
 
-@pytest.mark.parametrize("name", ["addresses", "retry_after"])
-def test_the_rules_are_the_engines(name):
-    (theirs,) = (
-        it
-        for part in ("outbound", "support")
-        for it in Path(flowplane_engine.__file__).with_name(part).glob(f"{name}.py")
-    )
-    assert Path(outbound.__file__).with_name(f"{name}.py").read_text() == theirs.read_text()
+@pytest.mark.parametrize("path", ["outbound/addresses.py", "support/retry_after.py"])
+def test_the_rules_are_the_engines(path):
+    theirs = Path(flowplane_engine.__file__).parent / path
+    assert Path(outbound.__file__).with_name(theirs.name).read_text() == theirs.read_text()
 
 
 def test_a_private_address_and_a_private_ca_need_the_operator(receiver, settings, monkeypatch):

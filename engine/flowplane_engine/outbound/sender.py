@@ -71,7 +71,7 @@ class Sender:
                 tls = await self._resolver.load_tls()
                 reader, writer = await self._connect(target)
                 try:
-                    if target.is_encrypted:
+                    if target.is_encrypted and not writer.get_extra_info("sslcontext"):
                         await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
                     if timeouts:
                         limit.reschedule(asyncio.get_running_loop().time() + (seconds := timeouts.response_seconds))
@@ -80,7 +80,7 @@ class Sender:
                     writer.write(connection.send(h11.Data(data=body)))
                     return await self._read_response(connection, reader)
                 finally:
-                    writer.transport.abort()
+                    self._release(reader, writer)
         except TimeoutError:
             raise RemoteFailed(f"The {noun} did not respond within {seconds:.0f} s.") from None
         except ssl.SSLCertVerificationError:
@@ -96,6 +96,9 @@ class Sender:
                 async with asyncio.timeout(_CONNECT_SECONDS):
                     return await asyncio.open_connection(address, target.port)
         raise RemoteFailed(f"The {self._rules.noun} accepts no connection, or a firewall is in the way.")
+
+    def _release(self, _reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        writer.transport.abort()
 
     async def _read_response(self, connection: h11.Connection, reader: asyncio.StreamReader) -> Response:
         head, body = Response(0, {}, b""), bytearray()

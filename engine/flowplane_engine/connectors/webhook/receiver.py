@@ -12,9 +12,10 @@ from flowplane_engine.connectors.base.event_batches import EventBatches
 from flowplane_engine.connectors.webhook.handshake import ORIGIN_HEADER, read_consent
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.errors import RemoteFailed, TooLarge
+from flowplane_engine.outbound.keep_alive import KeepAliveSender
 from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.outbound.rules import HttpRules, Outcome
-from flowplane_engine.outbound.sender import Response, Sender
+from flowplane_engine.outbound.sender import Response
 from flowplane_engine.outbound.signatures import sign
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import SECOND
@@ -43,7 +44,7 @@ class Receiver(EventBatches):
         self._origin = settings.handshake_origin
         self._headers = settings.headers | ({ORIGIN_HEADER: self._origin} if self._origin else {})
         self._secret = secret
-        self._sender = Sender(_RULES, networks, settings.ca_certificate)
+        self._sender = KeepAliveSender(_RULES, networks, settings.ca_certificate)
         self._interval_seconds = self._next_at = 0.0
 
     async def probe(self) -> str:
@@ -67,7 +68,12 @@ class Receiver(EventBatches):
             self._interval_seconds = read_consent(await self._ask(), self._origin)
         return False
 
+    async def close(self) -> None:
+        """End the connection that single events share."""
+        self._sender.close()
+
     async def _ask(self) -> Response:
+        self._sender.close()
         return await self._sender.send(self._target, self._headers, b"", "OPTIONS")
 
     def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
@@ -81,7 +87,8 @@ class Receiver(EventBatches):
         message_id = f"msg_{hashlib.sha256(body).hexdigest()[:32]}"
         headers = self._headers | (_SINGLE if self._is_single else _BATCH)
         headers |= sign(self._secret, message_id, read_wall_ms() // SECOND, body)
-        response = await self._sender.send(self._target, headers, body)
+        send = self._sender.post if self._is_single else self._sender.send
+        response = await send(self._target, headers, body)
         if response.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
             raise TooLarge
         if _RULES.classify(response.status) is not Outcome.ACCEPTED:

@@ -9,6 +9,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 import pytest
 from cloudevents.v1.http import from_http
 from flowplane_engine.connectors.webhook import receiver as sending
+from flowplane_engine.outbound import keep_alive
 from flowplane_engine.outbound.errors import RemoteFailed
 from standardwebhooks import Webhook
 from tests.view.events_out.scenario import group_ids
@@ -20,7 +21,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         server, body = self.server, self.rfile.read(int(self.headers["content-length"]))
         server.body, server.headers = body, dict(self.headers)
-        server.clients.add(self.client_address)
+        server.clients.add(self)
         if (status := server.statuses.pop(0) if server.statuses else 200) == 200:
             server.events.append(from_http(server.headers, body))
         self.close_connection = status is None
@@ -73,6 +74,15 @@ def test_each_event_arrives_once_and_in_order_through_failures_changes_and_resta
     assert scenario.export(export)["sent_count"] == 32
     assert (group_ids(server.events), server.headers["key"]) == (scenario.list_logged(), "new")
     Webhook(export["secret"]).verify(server.body, server.headers)
+
+
+def test_events_share_a_connection_until_it_breaks_or_a_response_never_ends(scenario, server, monkeypatch):
+    monkeypatch.setattr(keep_alive, "_IDLE_SECONDS", 600)
+    export, server.statuses = scenario.create(server.destination), [200, 200, None]
+    for server.response_headers, connections in (({}, 2), ({"content-length": 1}, 10)):
+        scenario.finish()
+        assert (scenario.export(export)["error"], len(server.clients)) == (None, connections)
+    assert group_ids(server.events) == scenario.list_logged()
 
 
 def test_the_exporter_pauses_only_for_retry_after(scenario, server, monkeypatch):
