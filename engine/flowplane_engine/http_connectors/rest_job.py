@@ -72,6 +72,7 @@ class RestJob:
         self._places = places or Counter()
         self._secrets = secrets
         self._read_clock = read_clock
+        self._retry_after_ms = 0
 
     def find_host(self) -> str:
         """Return where the request goes, or "" if that is not valid."""
@@ -99,7 +100,7 @@ class RestJob:
                 return JobReport("completion", {"variables": variables})
             if len(encode_json(error)) > _MAX_ERROR_BYTES:
                 error.pop("variables", None)
-            return JobReport.fail(message, retries, back_off_ms, {"error": error})
+            return JobReport.fail(message, retries, max(back_off_ms, self._retry_after_ms), {"error": error})
         except Unusable as failure:
             return JobReport.fail(str(failure))
         except (EvaluationError, RecursionError):
@@ -123,6 +124,7 @@ class RestJob:
         except RemoteFailed as failure:
             # The engine repeats the id of a document that it lacks.
             raise RemoteFailed(vault.mask(str(failure))) from None
+        self._retry_after_ms = round(response.retry_after_seconds * 1000)
         vault.hide_all()
         headers = vault.mask(_read_headers(response, groups=content.is_true(inputs.get("groupSetCookieHeaders"))))
         kind, body, document = response.headers.get(b"content-type", b"").decode("latin-1"), None, None

@@ -88,11 +88,14 @@ def test_the_error_expression_decides_what_a_response_means(client, server):
     assert (client.fail(*parts), client.finish(*parts), len(server.requests)) == ("busy", {}, 5)
 
 
-def test_a_failed_call_waits_for_its_back_off(client, server):
-    server.planned["/"] = [(500, {}, SECRET)]
-    client.deploy(process(start(), rest_task(server.url, None, 3, retryBackoff="PT1H")))
-    client.start()
-    (job,) = wait_until(lambda: client.ask("jobs", state="retrying")["items"])
+@pytest.mark.parametrize(("back_off", "retry_after"), [("PT1H", "0"), ("PT0S", "600")])
+def test_a_failed_call_waits_for_its_back_off(client, server, back_off, retry_after):
+    server.planned["/"] = [(500, {"Retry-After": retry_after}, SECRET)]
+    client.deploy(process(start(), rest_task(server.url, None, 3, retryBackoff=back_off)))
+    key = str(client.start())
+    (job,) = wait_until(
+        lambda: [it for it in client.ask("jobs", state="retrying")["items"] if it["instance_key"] == key]
+    )
     assert (job["retries"], job["failure"]) == (2, "The server responded with 500.")
 
 
