@@ -109,7 +109,7 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
             from flowplane_engine.connectors.kafka.topic import Topic  # noqa: PLC0415
 
             return Topic(source, self.destination.kafka, self.destination.topic, networks)
-        from flowplane_engine.connectors.webhook.receiver import Receiver  # noqa: PLC0415
+        from flowplane_engine.connectors.events.receiver import Receiver  # noqa: PLC0415
 
         return Receiver(source, self.destination, self.secret, networks)
 

@@ -1,1 +1,1 @@
-"""A receiver of signed requests, for alerts and events."""
+"""A receiver of signed requests, for alerts."""

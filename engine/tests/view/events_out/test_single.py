@@ -8,7 +8,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from cloudevents.v1.http import from_http
-from flowplane_engine.connectors.webhook import receiver as sending
+from flowplane_engine.connectors.events import receiver as sending
 from flowplane_engine.outbound import keep_alive
 from flowplane_engine.outbound.errors import RemoteFailed
 from standardwebhooks import Webhook

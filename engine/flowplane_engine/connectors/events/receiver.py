@@ -9,7 +9,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.connectors.base.event_batches import EventBatches
-from flowplane_engine.connectors.webhook.handshake import ORIGIN_HEADER, read_consent
+from flowplane_engine.connectors.events.handshake import ORIGIN_HEADER, read_consent
 from flowplane_engine.outbound.addresses import parse_url
 from flowplane_engine.outbound.errors import RemoteFailed, TooLarge
 from flowplane_engine.outbound.keep_alive import KeepAliveSender
