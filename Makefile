@@ -75,6 +75,7 @@ contract: setup-development ## Export the routes that the engine declares below 
 	@mv build/contract.json provisioning/workflows/contract.json
 	cp engine/flowplane_engine/queries/conditions.py provisioning/workflows/
 	cp engine/flowplane_engine/outbound/addresses.py engine/flowplane_engine/support/retry_after.py tenants/outbound/
+	cp engine/flowplane_engine/outbound/notices.py tenants/outbound/
 
 shell: setup ## Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell

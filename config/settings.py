@@ -264,6 +264,7 @@ SPECTACULAR_SETTINGS = {
         "StepStateEnum": [state.value for state in StepState],
         "LifecycleEnum": [member.value for member in Lifecycle],
         "NoticeKindEnum": [member.value for member in NoticeKind],
+        "WebhookKindEnum": ["webhook", "slack", "teams", "pagerduty"],
         "PhaseEnum": [member.value for member in Phase],
         "TruthEnum": [member.value for member in ConditionStatus],
         "ConditionTypeEnum": [member.value for member in ConditionType],

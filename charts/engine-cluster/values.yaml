@@ -74,6 +74,8 @@ requireData: false
 fromSingleNode: false
 # Even new data leaves the jobs of connectors to workers, until a person switches the connectors on.
 keepConnectorJobs: false
+# The cluster's page in the console, for the links in its alerts. Needs release 1.7.
+consoleUrl: ""
 # For moves between regions. The number is the engine's option --placement, without which the others have no effect.
 # They are the options of those names. Needs release 1.7.
 placement: {number: null, ownerUrl: "", earlierAudiences: [], sealedFor: 0, prefetch: 0}

@@ -114,7 +114,7 @@ _MANAGE = (
         _READ,
         also=("view_alert", "view_webhook", "view_delivery"),
         section=_INTEGRATIONS,
-        keywords="alerts mails webhook webhooks",
+        keywords="alerts mails webhook webhooks slack teams pagerduty",
     ),
     NavPage("Connectors and secrets", "view_connectors", _READ, also=("view_connector",), section=_INTEGRATIONS),
     NavPage(

@@ -2,56 +2,30 @@
 
 from __future__ import annotations
 
-from django import forms
 from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods, require_POST
 
-from common.errors import ControlPlaneError
+from common.errors import ControlPlaneError, NotFound
 from console.views.common import status_of
 from console.workflows import editing
-from console.workflows.editing import SettingForm
+from console.workflows.alert_forms import FORMS, REASONS, find_form
 from console.workflows.page import Json, ViewPage, find_item, view_page
+from console.workflows.probes import render_with_probe
 from provisioning import selectors, services
 from provisioning.errors import ViewUnavailable
-from provisioning.workflows.contract import max_length, members_of
+from provisioning.workflows.changes import channels_refusal
+from tenants.outbound.notices import SERVICES
 from tenants.roles import Permission
 
-_REASONS = members_of("NewWebhook")["reasons"]["labels"]
-_MESSAGES = {"alert.opened": "Alert opened", "alert.closed": "Alert closed", "webhook.test": "Test"}
+_MESSAGES = {
+    "alert.opened": "Alert opened",
+    "alert.closed": "Alert closed",
+    "webhook.test": "Test",
+    "webhook.test_ended": "Test resolved",
+}
 _DELIVERIES_PER_PAGE = 20
-
-
-class WebhookForm(SettingForm):
-    """A webhook."""
-
-    url = forms.CharField(
-        label="URL",
-        max_length=max_length("NewWebhook", "url"),
-        help_text="HTTPS, with a public address. Afterwards only its host is shown.",
-        widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
-        error_messages={"required": "Enter a URL."},
-    )
-    name = forms.CharField(
-        max_length=max_length("NewWebhook", "name"),
-        required=False,
-        help_text="Each message has it, to tell clusters apart.",
-    )
-    reasons = forms.MultipleChoiceField(
-        label="Only for",
-        choices=list(_REASONS.items()),
-        required=False,
-        widget=forms.CheckboxSelectMultiple,
-        help_text="Without a choice, the webhook gets all of these.",
-    )
-    processes = forms.CharField(
-        label="Only in these processes or monitors", required=False, help_text="IDs, separated by commas."
-    )
-
-    def clean_processes(self) -> list[str]:
-        """Return the ids."""
-        return str(self.cleaned_data["processes"]).replace(",", " ").split()
 
 
 @require_GET
@@ -71,7 +45,7 @@ def alert_list(page: ViewPage) -> HttpResponse:
         context |= _query_all(page)
     except ViewUnavailable as error:
         context["problem"] = error.message
-    return page.render("alerts", context)
+    return render_with_probe(page, "alerts", context)
 
 
 @require_POST
@@ -88,12 +62,16 @@ def mails(page: ViewPage) -> HttpResponse:
 @require_http_methods(["GET", "POST"])
 @view_page(Permission.WORKFLOWS_WRITE)
 def webhook_new(page: ViewPage) -> HttpResponse:
-    """Create a webhook, and show its secret once."""
+    """Create a channel, and show its probe. A plain webhook's secret is shown once."""
+    if (kind := page.request.GET.get("to", "webhook")) not in FORMS:
+        raise NotFound("There is no such kind of alert channel.")
     data = page.request.POST if page.request.method == "POST" else None
-    form = WebhookForm(data, initial={"name": page.cluster.row.name})
+    form = FORMS[kind](data, initial={"name": page.cluster.row.name, "url": FORMS[kind].default_url})
     if form.is_valid():
+        # An engine before 1.7.0 refuses even an empty `headers`, and any `kind`.
+        body = {name: it for name, it in form.as_request().items() if it}
         try:
-            webhook = page.change("create_webhook", body=form.as_request())
+            webhook = page.change("create_webhook", body=body if kind == "webhook" else body | {"kind": kind})
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:
@@ -106,7 +84,7 @@ def webhook_new(page: ViewPage) -> HttpResponse:
 def webhook_edit(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Change a webhook."""
     webhook = page.query("webhooks", webhook_id)
-    return editing.edit(page, "webhook", webhook, WebhookForm, webhook["origin"])
+    return editing.edit(page, "webhook", webhook, find_form(webhook), webhook["origin"])
 
 
 @require_POST
@@ -155,7 +133,8 @@ def replay(page: ViewPage, delivery_id: int) -> HttpResponse:
 def _query_all(page: ViewPage) -> Json:
     webhooks, query = page.query("webhooks")["items"], page.request.GET
     for webhook in webhooks:
-        webhook["reasons"] = [_REASONS.get(reason, reason) for reason in webhook["reasons"]]
+        webhook["title"] = find_form(webhook).title
+        webhook["reasons"] = [REASONS.get(reason, reason) for reason in webhook["reasons"]]
     names = {webhook["id"]: webhook["name"] for webhook in webhooks}
     paused = {webhook["id"] for webhook in webhooks if webhook.get("is_paused")}
     wanted = {name: query.get(name) for name in ("webhook", "state", "cursor")}
@@ -163,4 +142,5 @@ def _query_all(page: ViewPage) -> Json:
     for row in deliveries["items"]:
         row["is_paused"] = row["webhook_id"] in paused
         row |= {"webhook_name": names.get(row["webhook_id"], ""), "title": _MESSAGES.get(row["type"], row["type"])}
-    return {"webhooks": webhooks, "deliveries": deliveries}
+    offered = {} if channels_refusal(page.cluster) else SERVICES
+    return {"webhooks": webhooks, "services": offered, "deliveries": deliveries}

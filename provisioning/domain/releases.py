@@ -39,6 +39,7 @@ class Feature(Enum):
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
     MOVES = auto()  # it can be sealed and continued elsewhere, and stops when it has been replaced
     CONNECTORS = auto()
+    ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
 
 
@@ -97,6 +98,7 @@ TABLE = (
             Feature.GROWTH,
             Feature.MOVES,
             Feature.CONNECTORS,
+            Feature.ALERT_CHANNELS,
             Feature.SCOPES,
         ),
     ),

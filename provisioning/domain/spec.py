@@ -147,6 +147,7 @@ class DesiredCluster:
         requested_restarts: raising it restarts the nodes, and changes nothing else.
         message_partitions: the partitions with which the data was first created, if there are more now; otherwise 0.
         keeps_connector_jobs: the engine must be told that its connectors are off until a person chooses.
+        console_url: the cluster's page, for the links in its alerts. A change restarts nothing.
     """
 
     cluster_id: UUID
@@ -166,6 +167,7 @@ class DesiredCluster:
     message_partitions: int = 0
     placement: DesiredPlacement = DesiredPlacement()
     keeps_connector_jobs: bool = False
+    console_url: str = ""
 
     @property
     def digest(self) -> str:

@@ -12,6 +12,7 @@ from django.db import transaction
 
 from common.errors import Conflict, InvalidRequest, NotFound
 from provisioning import policy
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature
 from provisioning.errors import NoView, OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.audit_rules import RULES
@@ -45,6 +46,8 @@ def change(
     _check_name(route, str(name))
     if route.kinds:
         policy.enforce(kind_refusal(cluster, operation, content["kind"]))
+    if operation == "create_webhook" and content.keys() & {"kind", "headers", "routing_key"}:
+        policy.enforce(channels_refusal(cluster))
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)
     if operation == "start_erasure":
@@ -69,6 +72,14 @@ def kind_refusal(cluster: ClusterDetail, operation: str, kind: str) -> NoView | 
     if since == ROUTES[operation].since or not cluster.situation.is_managed:
         return None
     return policy.release_refusal(cluster.situation.release, since, f"exports no {kind}")
+
+
+def channels_refusal(cluster: ClusterDetail) -> NoView | None:
+    """Return why the cluster's release has only plain webhooks, or None."""
+    if not cluster.situation.is_managed:
+        return None
+    lack = "has only plain webhooks without headers"
+    return policy.release_refusal(cluster.situation.release, FIRST_RELEASE_WITH[Feature.ALERT_CHANNELS], lack)
 
 
 def _check_name(route: ViewRoute, name: str) -> None:

@@ -70,6 +70,13 @@ def test_no_page_breaks(browser, alice, orders, root):
         assert found - {405} == {200}, name  # some addresses take only a POST
 
 
+def test_only_plain_webhooks_take_alerts(browser, alice, root, engine):
+    user, new, form = browser(alice), f"{root}/view/alerts/webhooks/new", {"url": engine.webhook_url, "name": "plain"}
+    assert "Add Slack" not in user.get(f"{root}/view/alerts").text
+    assert "only plain webhooks" in user.post(f"{new}?to=slack", form).text
+    assert "whsec_" in user.post(new, form).text
+
+
 def test_an_instance_can_be_repaired(browser, alice, root, engine):
     user, key = browser(alice), engine.start("orders")
     for action in ("retry?process=orders", f"set_variables?instance={key}", f"cancel?instance={key}"):

@@ -332,6 +332,8 @@ class ViewRequests:
         self._change(webhook, body, f"alerts/{webhook}", name=text, url=body["url"])
         self._rotate(webhook, f"alerts/{webhook}")
         self.expect(204, "DELETE", webhook)
+        pager = body | {"kind": "pagerduty", "routing_key": "k3" * 16, "headers": {"x-team": text}}
+        self.expect(204, "DELETE", f"webhooks/{self.expect(201, 'POST', 'webhooks', pager).json()['id']}")
 
     def _change(self, path, body, page, **fields):
         self.expect(412, "PATCH", path, body, {"If-Match": f'"{self._names["request_text"]}"'})

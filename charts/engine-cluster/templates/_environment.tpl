@@ -20,6 +20,7 @@
 {{- with int .Values.archiveIntervalSeconds }}{{ $_ := set $settings "ARCHIVE_INTERVAL" . }}{{ end -}}
 {{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
 {{- with include "engine-cluster.messagePartitions" . }}{{ $_ := set $settings "MESSAGE_PARTITIONS" . }}{{ end -}}
+{{- with .Values.consoleUrl }}{{ $_ := set $settings "CONSOLE_URL" . }}{{ end -}}
 {{- if .Values.keepConnectorJobs }}{{ $_ := set $settings "CONNECTORS" "no" }}{{ end -}}
 {{- if .Values.fromSingleNode }}{{ $_ := set $settings "FROM_SINGLE_NODE" "yes" }}{{ end -}}
 {{- with and (not (kindIs "invalid" (.Values.placement).number)) .Values.placement -}}

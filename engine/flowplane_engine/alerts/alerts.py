@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.alerts.deliveries import Deliveries
 from flowplane_engine.alerts.evaluator import Evaluator
 from flowplane_engine.alerts.unreplicated import UnreplicatedAlerts
-from flowplane_engine.connectors.base.channel import Channel
+from flowplane_engine.connectors.base.channel import Channel, Reporter
 from flowplane_engine.connectors.registry import CHANNELS
 from flowplane_engine.contract.protocol import Section
 from flowplane_engine.projection.database import transaction
@@ -46,7 +46,7 @@ class Alerts:
         """`list_unevaluated` returns the monitors that cannot tell now which cases are stuck."""
         self._interval_seconds = min(settings.alert_delay_seconds / _LOOKS_PER_DELAY, _MAX_INTERVAL_SECONDS)
         self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated)
-        self.deliveries = Deliveries(database, settings.networks)
+        self.deliveries = Deliveries(database, settings.networks, Reporter(settings.cluster, settings.console_url))
         self._unreplicated = UnreplicatedAlerts(database, store, self.evaluator, self.deliveries)
         self.deliveries.on_unreplicated = self._unreplicated.note
         self._store = store
@@ -78,6 +78,9 @@ class Alerts:
         self._have_changed.set()
         stalls = {it: self.evaluator.describe(it)["stall"] for it in self.evaluator.list_open().values()}
         untold = [alert for alert, stall in stalls.items() if not earlier.wants(stall["reason"], stall["process_id"])]
+        # Another service of PagerDuty knows none of them.
+        if webhook.routing_key != earlier.routing_key:
+            untold = list(stalls)
         with transaction(self._database):
             self.deliveries.end_backoff(webhook.id)
             self._announce(untold, [webhook])
@@ -131,7 +134,10 @@ class Alerts:
         for alert in map(self.evaluator.describe, alerts):
             kind = "alert.closed" if alert["closed_at"] else "alert.opened"
             for webhook in webhooks:
-                if webhook.wants(alert["stall"]["reason"], alert["stall"]["process_id"]):
+                # A filter that has changed since must leave no incident open.
+                may_be_open = webhook.keeps_incidents and alert["closed_at"]
+                must_close = may_be_open and self.deliveries.has_told(webhook.id, alert["id"])
+                if must_close or webhook.wants(alert["stall"]["reason"], alert["stall"]["process_id"]):
                     self.deliveries.add(webhook, kind, to_ms(alert["closed_at"] or alert["opened_at"]), alert)
 
     async def _deliver(self) -> None:

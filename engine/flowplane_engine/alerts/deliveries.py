@@ -6,10 +6,11 @@ import asyncio
 import logging
 import secrets
 from contextlib import suppress
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, NamedTuple
 
-from flowplane_engine.outbound.addresses import parse_url
+from flowplane_engine.connectors.base.channel import Reporter
 from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.outbound.notices import TEST, TEST_ENDED
 from flowplane_engine.outbound.rules import ALERT_BACKOFF, Outcome
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import DAY, SECOND
@@ -24,7 +25,6 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-TEST: Final = "webhook.test"
 MAX_WEBHOOKS: Final = 10
 MAX_PENDING: Final = 500
 MAX_LOGGED: Final = 500
@@ -52,9 +52,18 @@ WHERE id IN (SELECT id FROM deliveries WHERE webhook = ? AND state = 'pending' O
 _FORGET: Final = """
 DELETE FROM deliveries
 WHERE id IN (SELECT id FROM deliveries WHERE webhook = ? AND state != 'pending' ORDER BY id DESC LIMIT -1 OFFSET ?)"""
-# Somebody waits for a test, so it goes first.
+# Somebody waits for a test, so it goes first. Its end is retried, and waits in line.
 _NEXT: Final = f"""
 SELECT id, due_at FROM deliveries WHERE webhook = ? AND state = 'pending' ORDER BY type != '{TEST}', id LIMIT 1"""
+
+
+class Attempt(NamedTuple):
+    """The receiver's status, and what went wrong."""
+
+    status: int | None
+    error: str | None
+    retry_after_seconds: float = 0
+    is_last: bool = False
 
 
 class Deliveries:
@@ -65,11 +74,12 @@ class Deliveries:
         on_unreplicated: gets the ids of the webhook and the alert before a message goes out without that.
     """
 
-    def __init__(self, database: sqlite3.Connection, networks: Sequence[str]) -> None:
+    def __init__(self, database: sqlite3.Connection, networks: Sequence[str], reporter: Reporter | None = None) -> None:
         """`networks` are allowed although they are not public."""
         database.executescript(_TABLES)
         self._database = database
         self._networks = networks
+        self._reporter = reporter or Reporter()
         self.replicate: Callable[[], Awaitable[None]] | None = None
         self.on_unreplicated: Callable[[str, int], None] = lambda *_: None
         self._senders: dict[str, Sender] = {}
@@ -79,6 +89,23 @@ class Deliveries:
         """Queue a message about something that happened at this time, and return the delivery's id."""
         body = webhook.encode(kind, time, alert)
         return self._queue(webhook.id, f"msg_{secrets.token_hex(16)}", kind, alert["id"] if alert else None, body)
+
+    def add_test(self, webhook: Channel, time: int) -> int:
+        """Queue a test, unless one is pending, and return its delivery. Tests must not push alerts out of the queue."""
+        query = "SELECT id FROM deliveries WHERE webhook = ? AND state = 'pending' AND type = ?"
+        if waiting := self._database.execute(query, (webhook.id, TEST)).fetchone():
+            return int(waiting[0])
+        delivery = self.add(webhook, TEST, time)
+        # Even a test that times out may open an incident. An earlier end may be in flight, so it is replaced.
+        if webhook.keeps_incidents:
+            self._database.execute(f"DELETE FROM deliveries WHERE id IN ({query})", (webhook.id, TEST_ENDED))
+            self.add(webhook, TEST_ENDED, time)
+        return delivery
+
+    def has_told(self, webhook_id: str, alert: int) -> bool:
+        """Return whether a webhook's queue or log has a message about an alert."""
+        query = "SELECT 1 FROM deliveries WHERE webhook = ? AND alert = ?"
+        return bool(self._database.execute(query, (webhook_id, alert)).fetchone())
 
     def replay(self, delivery: int) -> int:
         """Queue a message again unless it is still pending, end the backoff, and return the pending delivery."""
@@ -117,7 +144,7 @@ class Deliveries:
                     async with asyncio.timeout(wait_ms / SECOND):
                         await has_work.wait()
             else:
-                self._record(webhook, found[0], *await self._send(webhook, found[0]))
+                self._record(webhook, found[0], await self._send(webhook, found[0]))
                 await asyncio.sleep(_PAUSE_SECONDS)
 
     def _queue(self, webhook_id: str, *message: object) -> int:
@@ -133,7 +160,7 @@ class Deliveries:
         if webhook_id in self._has_work:
             self._has_work[webhook_id].set()
 
-    async def _send(self, webhook: Channel, delivery: int) -> tuple[int | None, str | None]:
+    async def _send(self, webhook: Channel, delivery: int) -> Attempt:
         query = "SELECT message_id, body, alert FROM deliveries WHERE id = ?"
         message_id, body, alert = self._database.execute(query, (delivery,)).fetchone()
         if self.replicate is not None:
@@ -144,23 +171,33 @@ class Deliveries:
                     self.on_unreplicated(webhook.id, alert)
         return await self.post(webhook, message_id, body)
 
-    async def post(self, webhook: Channel, message_id: str, body: bytes) -> tuple[int | None, str | None]:
-        """Send a message once. Return the receiver's status, and what went wrong."""
+    async def post(self, webhook: Channel, message_id: str, message: bytes) -> Attempt:
+        """Send a message once."""
+        try:
+            body = webhook.render(message, self._reporter)
+        except ValueError:
+            return Attempt(None, "The stored message is damaged, so it was not sent.", is_last=True)
+        headers = webhook.make_headers(message_id, read_wall_ms() // SECOND, body)
+        try:
+            response = await webhook.post(self._find_sender(webhook), body, headers)
+        except RemoteFailed as error:
+            return Attempt(None, str(error))
+        return Attempt(response.status, webhook.describe_refusal(response), response.retry_after_seconds)
+
+    async def probe(self, webhook: Channel) -> str:
+        """Try a webhook for `run_probe`, in a way that nobody notices."""
+        return await webhook.probe(self._find_sender(webhook))
+
+    def _find_sender(self, webhook: Channel) -> Sender:
         # Only views that send something pay for HTTP and the trusted certificates.
         from flowplane_engine.outbound.sender import Sender  # noqa: PLC0415
 
         if webhook.kind not in self._senders:
             self._senders[webhook.kind] = Sender(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
-        headers = {"content-type": "application/json"} | webhook.make_headers(
-            message_id, read_wall_ms() // SECOND, body
-        )
-        try:
-            response = await self._senders[webhook.kind].send(parse_url(webhook.url), headers, body)
-        except RemoteFailed as error:
-            return None, str(error)
-        return response.status, webhook.rules.describe_refusal(response.status)
+        return self._senders[webhook.kind]
 
-    def _record(self, webhook: Channel, delivery: int, status: int | None, error: str | None) -> None:
+    def _record(self, webhook: Channel, delivery: int, attempt: Attempt) -> None:
+        status, error = attempt.status, attempt.error
         query = "SELECT type, created_at, attempts + 1, rejections, state FROM deliveries WHERE id = ?"
         # It may have been dropped from a full queue meanwhile.
         if (found := self._database.execute(query, (delivery,)).fetchone()) is None:
@@ -169,10 +206,11 @@ class Deliveries:
         rejections += status is not None and webhook.rules.classify(status) in (Outcome.REDIRECTED, Outcome.REJECTED)
         if error is None:
             state = "succeeded"
-        elif kind == TEST or rejections >= _MAX_REJECTIONS or now - created_at >= _PATIENCE_MS:
+        elif kind == TEST or attempt.is_last or rejections >= _MAX_REJECTIONS or now - created_at >= _PATIENCE_MS:
             state = "failed"
             logger.warning("delivery_failed webhook=%s status=%s attempts=%d", webhook.id, status, attempts)
-        due_at = now + round(ALERT_BACKOFF.after(attempts) * SECOND) if state == "pending" else None
+        pause_seconds = max(ALERT_BACKOFF.after(attempts), attempt.retry_after_seconds)
+        due_at = now + round(pause_seconds * SECOND) if state == "pending" else None
         self._database.execute(
             "UPDATE deliveries SET (state, due_at, attempts, rejections, attempted_at, status, error) "
             "= (?, ?, ?, ?, ?, ?, ?) WHERE id = ?",

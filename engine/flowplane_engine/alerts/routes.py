@@ -3,22 +3,27 @@
 from __future__ import annotations
 
 from http import HTTPStatus
+from operator import attrgetter
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
 
 from flowplane_engine.alerts import schemas
-from flowplane_engine.alerts.deliveries import MAX_WEBHOOKS, TEST
+from flowplane_engine.alerts.deliveries import MAX_WEBHOOKS
 from flowplane_engine.connectors.base.channel import LATER_REASONS, Channel
 from flowplane_engine.connectors.registry import CHANNELS, DEFAULT_CHANNEL
 from flowplane_engine.contract.changes import (
     FIRST_CHANGES,
     refuse_changes,
+    require_again,
 )
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Json, Page
-from flowplane_engine.outbound.addresses import check_url, parse_url, warn_of_host
+from flowplane_engine.outbound.addresses import parse_url, warn_of_host
+from flowplane_engine.outbound.headers import change_headers, clean_access
+from flowplane_engine.outbound.notices import TEST
+from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.outbound.signatures import make_secret
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.rows import read_rows
@@ -34,6 +39,7 @@ _DELIVERY: Final = """
 SELECT id, webhook AS webhook_id, message_id, type, alert AS alert_id, state, created_at, attempts, attempted_at,
     due_at AS next_attempt_at, status, error
 FROM deliveries WHERE id = ?"""
+_identify: Final = attrgetter("kind", "name", "url", "routing_key")
 _COUNTS: Final = """
 SELECT count(*) FILTER (WHERE state = 'pending') AS pending_count,
     count(*) FILTER (WHERE state = 'failed') AS failed_count
@@ -89,6 +95,8 @@ def _describe_webhook(request: _Request, webhook: Channel) -> schemas.Webhook:
         "etag": webhook.etag,
         "changed_by": webhook.changed_by,
     }
+    if webhook.headers:
+        described["header_names"] = list(webhook.headers)
     return described if webhook.kind == DEFAULT_CHANNEL else {**described, "kind": webhook.kind}
 
 
@@ -104,23 +112,35 @@ def _find_for_change(request: _Request) -> Channel:
     return webhook
 
 
-def _clean(request: _Request, body: schemas.NewWebhook) -> Json:
-    """Return the members of a `Channel` that a client sets."""
-    with refusing_invalid():
-        target = check_url(body.url, request.view.settings.networks)
+def _read_members(body: schemas.NewWebhook) -> Json:
+    """Return the members of a `Channel` that a client sets. Raises `ValueError`."""
+    url, headers = clean_access(body.url, body.headers)
     return {
-        "name": body.name.strip() or target.host,
-        "url": body.url,
+        "name": body.name,
+        "url": url,
+        "headers": headers,
+        "routing_key": body.routing_key,
         "reasons": tuple(it for it in dict.fromkeys(body.reasons) if it not in LATER_REASONS),
         "later_reasons": tuple(it for it in LATER_REASONS if it in body.reasons),
         "processes": tuple(dict.fromkeys(body.processes)),
     }
 
 
+def _merge(webhook: Channel, given: Json) -> Channel:
+    """Return a webhook with the given members. Raises `ValueError`."""
+    stored = {name: getattr(webhook, name) for name in ("url", "name", "processes", "routing_key")}
+    stored |= {"reasons": webhook.all_reasons, "headers": change_headers(given, webhook.url, webhook.headers)}
+    members = _read_members(msgspec.convert(stored | given, schemas.NewWebhook))
+    # Unlike a header, the key is in the body, which another path of the same host might show.
+    if members["url"] != webhook.url:
+        require_again(given, routing_key=webhook.routing_key)
+    return msgspec.structs.replace(webhook, **members)
+
+
 def _refuse_repeat(request: _Request, webhook: Channel) -> None:
     """This makes it safe to repeat a creation whose response was lost."""
     others = (it for it in request.view.alerts.webhooks.values() if it.id != webhook.id)
-    if any((it.name, it.url) == (webhook.name, webhook.url) for it in others):
+    if any(_identify(it) == _identify(webhook) for it in others):
         detail = "A webhook with this name and URL exists. Choose another name, or rotate its secret to get a new one."
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
 
@@ -128,6 +148,12 @@ def _refuse_repeat(request: _Request, webhook: Channel) -> None:
 def _refuse_paused(webhook: Channel | None) -> None:
     if webhook and webhook.is_paused:
         raise Refused("The webhook is paused. Resume it first.", HTTPStatus.CONFLICT, "INVALID_STATE")
+
+
+async def _probe(view: _View, webhook_id: str) -> str:
+    if (webhook := view.alerts.webhooks.get(webhook_id)) is None or webhook.is_paused:
+        raise Inconclusive("The webhook was deleted or paused meanwhile.")
+    return await view.alerts.deliveries.probe(webhook)
 
 
 @route("GET", "webhooks")
@@ -138,18 +164,19 @@ def list_webhooks(request: _Request) -> schemas.Webhooks:
     return {"items": items, "total": len(items)}
 
 
-@route("POST", "webhooks", proxy_status=HTTPStatus.CREATED)
+@route("POST", "webhooks", proxy_status=HTTPStatus.CREATED, probe=_probe)
 def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.CreatedWebhook:
     """Create a webhook.
 
-    Only this response has the `secret`.
+    Only this response has the `secret`. The `probe` notifies nobody, and sends no request to a plain webhook or Teams.
     """
     alerts = request.view.alerts
     if body.kind not in CHANNELS:
         raise Refused(f"The body is not valid: `kind` must be one of {', '.join(CHANNELS)}.")
-    webhook = CHANNELS[body.kind](
-        **_clean(request, body), created_at=request.view.follower.progress.now, changed_by=request.actor_id
-    )
+    with refusing_invalid():
+        webhook = CHANNELS[body.kind](
+            **_read_members(body), created_at=request.view.follower.progress.now, changed_by=request.actor_id
+        ).clean(request.view.settings.networks)
     if len(alerts.webhooks) >= MAX_WEBHOOKS:
         detail = f"A cluster has at most {MAX_WEBHOOKS} webhooks. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
@@ -157,7 +184,7 @@ def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.Creat
     with writing("webhooks"):
         alerts.add_webhook(webhook)
     created = _describe_with_secret(request, webhook)
-    if warnings := warn_of_host(body.url, request.view.settings.networks):
+    if warnings := warn_of_host(webhook.url, request.view.settings.networks):
         created["warnings"] = warnings
     return created
 
@@ -175,6 +202,7 @@ def get_webhook(request: _Request) -> schemas.Webhook:
     needs=Scope.READ,
     own_body=schemas.WebhookChange,
     checks_etag=True,
+    probe=_probe,
 )
 def change_webhook(request: _Request) -> schemas.Webhook:
     """Change, pause or resume a webhook.
@@ -183,12 +211,11 @@ def change_webhook(request: _Request) -> schemas.Webhook:
     """
     webhook, given = _find_for_change(request), request.read_change(schemas.WebhookChange)
     is_paused = given.pop("is_paused", webhook.is_paused)
-    stored = {"url": webhook.url, "name": webhook.name, "reasons": webhook.all_reasons, "processes": webhook.processes}
     with refusing_invalid():
         refuse_changes(given, "webhook", kind=webhook.kind)
-        members = _clean(request, msgspec.convert(stored | given, schemas.NewWebhook)) if given else {}
+        webhook = _merge(webhook, given).clean(request.view.settings.networks) if given else webhook
     if given or is_paused != webhook.is_paused:
-        webhook = webhook.revise(**members, is_paused=is_paused, changed_by=request.actor_id)
+        webhook = webhook.revise(is_paused=is_paused, changed_by=request.actor_id)
         _refuse_repeat(request, webhook)
         with writing("webhooks"):
             request.view.alerts.change_webhook(webhook)
@@ -218,16 +245,12 @@ def delete_webhook(request: _Request) -> None:
 def test_webhook(request: _Request) -> schemas.Delivery:
     """Send a test to a webhook.
 
-    Poll the delivery until its `state` is not `pending`.
+    Poll the delivery until its `state` is not `pending`. At PagerDuty, a second delivery resolves the test's incident.
     """
     webhook = _find_webhook(request)
     _refuse_paused(webhook)
-    # Tests must not push alerts out of the queue.
-    query = "SELECT id FROM deliveries WHERE webhook = ? AND state = 'pending' AND type = ?"
-    if waiting := request.database.execute(query, (webhook.id, TEST)).fetchone():
-        return _describe_delivery(request, waiting[0])
     with transaction(request.database):
-        delivery = request.view.alerts.deliveries.add(webhook, TEST, request.view.follower.progress.now)
+        delivery = request.view.alerts.deliveries.add_test(webhook, request.view.follower.progress.now)
     return _describe_delivery(request, delivery)
 
 
@@ -265,7 +288,13 @@ def replay_delivery(request: _Request) -> schemas.Delivery:
 
     The message keeps its `webhook-id`.
     """
-    _refuse_paused(request.view.alerts.webhooks.get(_describe_delivery(request, request.key)["webhook_id"]))
+    earlier = _describe_delivery(request, request.key)
+    _refuse_paused(webhook := request.view.alerts.webhooks.get(earlier["webhook_id"]))
+    if webhook and webhook.keeps_incidents and earlier["state"] != "pending":
+        is_open = earlier["alert_id"] in request.view.alerts.evaluator.list_open().values()
+        if earlier["type"] in (TEST, "alert.opened") and not is_open:
+            detail = "This would open an incident that nothing resolves, because it is over. Send a test instead."
+            raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     with transaction(request.database):
         delivery = request.view.alerts.deliveries.replay(request.key)
     return _describe_delivery(request, delivery)

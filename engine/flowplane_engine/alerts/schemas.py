@@ -11,13 +11,17 @@ from flowplane_engine.contract.changes import (
     make_change,
 )
 from flowplane_engine.contract.types import ANY_OF, Before, From, Input, Opaque, PageQuery, Pausable, about
+from flowplane_engine.outbound.headers import HeaderNames, SecretHeaders
+from flowplane_engine.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL
+from flowplane_engine.outbound.probes import Probed
 from flowplane_engine.stalls.stall import Reason
 
 _ProcessId: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
-# The contract offers the choice once there is one.
-_Kind: TypeAlias = Annotated[
-    str, about(f"`{DEFAULT_CHANNEL}` by default.", enum=list(CHANNELS), internal=len(CHANNELS) == 1 or None)
-]
+_Kind: TypeAlias = Annotated[str, about(f"`{DEFAULT_CHANNEL}` by default.", enum=list(CHANNELS))]
+_URL = (
+    "An HTTPS URL with a public address: your receiver's, a Slack incoming webhook's or a Teams workflow's. "
+    f"PagerDuty has {PAGERDUTY_URL} and {PAGERDUTY_EU_URL}."
+)
 
 
 class AlertQuery(PageQuery, kw_only=True):
@@ -40,17 +44,19 @@ class DeliveryQuery(PageQuery, kw_only=True):
 class NewWebhook(Input, kw_only=True):
     """Where alerts go. An alert must pass both filters, and an empty one lets all pass."""
 
-    url: Annotated[str, msgspec.Meta(max_length=2000), about("An HTTPS URL with a public address.")]
-    name: Annotated[str, msgspec.Meta(max_length=100), about("The URL's host by default.")] = ""
+    url: Annotated[str, msgspec.Meta(max_length=2000), about(_URL)]
+    name: Annotated[str, msgspec.Meta(max_length=100), about("Each message has it. The URL's host by default.")] = ""
     reasons: Annotated[list[Reason], about(labels={it.value: it.label for it in Reason})] = []
     processes: Annotated[list[_ProcessId], msgspec.Meta(max_length=50)] = []
     kind: _Kind = DEFAULT_CHANNEL
+    headers: SecretHeaders = {}
+    routing_key: Annotated[str, msgspec.Meta(max_length=100), about("PagerDuty's integration key, a secret.")] = ""
 
 
 WebhookChange = make_change("WebhookChange", NewWebhook, kind=_Kind, is_paused=bool)
 
 
-class Webhook(Pausable):
+class Webhook(Pausable, Probed):
     """A webhook, without its path and secret."""
 
     id: str
@@ -62,6 +68,7 @@ class Webhook(Pausable):
     reasons: Sequence[str]
     processes: Sequence[str]
     kind: NotRequired[_Kind]
+    header_names: NotRequired[HeaderNames]
 
 
 class CreatedWebhook(Webhook):
@@ -96,6 +103,6 @@ class Delivery(TypedDict):
 
 
 class DeliveryWithBody(Delivery):
-    """A delivery with its message."""
+    """A delivery with its message, as a plain webhook gets it."""
 
     body: Opaque

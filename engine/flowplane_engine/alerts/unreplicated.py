@@ -81,8 +81,8 @@ class UnreplicatedAlerts:
             "stall": announcement.stall,
         }
         body = webhook.encode("alert.closed", closed_at, alert)
-        _, error = await self._deliveries.post(webhook, announcement.id, body)
-        return error is None or now - closed_at > DAY
+        attempt = await self._deliveries.post(webhook, announcement.id, body)
+        return attempt.error is None or now - closed_at > DAY
 
     def _store(self) -> None:
         # The alert may be about a full disk.

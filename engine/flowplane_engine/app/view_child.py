@@ -199,6 +199,7 @@ class ViewChild:
             data=str(settings.data),
             max_bytes=settings.view_disk_bytes,
             alert_delay_seconds=settings.alert_delay_seconds,
+            console_url=settings.console_url,
             networks=settings.webhook_networks,
             timeline=self._node.seal.timeline,
             origin=self._origin.name,

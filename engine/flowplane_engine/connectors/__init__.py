@@ -11,6 +11,7 @@ To add an export destination:
 4. Subclass `ExportForm` in `console/workflows/export_forms.py`.
 
 To add an alert channel, subclass `Channel` in such a folder, with `kind` and `encode`. Add it to `CHANNELS`. It gets
-queue, retries, log and replay, but the console's form has no choice of kind yet.
+queue, retries, log and replay. One that rewrites an alert's texts does so in `render`, as `notices/` does, so that
+erasures reach its queue. Its form belongs in `console/workflows/alert_forms.py`.
 `engine/tests/view/example_connector.py` has a channel and an export.
 """

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.connectors.events.export import EventsExport
+from flowplane_engine.connectors.notices.channels import PagerDuty, Slack, Teams
 from flowplane_engine.connectors.search.export import SearchExport
 from flowplane_engine.connectors.traces.export import TracesExport
 from flowplane_engine.connectors.webhook.channel import Webhook
@@ -20,5 +21,8 @@ EXPORTS: Final[dict[str, type[Export]]] = {
 }
 CHANNELS: Final[dict[str, type[Channel]]] = {
     "webhook": Webhook,
+    "slack": Slack,
+    "teams": Teams,
+    "pagerduty": PagerDuty,
 }
 DEFAULT_CHANNEL: Final = "webhook"

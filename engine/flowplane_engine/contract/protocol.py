@@ -80,6 +80,7 @@ class ViewSettings(msgspec.Struct, frozen=True):
     own_sources: tuple[str, ...] = ("",)
     origin: str = ""
     is_test: bool = False
+    console_url: str = ""
 
     @property
     def max_lag_ms(self) -> int:

@@ -78,6 +78,7 @@ class Settings:
     has_view: bool
     view_disk_bytes: int
     alert_delay_seconds: int
+    console_url: str
     webhook_networks: tuple[str, ...]
     runs_connectors: bool
     store: StoreSettings | None
@@ -157,6 +158,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         default="1024",
     )
     add("alert-delay", "SECONDS", "a stall opens an alert after this (%(default)s)", type=_parse_delay, default="60")
+    add("console-url", "URL", "this cluster's page in the console, below which alerts link (none)", type=_parse_url)
     add(
         "webhook-networks",
         "CIDR,...",
@@ -233,6 +235,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         has_view=args.view,
         view_disk_bytes=args.view_disk,
         alert_delay_seconds=args.alert_delay,
+        console_url=(args.console_url or "").partition("?")[0].rstrip("/"),
         webhook_networks=args.webhook_networks or (_LOOPBACK if args.test else ()),
         runs_connectors=not args.test if args.connectors is None else args.connectors,
         store=store,

@@ -61,10 +61,13 @@ class Sender:
         target: Target,
         headers: Mapping[str, str],
         body: bytes,
-        method: str = "POST",
+        method: str | None = "POST",
         timeouts: Timeouts | None = None,
     ) -> Response:
-        """Return the response, whatever its status. Raises `RemoteFailed` without one."""
+        """Return the response, whatever its status. Raises `RemoteFailed` without one.
+
+        Without a `method`, this only connects and checks the certificate, and the status is 0.
+        """
         noun, seconds = self._rules.noun, timeouts.connect_seconds if timeouts else self._rules.timeout_seconds
         try:
             async with asyncio.timeout(seconds) as limit:
@@ -73,6 +76,8 @@ class Sender:
                 try:
                     if target.is_encrypted and not writer.get_extra_info("sslcontext"):
                         await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
+                    if method is None:
+                        return Response(0, {}, b"")
                     if timeouts:
                         limit.reschedule(asyncio.get_running_loop().time() + (seconds := timeouts.response_seconds))
                     connection = h11.Connection(h11.CLIENT)

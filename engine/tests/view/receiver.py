@@ -28,7 +28,11 @@ class _Handler(BaseHTTPRequestHandler):
         planned = receiver.statuses.get(self.path)
         self.send_response(planned.pop(0) if planned else 204)
         self.send_header("location", receiver.url("/elsewhere"))
+        for name, value in receiver.reply_headers.items():
+            self.send_header(name, value)
         self.end_headers()
+        if receiver.reply:
+            self.wfile.write(receiver.reply)
 
     def do_GET(self):
         self.send_response(200)
@@ -53,6 +57,7 @@ class Receiver(ThreadingHTTPServer):
         self._tls.load_cert_chain(self.certificate, key)
         self.requests, self.statuses, self.connections = [], {}, 0
         self.page = b""
+        self.reply, self.reply_headers = b"", {}
         self.may_respond = threading.Event()
 
     def __enter__(self):

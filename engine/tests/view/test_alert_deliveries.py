@@ -6,9 +6,10 @@ from contextlib import closing
 
 import pytest
 from flowplane_engine.alerts import deliveries
-from flowplane_engine.alerts.deliveries import MAX_LOGGED, MAX_PENDING, TEST, Deliveries
+from flowplane_engine.alerts.deliveries import MAX_LOGGED, MAX_PENDING, Deliveries
 from flowplane_engine.connectors.webhook.channel import Webhook
 from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.outbound.notices import TEST
 from flowplane_engine.outbound.rules import ALERT_BACKOFF
 from flowplane_engine.projection.database import open_database
 from flowplane_engine.stalls.missing_nodes import find_missing_nodes

@@ -31,7 +31,7 @@ def wait_for_state(client, delivery, state):
 
 
 def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
-    environment = {"SSL_CERT_FILE": str(receiver.certificate)}
+    environment = {"SSL_CERT_FILE": str(receiver.certificate), "FLOWPLANE_ENGINE_CONSOLE_URL": "https://ui.test/1/"}
     with NodeProcess(tmp_path / "data", *OPTIONS, environment=environment) as node, ViewClient(node.port) as client:
         assert node.status()["attention"] is None
         client.ask("webhooks")
@@ -59,6 +59,11 @@ def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
         wait_until(lambda: node.status()["attention"] == alert["id"])
         (view,) = (it for it in psutil.Process(node.process.pid).children() if "flowplane_engine.view" in it.cmdline())
         assert view.memory_info().rss < 60_000_000
+
+        chat = add_webhook(client, receiver.url("/teams"), kind="teams")
+        assert chat["probe"]["outcome"] == "inconclusive"
+        link = f"https://ui.test/1/view/attention#stall-{alert['stall']['id']}"
+        wait_until(lambda: link in str(receiver.verify("/teams", chat["secret"])))
 
         # A new webhook hears of what is open. Its message is still pending at the restart.
         receiver.statuses["/late"] = [503] * 100
@@ -89,7 +94,7 @@ def test_a_webhook_hears_of_an_incident_and_its_end(tmp_path, receiver):
         node.kill()
         shutil.rmtree(node.folder / "view")
         node.start()
-        assert client.ask("webhooks")["total"] == 4
+        assert client.ask("webhooks")["total"] == 5
         wait_for_state(client, result_of(client.request("POST", f"webhooks/{hook['id']}/test")), "succeeded")
         # The replayed message may come again, if its success was not replicated yet.
         assert "webhook.test" in [message["type"] for message in received(4)[3:]]

@@ -166,6 +166,8 @@ class Charts:
         is_replicated = desired.size.replication_factor > 1
         if inputs.requires_data and is_replicated and supports(desired.release.version, Feature.GROWTH):
             fixed["fromSingleNode"] = True
+        if desired.console_url and supports(desired.release.version, Feature.ALERT_CHANNELS):
+            fixed["consoleUrl"] = desired.console_url.replace(str(desired.cluster_id), CLUSTER_ID)
         if desired.keeps_connector_jobs:
             fixed["keepConnectorJobs"] = True
         if derive_sealing_keys(desired, self._settings.store):

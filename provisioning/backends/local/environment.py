@@ -47,6 +47,8 @@ def build_environment(
         values["MEMORY_SIZE"] = desired.size.memory_mib
     if supports(desired.release.version, Feature.MOVES):
         values |= _placement_values(desired.placement)
+    if desired.console_url and supports(desired.release.version, Feature.ALERT_CHANNELS):
+        values["CONSOLE_URL"] = desired.console_url
     if desired.keeps_connector_jobs:
         values["CONNECTORS"] = "no"
     if settings.log_server_program:

@@ -89,7 +89,7 @@ def test_a_member_follows_an_alert_to_a_webhook(view, view_engine, browser, bob)
         client.get(alerts, headers={"HX-Request": "true"}).text
     )
     viewer = browser(make_person(bob.organization, role=Role.VIEWER))
-    assert not re.search("Create webhook|Send test|Try now", text_of(viewer, alerts))
+    assert not re.search("Add webhook|Add Slack|Send a test|Try now", text_of(viewer, alerts))
     before = fingerprint_rows(bob.organization)
     changes = [re.search(r'action="([^"]+/replay)"', html)[1], f"{alerts}/webhooks/{webhook_id}/test"]
     changes.append(f"{alerts}/webhooks/{webhook_id}/delete")
@@ -99,6 +99,24 @@ def test_a_member_follows_an_alert_to_a_webhook(view, view_engine, browser, bob)
     assert [client.post(address).status_code for address in changes] == [302] * 3
     assert client.get(changes[-1]).status_code == 404
     assert_audited_by_id(webhook_id)
+
+
+def test_a_member_adds_changes_tests_and_deletes_pagerduty(view, view_engine, browser, bob):
+    client, alerts, key = browser(bob), f"{view}/alerts", "k3" * 16
+    assert "new?to=pagerduty" in text_of(client, alerts)
+    assert client.get(f"{alerts}/webhooks/new?to=fax").status_code == 404
+    new, form = f"{alerts}/webhooks/new?to=pagerduty", {"url": view_engine.webhook_url, "name": "Pager"}
+    refused = client.post(new, form | {"routing_key": f"{key}0"}).text
+    assert "32 characters" in refused
+    created = client.post(new, form | {"routing_key": key})
+    assert created.context["webhook"]["probe"]["detail"] in created.text
+    channel = f"{alerts}/webhooks/{created.context['webhook']['id']}"
+    assert client.post(f"{channel}/edit", {"name": "On call"}).status_code < 400
+    client.post(f"{channel}/test")
+    html = wait_until(lambda: "is not public" in (text := text_of(client, alerts)) and text)
+    assert ("On call" in html, "Test resolved" in html) == (True, True)
+    assert not re.search(f"{key}|whsec_", refused + created.text + html + text_of(client, f"{channel}/edit"))
+    assert "On call" not in client.post(f"{channel}/delete", follow=True).text
 
 
 def test_a_viewer_turns_mails_on_and_off_even_without_a_view(cluster, browser, api, alice):

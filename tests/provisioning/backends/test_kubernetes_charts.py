@@ -58,6 +58,11 @@ def test_a_region_cannot_switch_an_earlier_clusters_connectors_on() -> None:
     assert charts(keepConnectorJobs=False).values(inputs)["keepConnectorJobs"]
 
 
+def test_alerts_link_to_the_clusters_page() -> None:
+    values = charts().values(RenderInput(replace(DESIRED, console_url=f"https://ui.test/clusters/{CLUSTER_ID}")))
+    assert values["consoleUrl"] == f"https://ui.test/clusters/{values['cluster']['id']}"
+
+
 def test_a_region_cannot_let_kubernetes_restart_engines() -> None:
     assert charts(updateStrategy="RollingUpdate").values(RenderInput(DESIRED))["updateStrategy"] == "OnDelete"
 

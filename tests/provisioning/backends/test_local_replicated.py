@@ -119,6 +119,14 @@ def test_only_a_release_with_the_view_leaves_memory_and_disk_for_it(harness, run
     assert (settings["FLOWPLANE_ENGINE_MEMORY_LIMIT"], settings.get("FLOWPLANE_ENGINE_VIEW_DISK")) == expected
 
 
+@pytest.mark.parametrize(("version", "expected"), [("1.6.0", None), ("1.7.0", "https://ui.test/1")])
+def test_alerts_link_to_the_clusters_page(harness, running, version, expected):
+    desired = replace(running, release=DesiredRelease(version), console_url="https://ui.test/1")
+    folder = harness.folder(running)
+    values = build_environment(desired, folder, 0, read_ports(folder.ports), harness.settings)
+    assert values.get("FLOWPLANE_ENGINE_CONSOLE_URL") == expected
+
+
 def test_nodes_get_the_operators_log_server(harness, running):
     folder, region = harness.folder(running), replace(harness.settings, log_server_program="/opt/nats-server")
     values = build_environment(running, folder, 0, read_ports(folder.ports), region)

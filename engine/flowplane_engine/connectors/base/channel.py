@@ -3,34 +3,51 @@
 from __future__ import annotations
 
 import secrets
-from typing import ClassVar, Final
+from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self
 
 import msgspec
 
 from flowplane_engine.contract.changes import (
     OutboundSetting,
 )
-from flowplane_engine.outbound.addresses import parse_url
+from flowplane_engine.outbound.addresses import check_url, parse_url
+from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.outbound.rules import HttpRules
 from flowplane_engine.outbound.signatures import make_secret
 from flowplane_engine.stalls.schemas import Alert
 from flowplane_engine.stalls.stall import Reason
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from flowplane_engine.outbound.sender import Response, Sender
 
 _FIRST_REASONS: Final = ("lagging_view", "incident", "overdue_timer", "no_worker", "unmatched_message", "long_wait")
 # Releases up to 1.6.0 may take any other in `reasons` for damage, and lose all webhooks after a downgrade.
 LATER_REASONS: Final = tuple(reason for reason in Reason if reason not in _FIRST_REASONS)
 
 
+class Reporter(NamedTuple):
+    """The cluster that alerts come from, as `ViewSettings` has it."""
+
+    cluster: str = ""
+    console_url: str = ""
+
+
 class Channel(OutboundSetting, frozen=True, kw_only=True):
     """Where alerts go. An empty filter lets all of them pass."""
 
     kind: ClassVar[str]
+    # What a message opens at the receiver stays open until another one closes it.
+    keeps_incidents: ClassVar[bool] = False
     rules: ClassVar[HttpRules] = HttpRules(timeout_seconds=15)
 
     id: str = msgspec.field(default_factory=lambda: f"wh_{secrets.token_hex(8)}")
     name: str
     url: str
     secret: str = msgspec.field(default_factory=make_secret)
+    headers: dict[str, str] = {}
+    routing_key: str = ""
     reasons: tuple[Reason, ...] = ()
     later_reasons: tuple[str, ...] = ()
     processes: tuple[str, ...] = ()
@@ -53,9 +70,34 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
         reasons = self.all_reasons
         return (not reasons or reason in reasons) and (not self.processes or process_id in self.processes)
 
+    def clean(self, networks: Sequence[str]) -> Self:
+        """Return it as it is stored. Raises `ValueError`."""
+        if self.routing_key and not self.keeps_incidents:
+            raise ValueError("Only the kind `pagerduty` takes a `routing_key`.")
+        host = check_url(self.url, networks).host
+        return msgspec.structs.replace(self, name=self.name.strip() or host)
+
     def encode(self, message_type: str, time: int, alert: Alert | None) -> bytes:
         """Return the JSON of a message about something that happened at this time. A test has no alert."""
         raise NotImplementedError
+
+    def render(self, message: bytes, reporter: Reporter) -> bytes:
+        """Return the request's body for a queued message. Raises `ValueError` if that is damaged."""
+        return message
+
+    def describe_refusal(self, response: Response) -> str | None:
+        """Return a sentence, unless this response confirms a message."""
+        return self.rules.describe_refusal(response.status)
+
+    async def post(self, sender: Sender, body: bytes, own_headers: dict[str, str]) -> Response:
+        """Make one request. Raises `RemoteFailed`."""
+        headers = self.headers | {"content-type": "application/json"} | own_headers
+        return await sender.send(parse_url(self.url), headers, body)
+
+    async def probe(self, sender: Sender) -> str:
+        """Try the receiver for `run_probe`. It may take any request for an alert, so this only connects."""
+        await sender.send(parse_url(self.url), {}, b"", method=None)
+        raise Inconclusive("The receiver accepts connections, and its certificate is trusted. Send a test to be sure.")
 
     def make_headers(self, message_id: str, seconds: int, body: bytes) -> dict[str, str]:
         """Return the channel's own headers for an attempt at this time."""

@@ -1,0 +1,1 @@
+"""The services that show alerts to people: Slack, Microsoft Teams and PagerDuty."""
