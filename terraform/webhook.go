@@ -4,18 +4,25 @@ import (
 	"context"
 
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/planmodifier"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringplanmodifier"
 )
 
 var webhook = kind{
 	name: "webhook",
 	attributes: attributes{
-		"id":        outputText,
-		"name":      requiredText,
-		"url":       schema.StringAttribute{Required: true, Sensitive: true},
-		"events":    requiredSet,
-		"is_paused": optionalFlag,
-		"origin":    schema.StringAttribute{Computed: true},
-		"secret":    outputSecret,
+		"id":   outputText,
+		"name": requiredText,
+		"url":  schema.StringAttribute{Required: true, Sensitive: true},
+		"kind": schema.StringAttribute{
+			Optional: true, Computed: true,
+			PlanModifiers: []planmodifier.String{stringplanmodifier.UseStateForUnknown(), stringplanmodifier.RequiresReplace()},
+		},
+		"routing_key": schema.StringAttribute{Optional: true, Sensitive: true},
+		"events":      requiredSet,
+		"is_paused":   optionalFlag,
+		"origin":      schema.StringAttribute{Computed: true},
+		"secret":      outputSecret,
 	},
 	importedBy: []string{"id"},
 	secret:     "secret",
@@ -31,4 +38,12 @@ func (w webhooks) read(ctx context.Context, api *client, state object) (object, 
 		found["url"] = nil
 	}
 	return found, err
+}
+
+// update repeats the routing key with a new URL, because Flowplane sends no stored key there.
+func (w webhooks) update(ctx context.Context, api *client, state, changes object) error {
+	if changes["url"] != nil && changes["routing_key"] == nil && state["routing_key"] != nil {
+		changes["routing_key"] = state["routing_key"]
+	}
+	return w.collection.update(ctx, api, state, changes)
 }

@@ -26,12 +26,26 @@ class OrganizationWebhookForm(forms.Form):
     """A new webhook."""
 
     name = name_field(placeholder="on-call")
-    url = forms.CharField(label="URL", help_text="A public HTTPS address. Its path is not shown again.")
+    kind = forms.ChoiceField(label="Format", choices=subscriptions.KINDS, required=False)
+    url = forms.CharField(
+        label="URL",
+        help_text="A public HTTPS address. Its path is not shown again. "
+        "PagerDuty has https://events.pagerduty.com and https://events.eu.pagerduty.com.",
+    )
+    routing_key = forms.CharField(
+        required=False,
+        help_text="Only for PagerDuty: the key of an Events API v2 integration. It is not shown again.",
+        widget=forms.PasswordInput(attrs={"autocomplete": "new-password"}),
+    )
     events = forms.MultipleChoiceField(
         choices=[(it.value, it.replace(".", " ").capitalize()) for it in Event],
         widget=forms.CheckboxSelectMultiple,
         error_messages={"required": "Select at least one event."},
     )
+
+    def read_given(self) -> dict[str, Any]:
+        """Return the fields that are filled in."""
+        return {name: value for name, value in self.cleaned_data.items() if value != ""}
 
 
 class OrganizationWebhookChangeForm(OrganizationWebhookForm):
@@ -48,7 +62,10 @@ def webhook_list(request: HttpRequest, actor: Actor) -> HttpResponse:
     """List the webhooks. On POST, create one and show its secret."""
     rows, form = subscriptions.list_webhooks(actor, Page()), OrganizationWebhookForm(request.POST or None)
     create = partial(subscriptions.create_webhook, actor=actor)
-    if form.is_valid() and (created := call_service(form, partial(create, **form.cleaned_data))):
+    if form.is_valid() and (created := call_service(form, partial(create, **form.read_given()))):
+        if created[0].kind != "webhook":
+            messages.success(request, "Webhook created. Send a test to check it.")
+            return redirect("console:webhook", created[0].pk)
         return _show_secret(request, *created)
     context = {"webhooks": rows, "form": form, "may_write": Permission.WEBHOOKS_WRITE in actor.permissions}
     return render(request, "console/webhooks/list.html", context, status=status_of(form))
@@ -61,14 +78,18 @@ def webhook_page(request: HttpRequest, actor: Actor, hook_id: UUID) -> HttpRespo
     webhook = subscriptions.get_webhook(actor, hook_id)
     initial = {name: getattr(webhook, name) for name in ("name", "events", "is_paused")}
     form = OrganizationWebhookChangeForm(request.POST or None, initial=initial)
+    del form.fields["kind"]
+    if webhook.kind != "pagerduty":
+        del form.fields["routing_key"]
     if form.is_valid():
-        fields = {name: value for name, value in form.cleaned_data.items() if value != ""}
+        fields = form.read_given()
         if call_service(form, partial(subscriptions.update_webhook, actor=actor, webhook_id=hook_id, **fields)):
             messages.success(request, "Webhook saved.")
             return redirect("console:webhook", hook_id)
     deliveries = subscriptions.list_deliveries(actor, hook_id, parse_page("", request.GET.get("cursor", "")))
     context = {
         "webhook": webhook,
+        "format": subscriptions.KINDS[webhook.kind],
         "deliveries": deliveries,
         "has_pending": any(it.due_at for it in deliveries) and not webhook.is_paused,
         "next_cursor": deliveries.next_cursor,

@@ -17,6 +17,7 @@ from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery, PageQuery
 from tenants.api.serializers import EmptyBody, Shape
 from tenants.api.strict import StrictView, accepts
+from tenants.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL
 from tenants.services.webhooks import subscriptions
 from tenants.services.webhooks.outbox import Event
 
@@ -32,6 +33,12 @@ class OrganizationWebhookBody(StrictSerializer):
         child=_EventName(), help_text="Invoices need `billing:read`, and the others `clusters:read`."
     )
     is_paused = serializers.BooleanField(required=False, help_text="Messages wait while it is paused.")
+    kind = one_of(subscriptions.KINDS)(required=False, help_text="`webhook` by default. It cannot change.")
+    routing_key = serializers.CharField(
+        required=False,
+        help_text=f"PagerDuty's integration key, a secret. Give it with each new `url`: {PAGERDUTY_URL} or "
+        f"{PAGERDUTY_EU_URL}. The cluster's next success of the same kind resolves an incident.",
+    )
 
 
 class OrganizationWebhookChangeBody(OrganizationWebhookBody):
@@ -52,6 +59,7 @@ class OrganizationWebhookShape(Shape):
 
     id = serializers.UUIDField()
     name = serializers.CharField()
+    kind = serializers.CharField()
     origin = serializers.CharField()
     events = serializers.ListField(child=serializers.CharField())
     is_paused = serializers.BooleanField()

@@ -18,8 +18,10 @@ class Webhook(OwnedByOrganization):
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_NAME_LENGTH)
+    kind = models.CharField(max_length=20, default="webhook", db_default="webhook")
     origin = models.TextField()
     url_sealed = models.BinaryField()
+    routing_key_sealed = models.BinaryField(null=True)
     secret_sealed = models.BinaryField()
     previous_secret_sealed = models.BinaryField(null=True)
     overlap_ends_at = models.DateTimeField(null=True)

@@ -42,6 +42,8 @@ REASONS = {
     "tenants.TrustRule.claims": "typed by a member, to name a CI job or a pod",
     "tenants.TrustRule.jwks": "an issuer's public keys",
     "tenants.Webhook.name": "typed by an admin",
+    "tenants.Webhook.kind": "one of our own formats",
+    "tenants.Webhook.routing_key_sealed": "typed by an admin, encrypted",
     "tenants.Webhook.origin": "of the organization's receiver, never of a view's",
     "tenants.Webhook.url_sealed": "its whole URL, encrypted",
     "tenants.Webhook.secret_sealed": "random, encrypted",

@@ -1,16 +1,21 @@
 """An organization's webhooks get its events, signed and in order, and nobody else's."""
 
+import inspect
+import json
 import threading
 from datetime import timedelta
 
 import pytest
 from cryptography.fernet import Fernet
 from django.db.models.functions import Now
+from django.urls import resolve
+from flowplane_engine.outbound import notices as engine_notices
 from standardwebhooks import WebhookVerificationError
 
 from provisioning import reconciler, services
 from tenants import tokens
 from tenants.models import AuditEvent, Webhook, WebhookDelivery
+from tenants.outbound import notices
 from tenants.services.webhooks import delivery
 from tenants.services.webhooks.outbox import Event, queue_events
 from tests.automation import WEBHOOK, make_webhook
@@ -23,6 +28,12 @@ __all__ = ["receiver", "region"]
 
 pytestmark = pytest.mark.django_db
 
+KEY = "k3" * 16
+
+
+def bodies(receiver, path):
+    return [json.loads(body) for at, _, body in receiver.requests if at == path]
+
 
 def queue(person, count=1):
     for number in range(count):
@@ -33,11 +44,14 @@ def log():
     return [(it.state, it.attempts) for it in WebhookDelivery.objects.order_by("created_at")]
 
 
-def test_operations_health_backups_and_invoices_arrive_signed(alice, charlie, api, region, receiver):
+def test_operations_health_backups_and_invoices_arrive_signed(alice, charlie, api, region, receiver, settings):
     owner, body = api(alice), WEBHOOK | {"url": f" {receiver.url}/hidden-path\n", "events": list(Event)}
     created = owner.post("/api/v1/webhooks", body, format="json").json()
     make_webhook(charlie, url=receiver.url, events=list(Event))
     make_webhook(alice, name="other", url=receiver.url, events=["invoice.overdue"])
+    pager = {"kind": "pagerduty", "routing_key": KEY, "events": ["cluster.unhealthy", "backup.failed"]}
+    make_webhook(alice, name="pager", url=f"{receiver.url}/pager", is_paused=True, **pager)
+    make_webhook(alice, name="chat", url=f"{receiver.url}/chat", is_paused=True, kind="teams", events=list(Event))
     cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
     reconcile_until_idle(cluster)
     for query in ("?dry_run=true", ""):
@@ -65,6 +79,45 @@ def test_operations_health_backups_and_invoices_arrive_signed(alice, charlie, ap
     shown = owner.get("/api/v1/webhooks").text + str(list(AuditEvent.objects.values()))
     assert "hidden-path" not in shown
     assert created["secret"] not in shown
+    assert KEY not in shown
+
+    Webhook.objects.update(is_paused=False)
+    delivery.deliver_due()
+    assert [(it["event_action"], it["dedup_key"]) for it in bodies(receiver, "/pager")] == [
+        (action, f"flowplane/{cluster.pk}/{it}") for it in ("cluster", "backup") for action in ("trigger", "resolve")
+    ]
+    cards = [it["attachments"][0]["content"] for it in bodies(receiver, "/chat")]
+    assert (len(cards), cards[2]["body"][0]["inlines"][0]["text"]) == (len(messages), "Cluster unhealthy: shop")
+    pages = {resolve(it["actions"][0]["url"].removeprefix(settings.PUBLIC_URL)).url_name for it in cards}
+    assert pages == {"cluster", "cluster_backups", "operation", "invoice"}
+
+
+def test_the_formats_are_the_engines():
+    assert inspect.getsource(notices) == inspect.getsource(engine_notices), "Run make contract."
+
+
+def test_a_test_at_pagerduty_is_resolved_after_retry_after(alice, api, browser, receiver):
+    def throttle(handler):
+        handler.wfile.write(b"HTTP/1.0 429 Slow down\r\nRetry-After: 600\r\n\r\n")
+
+    console = browser(alice)
+    path = console.post("/webhooks", WEBHOOK | {"url": receiver.url, "kind": "pagerduty", "routing_key": KEY}).url
+    for wrong in (
+        {"url": f"{receiver.url}/b"},
+        {"kind": "slack"},
+        {"routing_key": "a"},
+        {"events": ["invoice.issued"]},
+    ):
+        assert api(alice).patch(f"/api/v1{path}", wrong, format="json").status_code == 400
+    receiver.answers["/"] = throttle
+    console.post(f"{path}/test")
+    delivery.deliver_due()
+    assert WebhookDelivery.objects.get(due_at__gt=Now() + timedelta(minutes=1)).event == "webhook.test_ended"
+    receiver.answers.clear()
+    console.post(path, WEBHOOK | {"name": "pager", "url": ""})
+    delivery.deliver_due()
+    assert [it["event_action"] for it in bodies(receiver, "/")] == ["trigger", "resolve", "resolve"]
+    assert len({it["dedup_key"] for it in bodies(receiver, "/")}) == 1
 
 
 def test_retries_keep_order_and_id_and_end(alice, receiver, django_assert_num_queries):

@@ -47,7 +47,11 @@ ORGANIZATION_TABLES = (
     OwnedTable("tenants.Login", "logins", hidden=_LOGIN_DIGESTS),
     OwnedTable("tenants.TrustRule", "trust rules"),
     OwnedTable("tenants.WebhookDelivery", "webhook deliveries"),
-    OwnedTable("tenants.Webhook", "webhooks", hidden=("url_sealed", "secret_sealed", "previous_secret_sealed")),
+    OwnedTable(
+        "tenants.Webhook",
+        "webhooks",
+        hidden=("url_sealed", "routing_key_sealed", "secret_sealed", "previous_secret_sealed"),
+    ),
     OwnedTable("tenants.Invitation", "invitations", hidden=("token_digest",)),
     OwnedTable("tenants.ScimToken", "directory tokens", hidden=("digest",)),
     OwnedTable("tenants.ScimUser", "directory users"),

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import base64
 import hmac
-import json
 import threading
 import time
 from contextlib import suppress
@@ -24,8 +23,9 @@ from django.db.models.functions import Now
 
 from tenants import outbound, tokens
 from tenants.models import Webhook, WebhookDelivery
+from tenants.outbound.notices import TEST
 from tenants.outbound.retry_after import read_retry_after
-from tenants.services.webhooks.outbox import TEST_EVENT
+from tenants.services.webhooks.messages import encode_message
 
 TIMEOUT_SECONDS = 15
 # This many requests at once to receivers that were slow last time, and as many to the others.
@@ -85,7 +85,7 @@ def trim_logs() -> None:
 
 
 def _pending() -> QuerySet[WebhookDelivery]:
-    tests_first = Case(When(event=TEST_EVENT, then=0), default=1)
+    tests_first = Case(When(event=TEST, then=0), default=1)
     return WebhookDelivery.objects.filter(due_at__isnull=False).order_by(tests_first, "created_at", "pk")
 
 
@@ -114,10 +114,7 @@ def _claim(room: int, *, is_slow: bool) -> list[_Attempt]:
 def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
     started, webhook, delivery = time.monotonic(), attempt.webhook, attempt.delivery
     try:
-        sender = {"organization": {"id": webhook.organization_id}, "webhook": {"id": webhook.pk, "name": webhook.name}}
-        timestamp = f"{delivery.created_at:%Y-%m-%dT%H:%M:%SZ}"
-        message = {"type": delivery.event, "timestamp": timestamp, "data": sender | delivery.data}
-        body, url = json.dumps(message, default=str).encode(), tokens.unseal(webhook.url_sealed)
+        body, url = encode_message(webhook, delivery), tokens.unseal(webhook.url_sealed)
         response = outbound.send(
             "POST", url, headers=_sign(attempt, body), body=body, seconds=TIMEOUT_SECONDS, max_bytes=0
         )
@@ -154,7 +151,7 @@ def _record(attempt: _Attempt) -> None:
     if not leased.update(lease_expires_at=Now(), is_slow=attempt.is_slow):
         return
     delivery = attempt.delivery
-    refusals, is_test = delivery.refusals + attempt.is_refused, delivery.event == TEST_EVENT
+    refusals, is_test = delivery.refusals + attempt.is_refused, delivery.event == TEST
     is_last = is_test or refusals >= MAX_REFUSALS or attempt.started_at - delivery.created_at > RETRY_FOR
     delay = min(FIRST_DELAY * 2 ** min(delivery.attempts, 10), MAX_DELAY)
     delay = max(delay, timedelta(seconds=attempt.retry_after_seconds))

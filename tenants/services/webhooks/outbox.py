@@ -12,14 +12,13 @@ from django.db import connection
 
 from tenants.roles import Permission
 
-TEST_EVENT = "webhook.test"
-
 # The lock keeps a webhook's concurrent deletion from failing the caller's transaction.
 _QUEUE = """
 INSERT INTO tenants_webhookdelivery (id, organization_id, webhook_id, event, data)
 SELECT gen_random_uuid(), w.organization_id, w.id, %(event)s::text, e.data
 FROM jsonb_to_recordset(%(rows)s::jsonb) AS e (organization uuid, data jsonb)
-JOIN tenants_webhook w ON w.organization_id = e.organization AND %(event)s::text = ANY (w.events)
+JOIN tenants_webhook w ON w.organization_id = e.organization
+    AND (%(event)s::text = ANY (w.events) OR w.kind = 'pagerduty' AND %(problem)s::text = ANY (w.events))
 FOR KEY SHARE OF w"""
 
 
@@ -41,8 +40,19 @@ class Event(StrEnum):
         return Permission.BILLING_READ if self.startswith("invoice.") else Permission.CLUSTERS_READ
 
 
+# The problem that each event ends. PagerDuty gets the end of every problem that it subscribes to.
+ENDS: dict[str, str] = {
+    Event.OPERATION_SUCCEEDED: Event.OPERATION_FAILED,
+    Event.CLUSTER_HEALTHY: Event.CLUSTER_UNHEALTHY,
+    Event.BACKUP_COMPLETED: Event.BACKUP_FAILED,
+}
+
+
 def queue_events(event: Event, occurrences: Iterable[tuple[UUID, Mapping[str, Any]]]) -> None:
     """Queue each pair of an organization's id and data, which is never workflow state. At most one statement."""
     if rows := [{"organization": organization, "data": data} for organization, data in occurrences]:
         with connection.cursor() as cursor:
-            cursor.execute(_QUEUE, {"event": event.value, "rows": json.dumps(rows, default=str)})
+            cursor.execute(
+                _QUEUE,
+                {"event": event.value, "problem": str(ENDS.get(event, "")), "rows": json.dumps(rows, default=str)},
+            )

@@ -20,11 +20,13 @@ from tenants.db_time import database_now
 from tenants.errors import NameTaken
 from tenants.models import Webhook, WebhookDelivery
 from tenants.naming import clean_name
+from tenants.outbound import notices
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
-from tenants.services.webhooks.outbox import TEST_EVENT, Event
+from tenants.services.webhooks.outbox import ENDS, Event
 
+KINDS = {"webhook": "Signed JSON", **notices.SERVICES}
 MAX_WEBHOOKS = 10
 # Both secrets sign for this long, so that a receiver can switch without refusing a message.
 ROTATION_OVERLAP = timedelta(days=1)
@@ -50,7 +52,14 @@ def list_deliveries(actor: Actor, webhook_id: UUID, page: Page) -> Slice[Webhook
 
 @transaction.atomic
 def create_webhook(
-    *, actor: Actor, name: str, url: str, events: Iterable[str], is_paused: bool = False
+    *,
+    actor: Actor,
+    name: str,
+    url: str,
+    events: Iterable[str],
+    is_paused: bool = False,
+    kind: str = "webhook",
+    routing_key: str = "",
 ) -> tuple[Webhook, str]:
     """Return a new webhook and its secret. Raises `EntitlementExceeded`, `InvalidRequest`, `NameTaken`."""
     actor.require(Permission.WEBHOOKS_WRITE)
@@ -59,9 +68,12 @@ def create_webhook(
         raise EntitlementExceeded(
             f"An organization can have {MAX_WEBHOOKS} webhooks. Delete one first.", limit=MAX_WEBHOOKS
         )
-    webhook, secret = Webhook(organization_id=actor.organization), _new_secret()
+    if kind not in KINDS:
+        raise InvalidRequest(f"Choose one of: {', '.join(KINDS)}.", field="kind")
+    webhook, secret = Webhook(organization_id=actor.organization, kind=kind), _new_secret()
     webhook.secret_sealed = tokens.seal(secret)
-    changes = _assign(actor, webhook, {"name": name, "url": url, "events": events, "is_paused": is_paused})
+    fields = {"name": name, "url": url, "events": events, "is_paused": is_paused, "routing_key": routing_key}
+    changes = _assign(actor, webhook, fields) | {"kind": (None, kind)}
     webhook.save(force_insert=True)
     audit.record(
         actor, action="webhook.created", target=webhook, changes={key: (None, it[1]) for key, it in changes.items()}
@@ -78,8 +90,9 @@ def update_webhook(*, actor: Actor, webhook_id: UUID, **fields: Any) -> Webhook:
     if changes := _assign(actor, webhook, fields):
         webhook.save()
         pending = webhook.deliveries.exclude(due_at=None)
+        ends = ENDS if webhook.kind == "pagerduty" else {}
         # Whoever changes the URL next need not have the right to read these.
-        pending.exclude(event__in=[*webhook.events, TEST_EVENT]).delete()
+        pending.exclude(event__in=[*webhook.events, *ends, notices.TEST, notices.TEST_ENDED]).delete()
         pending.update(due_at=Now())
         audit.record(actor, action="webhook.changed", target=webhook, changes=changes)
     return webhook
@@ -103,8 +116,15 @@ def send_test(*, actor: Actor, webhook_id: UUID) -> WebhookDelivery:
     if webhook.is_paused:
         raise Conflict("This webhook is paused. Resume it first.")
     audit.record(actor, action="webhook.tested", target=webhook)
-    pending = webhook.deliveries.filter(event=TEST_EVENT).exclude(due_at=None).first()
-    return pending or webhook.deliveries.create(organization_id=actor.organization, event=TEST_EVENT)
+    pending = webhook.deliveries.exclude(due_at=None)
+    if waiting := pending.filter(event=notices.TEST).first():
+        return waiting
+    test = webhook.deliveries.create(organization_id=actor.organization, event=notices.TEST)
+    if webhook.kind == "pagerduty":
+        # An earlier end may be in flight, so it is replaced.
+        pending.filter(event=notices.TEST_ENDED).delete()
+        webhook.deliveries.create(organization_id=actor.organization, event=notices.TEST_ENDED)
+    return test
 
 
 @transaction.atomic
@@ -135,23 +155,43 @@ def _lock(actor: Actor, webhook_id: UUID) -> Webhook:
 
 def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str, tuple[Any, Any]]:
     """Validate and set the fields, and return the changes for the audit trail."""
-    changes = {}
+    changes: dict[str, tuple[Any, Any]] = {}
+    if fields.pop("kind", webhook.kind) != webhook.kind:
+        raise InvalidRequest("A webhook’s kind cannot change. Create another webhook.", field="kind")
+    routing_key, is_pagerduty = fields.pop("routing_key", ""), webhook.kind == "pagerduty"
     if "name" in fields:
         fields["name"] = name = clean_name(fields["name"])
         if _own(actor).filter(name=name).exclude(pk=webhook.pk).exists():
             raise NameTaken(f"A webhook named “{name}” already exists. Choose another name.", field="name")
     if "events" in fields:
         fields["events"] = _clean_events(actor, fields["events"])
+        if is_pagerduty and not {ENDS.get(it, it) for it in fields["events"]} <= {*ENDS.values()} & {*fields["events"]}:
+            problems = ", ".join(ENDS.values())
+            raise InvalidRequest(f"PagerDuty takes problems that end, and resolves them: {problems}.", field="events")
     if "url" in fields:
         url = outbound.clean_url(fields.pop("url"), allows_http=True)
+        url = notices.complete_pagerduty_url(url) if is_pagerduty else url
         if not webhook.origin or url != tokens.unseal(webhook.url_sealed):
             changes["url"] = (webhook.origin, outbound.origin_of(url))
             webhook.origin, webhook.url_sealed = outbound.origin_of(url), tokens.seal(url)
+    # A stored key never follows a new URL, where whoever chose that could read it.
+    if routing_key or (is_pagerduty and "url" in changes):
+        webhook.routing_key_sealed = tokens.seal(_clean_routing_key(webhook, routing_key))
+        changes["routing_key"] = (None, "set")
     for key, value in fields.items():
         if value != getattr(webhook, key):
             changes[key] = (getattr(webhook, key), value)
             setattr(webhook, key, value)
     return changes
+
+
+def _clean_routing_key(webhook: Webhook, text: str) -> str:
+    if webhook.kind != "pagerduty":
+        raise InvalidRequest("Only PagerDuty takes a routing key.", field="routing_key")
+    try:
+        return notices.clean_routing_key(text)
+    except ValueError as error:
+        raise InvalidRequest(str(error), field="routing_key") from None
 
 
 def _clean_events(actor: Actor, events: Iterable[str]) -> list[str]:

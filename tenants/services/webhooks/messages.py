@@ -1,0 +1,53 @@
+"""Writes a delivery in its webhook's format."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from django.conf import settings
+
+from tenants import tokens
+from tenants.models import Webhook, WebhookDelivery
+from tenants.outbound.notices import SERVICES, TEST, TEST_ENDED, Notice, describe_test, encode_notice
+from tenants.services.webhooks.outbox import ENDS, Event
+
+
+def encode_message(webhook: Webhook, delivery: WebhookDelivery) -> bytes:
+    """Return the request's body. Raises `InvalidToken`."""
+    time = f"{delivery.created_at:%Y-%m-%dT%H:%M:%SZ}"
+    if webhook.kind not in SERVICES:
+        sender = {"organization": {"id": webhook.organization_id}, "webhook": {"id": webhook.pk, "name": webhook.name}}
+        message = {"type": delivery.event, "timestamp": time, "data": sender | delivery.data}
+        return json.dumps(message, default=str).encode()
+    if delivery.event in (TEST, TEST_ENDED):
+        link = f"{settings.PUBLIC_URL}/webhooks/{webhook.pk}"
+        notice = describe_test(delivery.event, str(webhook.pk), webhook.name, time, link)
+    else:
+        notice = _describe(delivery.event, delivery.data, webhook.name, time)
+    key = tokens.unseal(webhook.routing_key_sealed) if webhook.routing_key_sealed else ""
+    return encode_notice(webhook.kind, notice, key)
+
+
+def _describe(event: str, data: dict[str, Any], source: str, time: str) -> Notice:
+    subject, _, outcome = event.partition(".")
+    if invoice := data.get("invoice"):
+        subject, name, key, page = invoice["kind"], invoice["number"], invoice["id"], f"invoices/{invoice['id']}"
+        facts = {"Due": invoice["due_on"]}
+    else:
+        cluster = data["cluster"]
+        name, key, facts = cluster["name"], f"{cluster['id']}/{subject}", {"Stage": cluster["stage"]}
+        page = f"clusters/{cluster['id']}{'/backups' if subject == 'backup' else ''}"
+    if operation := data.get("operation"):
+        # Only a success of the same kind ends a failure.
+        key, page = f"{key}/{operation['kind']}", f"operations/{operation['id']}"
+        facts |= {"Operation": operation["kind"].replace("_", " "), "Error": operation["error_code"]}
+    return Notice(
+        state="resolved" if event in ENDS else "info" if event == Event.INVOICE_ISSUED else "problem",
+        key=f"flowplane/{key}",
+        title=f"{subject.replace('_', ' ').capitalize()} {outcome}: {name}",
+        source=source,
+        time=time,
+        link=f"{settings.PUBLIC_URL}/{page}",
+        facts=tuple(facts.items()),
+    )
