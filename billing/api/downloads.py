@@ -38,6 +38,15 @@ class ExportQuery(MonthQuery):
     with_tags = Flag("If true, a last column `Tags` has each cluster's latest tags as a JSON object.")
 
 
+class FocusQuery(ExportQuery):
+    """Also chooses the rows."""
+
+    as_invoiced = Flag(
+        "If true, there are also rows for the invoice's tax, and for the credit notes issued in this month. "
+        "`BilledCost` then adds up to the total of each `InvoiceId`, as FOCUS requires."
+    )
+
+
 class DownloadView(StrictView):
     """A view that returns a file, whatever the Accept header says."""
 
@@ -79,7 +88,12 @@ class UsageFocusView(DownloadView):
     """A month's charges for a FinOps tool."""
 
     @extend_schema(operation_id="get_usage_focus", responses={(200, CSV): OpenApiTypes.STR})
-    @accepts(ExportQuery)
+    @accepts(FocusQuery)
     def get(self, request: Request) -> HttpResponse:
-        """Download a month's charges without tax, in the columns of FOCUS 1.4."""
+        """Download a month's charges in the columns of FOCUS 1.4, by default without tax.
+
+        A fee or the rest of a minimum is a `Purchase`. A discount, coupon, trial or credit note is a `Credit`. Late
+        instances and credit notes are a `Correction`. `InvoiceId` and `InvoiceDetailId` number a final invoice and its
+        line. `ListCost` and `ContractedCost` are not rounded.
+        """
         return write_focus(export_month(actor_in(request), **self.query)).to_response()

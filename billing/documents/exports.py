@@ -10,9 +10,10 @@ from dataclasses import dataclass
 from datetime import datetime
 from decimal import Decimal
 from io import StringIO
+from itertools import chain
 from uuid import UUID
 
-from billing.models import InvoiceLine
+from billing.models import Invoice, InvoiceLine
 from billing.pricing.periods import Period
 
 Cell = str | Decimal
@@ -48,15 +49,22 @@ class ExportedMonth:
     lines: Sequence[InvoiceLine]
     # By resource id. None leaves the column out, because programs may load these files into a table with fixed columns.
     tags: Mapping[str, Mapping[str, str]] | None = None
+    # The invoice and the credit notes whose totals the rows must reach. Without any, they add up to the net amount.
+    documents: Sequence[Invoice] = ()
 
-    def format_table(self, columns: Sequence[str], describe: Callable[[ExportRow], dict[str, Cell]]) -> str:
-        """Return the rows as CSV. The tags follow the `columns`, as a JSON object."""
+    def format_table(
+        self,
+        columns: Sequence[str],
+        describe: Callable[[ExportRow], dict[str, Cell]],
+        more: Iterable[Mapping[str, Cell]] = (),
+    ) -> str:
+        """Return the rows as CSV, and then `more`. The tags follow the `columns`, as a JSON object."""
         if self.tags is None:
-            return format_csv(columns, map(describe, self.list_rows()))
+            return format_csv(columns, chain(map(describe, self.list_rows()), more))
         # An apostrophe after a semicolon would change the tag, so JSON's own escape stands for it.
         cells = {key: json.dumps(it, ensure_ascii=False).replace(";", r"\u003b") for key, it in self.tags.items() if it}
         rows = (describe(row) | {"Tags": cells.get(row.resource_id, "")} for row in self.list_rows())
-        return format_csv([*columns, "Tags"], rows)
+        return format_csv([*columns, "Tags"], chain(rows, more))
 
     def list_rows(self) -> Iterator[ExportRow]:
         """Yield rows whose amounts add up to the month's net amount."""

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from decimal import Decimal
 
 from billing.documents.download import CSV, Download
 from billing.documents.exports import Cell, ExportedMonth, ExportRow
 from billing.enums import ChargeKind, Meter
+from billing.models import Invoice
 from billing.pricing.descriptions import METER_TITLES
 from billing.pricing.money import to_decimal
 from billing.pricing.usage import UNITS
@@ -23,6 +25,8 @@ _COLUMNS = (
     *("SkuId", "SkuMeter", "SkuPriceId", "SkuPriceDetails", "PricingCategory", "PricingQuantity", "PricingUnit"),
     *("ListUnitPrice", "ContractedUnitPrice", "ListCost", "ContractedCost", "EffectiveCost", "BilledCost"),
 )
+_SELLER_COLUMNS = ("InvoiceIssuerName", "ServiceProviderName", "HostProviderName")
+_COST_COLUMNS = ("ListCost", "ContractedCost", "EffectiveCost", "BilledCost")
 # ChargeCategory and ChargeFrequency.
 _CLASSIFICATIONS = {
     ChargeKind.USAGE: ("Usage", "Usage-Based"),
@@ -38,9 +42,10 @@ _QUANTITY_DECIMALS = 8
 
 
 def write_focus(month: ExportedMonth) -> Download:
-    """Return one row for each cluster and charge."""
+    """Return one row for each cluster and charge, and then those for tax and credit notes."""
     shared = _describe_month(month)
-    text = month.format_table(_COLUMNS, lambda row: shared | _describe_row(row, month))
+    more = (shared | cells for document in month.documents for cells in _complete_total(document, month))
+    text = month.format_table(_COLUMNS, lambda row: shared | _describe_row(row, month), more)
     return Download(f"focus-{month.period}.csv", f"{CSV}; charset=utf-8", text.encode())
 
 
@@ -52,11 +57,42 @@ def _describe_month(month: ExportedMonth) -> _Cells:
         "BillingPeriodStart": _format_time(month.period.since),
         "BillingPeriodEnd": _format_time(month.period.until),
         "InvoiceId": month.invoice_number,
-        **dict.fromkeys(("InvoiceIssuerName", "ServiceProviderName", "HostProviderName"), month.seller_name),
+        **dict.fromkeys(_SELLER_COLUMNS, month.seller_name),
         "ServiceName": "Flowplane",
         "ServiceCategory": "Integration",
         "ServiceSubcategory": "Workflow Orchestration",
     }
+
+
+def _complete_total(document: Invoice, month: ExportedMonth) -> Iterator[_Cells]:
+    """Yield what the month's lines lack of a document's total: FOCUS requires that sum for each `InvoiceId`."""
+
+    def describe(category: str, detail: str, description: str, amount: int) -> _Cells:
+        return {
+            "BillingAccountName": document.buyer["name"],
+            "BillingCurrency": document.currency,
+            "InvoiceId": document.number,
+            "InvoiceDetailId": detail if document.is_final else "",
+            **dict.fromkeys(_SELLER_COLUMNS, document.seller["name"]),
+            "ChargeCategory": category,
+            "ChargeClass": "Correction" if document.credits_id else "",
+            "ChargeFrequency": "One-Time" if document.credits_id else "Recurring",
+            "ChargeDescription": description,
+            "ChargePeriodStart": _format_time(document.period.since),
+            "ChargePeriodEnd": _format_time(document.period.until),
+            **dict.fromkeys(_COST_COLUMNS, to_decimal(amount, document.currency)),
+        }
+
+    if document.credits_id:
+        for line in document.lines.all():
+            yield describe("Credit", str(line.position), line.description, -line.amount)
+        if document.tax:
+            yield describe("Tax", "tax", str(document.tax_rule), -document.tax)
+    elif document.tax:
+        # FOCUS derives each cost of a tax from the same cost of the taxed rows.
+        listed = sum(Decimal(_describe_row(row, month)["ListCost"]) for row in month.list_rows())
+        exact: _Cells = dict.fromkeys(("ListCost", "ContractedCost"), listed * document.tax_percent / 100)
+        yield describe("Tax", "tax", str(document.tax_rule), document.tax) | exact
 
 
 def _describe_row(row: ExportRow, month: ExportedMonth) -> _Cells:
@@ -70,7 +106,7 @@ def _describe_row(row: ExportRow, month: ExportedMonth) -> _Cells:
         "ChargeDescription": line.description,
         "ChargePeriodStart": _format_time(line.since),
         "ChargePeriodEnd": _format_time(row.until),
-        **dict.fromkeys(("ListCost", "ContractedCost", "EffectiveCost", "BilledCost"), cost),
+        **dict.fromkeys(_COST_COLUMNS, cost),
     }
     if line.meter:
         return cells | _describe_usage(row, Meter(line.meter), month.currency)

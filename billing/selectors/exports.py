@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from uuid import UUID
+
 from billing.documents.exports import ExportedMonth
+from billing.enums import InvoiceKind
+from billing.models import Invoice
 from billing.pricing.periods import Period
 from billing.selectors.accounts import load_buyers, load_seller
 from billing.selectors.months import load_months
@@ -11,7 +15,7 @@ from tenants.db_time import database_now
 from tenants.roles import Permission
 
 
-def export_month(actor: Actor, month: str = "", *, with_tags: bool = False) -> ExportedMonth:
+def export_month(actor: Actor, month: str = "", *, with_tags: bool = False, as_invoiced: bool = False) -> ExportedMonth:
     """Return the charges of a month such as `2026-11`, by default this one. Raises `InvalidRequest`, `NotPermitted`."""
     actor.require(Permission.BILLING_READ)
     organization_id, now = actor.organization, database_now().replace(microsecond=0)
@@ -28,4 +32,13 @@ def export_month(actor: Actor, month: str = "", *, with_tags: bool = False) -> E
         invoice_number=invoice.number if invoice else "",
         lines=billed.lines,
         tags=billed.tags if with_tags else None,
+        documents=[*filter(None, [invoice]), *_list_credit_notes(organization_id, period)] if as_invoiced else (),
     )
+
+
+def _list_credit_notes(organization_id: UUID, period: Period) -> list[Invoice]:
+    """A credit note counts in the month of its issue, because FinOps tools do not load a closed month again."""
+    notes = Invoice.objects.for_organization(organization_id).filter(
+        kind=InvoiceKind.CREDIT_NOTE, issued_on__gte=period.month, issued_on__lt=period.next.month
+    )
+    return list(notes.order_by("number").prefetch_related("lines"))

@@ -47,4 +47,5 @@ def usage_focus(request: HttpRequest, actor: Actor) -> HttpResponse:
 
 
 def _export(request: HttpRequest, actor: Actor) -> ExportedMonth:
-    return export_month(actor, request.GET.get("month", ""), with_tags=request.GET.get("with_tags") == "true")
+    flags = {name: request.GET.get(name) == "true" for name in ("with_tags", "as_invoiced")}
+    return export_month(actor, request.GET.get("month", ""), **flags)

@@ -8,14 +8,14 @@ from io import StringIO
 import pytest
 
 from billing.documents.exports import format_csv
-from billing.models import BillingAccount, LateCount, Resource
+from billing.models import BillingAccount, Coupon, LateCount, Redemption, Resource
 from billing.pricing.money import to_decimal
 from billing.pricing.periods import Period
 from billing.selectors.statements import compute_statements
-from billing.services.corrections import add_adjustment
+from billing.services.corrections import add_adjustment, issue_credit_note
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
-from tests.billing.invoice_rows import make_invoice, make_usage
+from tests.billing.invoice_rows import FINAL_AT, make_invoice, make_taxing_seller, make_usage
 from tests.billing.rows import NOVEMBER, backdate, make_price_book, make_resource, make_span
 
 pytestmark = pytest.mark.django_db
@@ -56,6 +56,34 @@ def test_exports_of_an_invoiced_month_add_up_to_its_invoice(alice, bearer, curre
             row for row in focus if (row["InvoiceId"], row["InvoiceDetailId"]) == (invoice.number, str(line.position))
         ]
         assert add_up(rows, "BilledCost") == to_decimal(line.amount, currency)
+
+
+@pytest.mark.parametrize("currency", ["EUR", "JPY", "KWD"])
+def test_focus_as_invoiced_adds_up_to_the_total_of_each_document(alice, bearer, browser, currency):
+    make_taxing_seller()
+    give_every_kind_of_charge(alice.organization, currency)
+    coupon = Coupon.objects.create(code="WELCOME13", percent_off=13, months=1)
+    Redemption.objects.create(organization=alice.organization, coupon=coupon, since=NOVEMBER.since, until=FINAL_AT)
+    invoice = make_invoice(alice.organization)
+    BillingAccount.objects.update(currency="CHF", former_currencies={"2026-11": currency})
+    notes = [
+        issue_credit_note(actor=SYSTEM, invoice_id=invoice.pk, net=net, reason="=Outage", now=FINAL_AT)
+        for net in (1, 333, None)
+    ]
+    client, path = bearer(alice, "billing:read"), "/usage/focus.csv?month="
+
+    november = read_table(client.get(f"/api/v1/billing{path}2026-11&as_invoiced=true"))
+    december = read_table(browser(alice).get(f"{path}2026-12&as_invoiced=true&with_tags=true"))
+
+    assert add_up(november, "BilledCost") == to_decimal(invoice.total, currency)
+    assert november[:-1] == read_table(client.get(f"/api/v1/billing{path}2026-11"))
+    assert (november[-1]["ChargeCategory"], november[-1]["InvoiceId"]) == ("Tax", invoice.number)
+    for note in notes:
+        rows = [row for row in december if row["InvoiceId"] == note.number]
+        assert add_up(rows, "BilledCost") == -to_decimal(note.total, currency)
+        assert {(row["ChargeClass"], row["BillingCurrency"]) for row in rows} == {("Correction", currency)}
+        assert rows[0]["ChargeDescription"] == "'=Outage"
+    assert add_up(november + december, "BilledCost") == 0
 
 
 def test_focus_classifies_and_prices_the_charges_of_a_statement(alice, browser):
