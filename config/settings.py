@@ -341,6 +341,7 @@ CLOSING_WINDOW_SECONDS = env.number("CLOSING_WINDOW_SECONDS", 604_800)
 BILLING_CURRENCY = env.currency("BILLING_CURRENCY", "EUR")
 BILLING_REVIEW_HOURS = env.number("BILLING_REVIEW_HOURS", 72)
 BILLING_DUE_DAYS = env.number("BILLING_DUE_DAYS", 14)
+BILLING_NOTICE_DAYS = env.number("BILLING_NOTICE_DAYS", 30)
 # Neither has a default, so no installation, demo or test calls these services unasked.
 VIES_URL = env.optional_web_address("VIES_URL")
 ECB_RATES_URL = env.optional_web_address("ECB_RATES_URL")

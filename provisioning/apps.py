@@ -5,8 +5,10 @@ class ProvisioningConfig(AppConfig):
     name = "provisioning"
 
     def ready(self) -> None:
-        """Let the mail queue, which knows no clusters, write the mails about them."""
-        from provisioning.services import alert_mails, notice_mails  # noqa: PLC0415 - it imports models
+        """Let the mail queue, which knows no clusters, write the mails about them, and billing name their sizes."""
+        from billing.selectors import sizes  # noqa: PLC0415 - it imports models
+        from provisioning.selectors.names import load_display_names  # noqa: PLC0415 - as above
+        from provisioning.services import alert_mails, notice_mails  # noqa: PLC0415 - as above
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
         from tenants.services import closures  # noqa: PLC0415 - as above
@@ -16,3 +18,4 @@ class ProvisioningConfig(AppConfig):
         mails.register_topic()
         actions.register_topic()
         closures.register_topic()
+        sizes.NAME_LOADERS.append(lambda: load_display_names()["plan_type"])

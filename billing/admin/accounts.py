@@ -20,6 +20,7 @@ from billing.pricing.periods import Period
 from billing.pricing.tax import is_in_eu
 from billing.selectors.accounts import load_seller
 from billing.services import accounts
+from billing.services.price_notice import giving_notice
 from common.errors import InvalidRequest
 from tenants.admin.base import ChangeForm, OperatorAdmin
 from tenants.admin.impact import Impact, on_everyone
@@ -159,12 +160,19 @@ class AccountForm(PartyForm):
         help_text="A change applies from next month, or at once if the organization has never had a cluster or an "
         "adjustment. Invoices keep their currency.",
     )
+    is_agreed = forms.BooleanField(
+        label="Agreed with the organization", required=False, help_text="Needed for a currency with other prices."
+    )
 
     def check(self) -> None:
-        """Refuse a currency without prices."""
+        """Refuse a currency without prices, or without agreement."""
         if "currency" in self.changed_data:
             organization = self.value_of("organization")
-            accounts.check_currency(organization_id=organization.pk, currency=self.cleaned_data["currency"])
+            accounts.check_currency(
+                organization_id=organization.pk,
+                currency=self.cleaned_data["currency"],
+                is_agreed=self.cleaned_data["is_agreed"],
+            )
 
 
 @admin.register(BillingAccount)
@@ -175,7 +183,7 @@ class BillingAccountAdmin(VatCheckAdmin):
     list_select_related = ("organization",)
     search_fields = ("organization__name", "legal_name", "vat_id")
     autocomplete_fields = ("organization",)
-    fields = ("organization", "currency", "currency_this_month", *_PARTY, "reference", "vat_check")
+    fields = ("organization", "currency", "is_agreed", "currency_this_month", *_PARTY, "reference", "vat_check")
     form = AccountForm
     may_add = may_change = True
 
@@ -190,8 +198,12 @@ class BillingAccountAdmin(VatCheckAdmin):
     def save_model(self, request: HttpRequest, obj: Model, form: forms.ModelForm[Any], change: bool) -> None:
         """Save the row. With a new currency, also record until when the former one applies."""
         assert isinstance(obj, BillingAccount)
-        if "currency" in form.changed_data:
+        if "currency" not in form.changed_data:
+            super().save_model(request, obj, form, change)
+            return
+        # Each currency has its own coming increases.
+        with giving_notice([obj.organization_id], is_waived=True):
             obj.former_currencies = accounts.end_currency(organization_id=obj.organization_id, now=database_now())
             if change:
                 obj.save(update_fields=["former_currencies"])
-        super().save_model(request, obj, form, change)
+            super().save_model(request, obj, form, change)

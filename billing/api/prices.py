@@ -9,8 +9,9 @@ from rest_framework import serializers
 from rest_framework.request import Request
 from rest_framework.response import Response
 
+from billing.pricing.descriptions import describe_prices
 from billing.pricing.usage import UNITS
-from billing.selectors.prices import current_prices
+from billing.selectors.prices import get_prices
 from billing.services.coupons import redeem_coupon
 from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.idempotency import idempotent
@@ -61,10 +62,32 @@ class PriceListSchema(Shape):
     rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
 
 
+class PriceIncreaseSchema(Shape):
+    """All prices from a later time on, of which at least one is higher. Amounts are in the currency's minor unit."""
+
+    starts_at = serializers.DateTimeField()
+    currency = serializers.CharField()
+    title = serializers.CharField(source="prices.title")
+    monthly_fee = serializers.IntegerField(source="prices.monthly_fee")
+    monthly_minimum = serializers.IntegerField(source="prices.commitment")
+    discount_percent = serializers.IntegerField(source="prices.discount_percent")
+    rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
+
+
 class PricesSchema(Shape):
     """What the organization pays."""
 
     price_list = PriceListSchema(allow_null=True, help_text="Null if nothing costs anything.")
+    increases = PriceIncreaseSchema(many=True, help_text="Announced and not cancelled, the earliest first.")
+
+
+def _show_prices(request: Request) -> Response:
+    outlook = get_prices(actor_in(request))
+    increases = [
+        {"starts_at": at, "currency": it.currency, "prices": it.after, "rules": describe_prices(it.after, it.currency)}
+        for at, it in outlook.increases.items()
+    ]
+    return Response(PricesSchema({"price_list": outlook.current, "increases": increases}).data)
 
 
 class PricesView(StrictView):
@@ -72,8 +95,8 @@ class PricesView(StrictView):
 
     @extend_schema(operation_id="get_prices", summary="Get the prices", responses=PricesSchema)
     def get(self, request: Request) -> Response:
-        """Return the prices that apply now. Needs `billing:read` or `clusters:write`."""
-        return Response(PricesSchema({"price_list": current_prices(actor_in(request))}).data)
+        """Return the prices that apply now, and announced increases. Needs `billing:read` or `clusters:write`."""
+        return _show_prices(request)
 
 
 class CouponBody(StrictSerializer):
@@ -90,4 +113,4 @@ class CouponsView(StrictView):
     def post(self, request: Request) -> Response:
         """Apply a coupon from now on, and return the prices."""
         redeem_coupon(actor=actor_in(request), **read_body(CouponBody, request))
-        return Response(PricesSchema({"price_list": current_prices(actor_in(request))}).data)
+        return _show_prices(request)

@@ -36,6 +36,9 @@ class PriceBook(models.Model):
     valid_until = models.DateTimeField(
         null=True, blank=True, help_text="When one organization returns to the plan’s prices. Empty: never."
     )
+    is_agreed = models.BooleanField(
+        "agreed with the organization", default=False, db_default=False, help_text="Higher prices then need no notice."
+    )
     monthly_fee = models.PositiveBigIntegerField(default=0)
     commitment = models.PositiveBigIntegerField("monthly minimum", default=0)
     discount_percent = models.PositiveSmallIntegerField("discount in percent", default=0)

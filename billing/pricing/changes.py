@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass
 from fractions import Fraction
 from uuid import UUID
@@ -24,8 +25,12 @@ class PriceChange:
     @property
     def differences(self) -> list[tuple[str, str, str]]:
         """The title, old value and new value of everything that changes."""
-        old, new = self._describe(self.before), self._describe(self.after)
-        return [(title, old[title], new[title]) for title in old if old[title] != new[title]]
+        return self.list_differences({})
+
+    def list_differences(self, size_names: Mapping[str, str]) -> list[tuple[str, str, str]]:
+        """Return the `differences`, with these names instead of the sizes' slugs."""
+        old, new = self._describe(self.before, size_names), self._describe(self.after, size_names)
+        return [(title, was, becomes) for (title, was), (_, becomes) in zip(old, new, strict=True) if was != becomes]
 
     @property
     def is_increase(self) -> bool:
@@ -38,15 +43,15 @@ class PriceChange:
             or any(_is_dearer(old.find_tiers(*key), new.find_tiers(*key)) for key in old.tiers | new.tiers)
         )
 
-    def _describe(self, prices: PriceList) -> dict[str, str]:
-        words = {
-            "Monthly fee": format_money(prices.monthly_fee, self.currency),
-            "Monthly minimum": format_money(prices.commitment, self.currency),
-            "Discount": f"{prices.discount_percent} %",
-        }
+    def _describe(self, prices: PriceList, size_names: Mapping[str, str]) -> list[tuple[str, str]]:
+        words = [
+            ("Monthly fee", format_money(prices.monthly_fee, self.currency)),
+            ("Monthly minimum", format_money(prices.commitment, self.currency)),
+            ("Discount", f"{prices.discount_percent} %"),
+        ]
         for meter, size in sorted(self.before.tiers | self.after.tiers):
-            title = ", ".join(filter(None, (METER_TITLES[meter], size)))
-            words[title] = describe_tiers(meter, prices.find_tiers(meter, size), self.currency)
+            title = ", ".join(filter(None, (METER_TITLES[meter], size_names.get(size, size))))
+            words.append((title, describe_tiers(meter, prices.find_tiers(meter, size), self.currency)))
         return words
 
 

@@ -49,9 +49,13 @@ class Timeline:
 
     def cut(self, period: Period) -> list[Terms]:
         """Return the terms that cover the period, in order. Neighbours always differ."""
-        inside = {moment for moment in self._list_changes() if period.since < moment < period.until}
+        return self.cut_between(period.since, period.until)
+
+    def cut_between(self, start: datetime, end: datetime) -> list[Terms]:
+        """Like `cut`, for any time. Terms that span several periods cannot be rated."""
+        inside = {moment for moment in self._list_changes() if start < moment < end}
         parts: list[Terms] = []
-        for since, until in pairwise([period.since, *sorted(inside), period.until]):
+        for since, until in pairwise([start, *sorted(inside), end]):
             terms = self._find_terms(since, until)
             if parts and replace(parts[-1], since=since, until=until) == terms:
                 terms = replace(parts.pop(), until=until)

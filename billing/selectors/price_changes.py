@@ -2,22 +2,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import replace
 from datetime import datetime, timedelta
+from itertools import pairwise
 from uuid import UUID
 
+from django.conf import settings
 from django.db.models import CharField, Q, QuerySet, Subquery, Value
 from django.db.models.functions import Coalesce
 
-from billing.models import PriceBook, Subscription
+from billing.models import BillingAccount, PriceBook, Subscription
 from billing.plans import FREE
 from billing.pricing.changes import NO_PRICES, PriceChange
 from billing.pricing.periods import Period
 from billing.pricing.rating import PriceList, Terms, rate
+from billing.pricing.schedule import PriceSchedule
+from billing.pricing.timeline import NEVER
 from billing.pricing.usage import Usage, UsageWindow
 from billing.selectors.accounts import load_currencies
-from billing.selectors.terms import load_terms
+from billing.selectors.terms import load_terms, load_timelines
 from billing.selectors.usage import measure_usage
 from tenants.models import Organization
 
@@ -31,7 +35,7 @@ def query_organizations_on(plan_id: str) -> QuerySet[Organization]:
     return Organization.objects.filter(pk__in=Subscription.objects.filter(plan=plan_id).values("organization"))
 
 
-def load_price_changes(organization_ids: Collection[UUID], at: datetime) -> dict[UUID, PriceChange]:
+def _load_price_changes(organization_ids: Collection[UUID], at: datetime) -> dict[UUID, PriceChange]:
     """Return the change of each of these organizations that gets another price book in this second."""
     currencies = load_currencies(organization_ids, Period.at(at))
     before, after = load_prices(currencies, at - _SECOND), load_prices(currencies, at)
@@ -43,7 +47,7 @@ def load_changes_by_book(book: PriceBook) -> dict[UUID, PriceChange]:
     """Return the change of each organization that gets a published book when it begins."""
     assert book.valid_from is not None
     on_plan = query_organizations_on(book.plan_id).values_list("pk", flat=True)
-    changes = load_price_changes([book.organization_id] if book.organization_id else list(on_plan), book.valid_from)
+    changes = _load_price_changes([book.organization_id] if book.organization_id else list(on_plan), book.valid_from)
     return {key: change for key, change in changes.items() if change.after.id == book.pk}
 
 
@@ -56,14 +60,34 @@ def list_increases(organization_id: UUID, since: datetime) -> list[tuple[datetim
         output_field=CharField(),
     )
     books = PriceBook.objects.filter(Q(organization=None) | Q(organization=organization_id), plan=plan)
-    spans = books.filter(Q(valid_from__gte=since) | Q(valid_until__gte=since), published_at__gt=created_at)
-    moments = {at for span in spans.values_list("valid_from", "valid_until") for at in span if at and at >= since}
-    return [
-        (at, change)
-        for at in sorted(moments)
-        for change in load_price_changes([organization_id], at).values()
-        if change.is_increase
-    ]
+    spans = books.filter(Q(valid_from__gte=since) | Q(valid_until__gte=since), published_at__isnull=False)
+    rows = spans.annotate(created_at=created_at).values_list("created_at", "valid_from", "valid_until")
+    moments = {at.replace(microsecond=0) for created, *span in rows for at in span if at and at > max(since, created)}
+    if not moments:
+        return []
+    increases = load_schedules([organization_id], since)[organization_id].list_increases()
+    return [(at, change) for at, change in increases.items() if at in moments]
+
+
+def load_schedules(organization_ids: Collection[UUID], since: datetime) -> dict[UUID, PriceSchedule]:
+    """Return these organizations' prices from a moment on. Two queries."""
+    spans = {key: [(settings.BILLING_CURRENCY, since, NEVER)] for key in organization_ids}
+    for account in BillingAccount.objects.filter(organization_id__in=organization_ids):
+        ends = sorted(end for month in account.former_currencies if (end := Period.parse(month).until) > since)
+        spans[account.organization_id] = [
+            (account.currency_in(Period.at(start)), start, end) for start, end in pairwise([since, *ends, NEVER])
+        ]
+    timelines = load_timelines({(key, span[0]) for key in spans for span in spans[key]}, since, NEVER)
+
+    def list_parts(key: UUID) -> Iterator[tuple[str, Terms]]:
+        for currency, start, end in spans[key]:
+            # That the fee begins with the organization's creation is no increase.
+            timeline = replace(timelines[key, currency], created_at=since)
+            if timeline.closes_at > since:
+                timeline = replace(timeline, closes_at=NEVER)  # the closure can still be undone
+            yield from ((currency, terms) for terms in timeline.cut_between(start, end))
+
+    return {key: PriceSchedule(list(list_parts(key))) for key in spans}
 
 
 def estimate_months(changes: Mapping[UUID, PriceChange], *, now: datetime) -> dict[UUID, tuple[int, int]]:

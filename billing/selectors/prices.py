@@ -2,15 +2,25 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from datetime import datetime
 from uuid import UUID
 
+from billing.pricing.changes import PriceChange
 from billing.pricing.estimates import CurrentPrices
-from billing.pricing.periods import Period
-from billing.selectors.accounts import load_currencies
-from billing.selectors.terms import load_terms
+from billing.pricing.schedule import PriceSchedule
+from billing.selectors.price_changes import load_schedules
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.roles import Permission
+
+
+@dataclass(frozen=True, slots=True)
+class PriceOutlook:
+    """The prices in force, or None without a price book, and the coming increases by their start."""
+
+    current: CurrentPrices | None
+    increases: dict[datetime, PriceChange]
 
 
 def may_see_prices(actor: Actor) -> bool:
@@ -18,15 +28,23 @@ def may_see_prices(actor: Actor) -> bool:
     return not actor.permissions.isdisjoint({Permission.BILLING_READ, Permission.CLUSTERS_WRITE})
 
 
-def current_prices(actor: Actor) -> CurrentPrices | None:
-    """Return the prices of the actor's organization, or None if no price book applies to it."""
+def get_prices(actor: Actor) -> PriceOutlook:
+    """Return the present and the announced prices of the actor's organization. Raises `NotPermitted`."""
     if not may_see_prices(actor):
         actor.require(Permission.BILLING_READ)
-    return load_current_prices(actor.organization)
+    schedule = _load_schedule(actor.organization)
+    return PriceOutlook(_find_current(schedule), schedule.list_increases())
 
 
 def load_current_prices(organization_id: UUID) -> CurrentPrices | None:
-    """Like `current_prices`, for a caller that has checked a permission already."""
-    now, currencies = database_now(), load_currencies([organization_id])
-    terms = next(terms for terms in load_terms(currencies, Period.at(now))[organization_id] if now < terms.until)
-    return CurrentPrices(currencies[organization_id], terms.prices, terms) if terms.prices else None
+    """Return the prices in force, if any, for a caller that has checked a permission already."""
+    return _find_current(_load_schedule(organization_id))
+
+
+def _load_schedule(organization_id: UUID) -> PriceSchedule:
+    return load_schedules([organization_id], database_now())[organization_id]
+
+
+def _find_current(schedule: PriceSchedule) -> CurrentPrices | None:
+    currency, terms = schedule.parts[0]
+    return CurrentPrices(currency, terms.prices, terms) if terms.prices else None

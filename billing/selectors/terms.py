@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterable, Mapping
 from datetime import datetime
 from uuid import UUID
 
-from django.db.models import Q, QuerySet
+from django.db.models import Q
 
 from billing.enums import Meter
 from billing.models import PastSubscription, Plan, Price, PriceBook, Redemption, Subscription
@@ -24,31 +24,45 @@ def load_terms(currencies: Mapping[UUID, str], period: Period) -> dict[UUID, lis
 
     One query, for any number of organizations.
     """
-    published = _query_books(currencies, period)
-    redeemed = Redemption.objects.filter(organization_id__in=currencies, since__lt=period.until, until__gt=period.since)
+    timelines = load_timelines(currencies.items(), period.since, period.until)
+    return {key: timeline.cut(period) for (key, _), timeline in timelines.items()}
+
+
+def load_timelines(
+    wanted: Collection[tuple[UUID, str]], since: datetime, until: datetime
+) -> dict[tuple[UUID, str], Timeline]:
+    """Return a timeline for each pair of an organization and a currency, complete between two times. One query."""
+    keys = {key for key, _ in wanted}
+    published = PriceBook.objects.filter(
+        Q(organization=None) | Q(organization_id__in=keys),
+        currency__in={currency for _, currency in wanted},
+        published_at__isnull=False,
+        valid_from__lt=until,
+    )
+    redeemed = Redemption.objects.filter(organization_id__in=keys, since__lt=until, until__gt=since)
     organizations, all_plans, subscriptions, ended, book_rows, prices, redemptions = read_together(
-        Organization.objects.filter(pk__in=currencies).only("created_at", "closes_at"),
+        Organization.objects.filter(pk__in=keys).only("created_at", "closes_at"),
         Plan.objects.only("name"),
-        Subscription.objects.filter(organization_id__in=currencies),
-        PastSubscription.objects.filter(organization_id__in=currencies, until__gt=period.since).order_by("until", "pk"),
+        Subscription.objects.filter(organization_id__in=keys),
+        PastSubscription.objects.filter(organization_id__in=keys, until__gt=since).order_by("until", "pk"),
         published.select_related("plan", "organization").order_by("-version"),
         Price.objects.filter(book__in=published).order_by("pk"),
         redeemed.select_related("coupon"),
     )
     created = {row.pk: row.created_at for row in organizations}
     closes = {row.pk: row.closes_at for row in organizations}
-    plans = _group_plans(currencies, {row.slug: row.name for row in all_plans}, subscriptions, ended)
-    books, coupons = _group_books(book_rows, prices), _group_coupons(currencies, redemptions)
+    plans = _group_plans(keys, {row.slug: row.name for row in all_plans}, subscriptions, ended)
+    books, coupons = _group_books(book_rows, prices), _group_coupons(redemptions)
     return {
-        key: Timeline(
+        (key, currency): Timeline(
             _to_second(created.get(key, NEVER)),
             plans[key],
             books[key, currency],
             books[None, currency],
-            coupons[key],
+            [*coupons[key, ""], *coupons[key, currency]],
             _to_second(closes.get(key) or NEVER),
-        ).cut(period)
-        for key, currency in currencies.items()
+        )
+        for key, currency in wanted
     }
 
 
@@ -67,15 +81,6 @@ def _group_plans(
     for row in ended:
         past[row.organization_id].append(span_of(row.plan_id, row.trial_until, row.until))
     return {key: [*past[key], present.get(key) or span_of()] for key in organization_ids}
-
-
-def _query_books(currencies: Mapping[UUID, str], period: Period) -> QuerySet[PriceBook]:
-    return PriceBook.objects.filter(
-        Q(organization=None) | Q(organization_id__in=currencies),
-        currency__in=set(currencies.values()),
-        published_at__isnull=False,
-        valid_from__lt=period.until,
-    )
 
 
 def _group_books(
@@ -102,16 +107,13 @@ def read_book(book: PriceBook) -> PriceList:
     return PriceList(book.pk, str(book), tiers, book.monthly_fee, book.commitment, book.discount_percent)
 
 
-def _group_coupons(
-    currencies: Mapping[UUID, str], rows: Iterable[Redemption]
-) -> dict[UUID, list[tuple[datetime, RedeemedCoupon]]]:
+def _group_coupons(rows: Iterable[Redemption]) -> dict[tuple[UUID, str], list[tuple[datetime, RedeemedCoupon]]]:
     coupons = defaultdict(list)
     for row in rows:
         coupon = row.coupon
+        redeemed = RedeemedCoupon(coupon.code, row.until, coupon.percent_off, coupon.amount_off)
         # An amount means nothing in another currency.
-        if not coupon.amount_off or coupon.currency == currencies[row.organization_id]:
-            redeemed = RedeemedCoupon(coupon.code, row.until, coupon.percent_off, coupon.amount_off)
-            coupons[row.organization_id].append((row.since, redeemed))
+        coupons[row.organization_id, coupon.currency if coupon.amount_off else ""].append((row.since, redeemed))
     return coupons
 
 

@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from datetime import datetime
 from uuid import UUID
 
+from django.conf import settings
 from django.core.exceptions import ValidationError
 from django.db import transaction
 from django.db.models import Q
@@ -49,9 +50,17 @@ def _set_field(account: BillingAccount, field: str, value: str) -> None:
         raise InvalidRequest(error.messages[0], field=field) from None
 
 
-def check_currency(*, organization_id: UUID, currency: str) -> None:
-    """Raise `InvalidRequest` if the organization's plan has prices, but none in this currency."""
-    _require_prices(organization_id, plan_of(organization_id), currency, field="currency")
+def check_currency(*, organization_id: UUID, currency: str, is_agreed: bool) -> None:
+    """Raise `InvalidRequest` if the organization's plan has prices, but none in this currency or none it agreed to."""
+    has_prices = _require_prices(organization_id, plan_of(organization_id), currency, field="currency")
+    if (
+        has_prices
+        and settings.BILLING_NOTICE_DAYS
+        and not is_agreed
+        and currency != find_account(organization_id).currency
+    ):
+        message = f"The prices in {currency} may be higher, and apply without notice. Ask the organization first."
+        raise InvalidRequest(message, field="is_agreed")
 
 
 def check_plan(*, organization_id: UUID, plan: Plan, now: datetime) -> None:
@@ -61,7 +70,8 @@ def check_plan(*, organization_id: UUID, plan: Plan, now: datetime) -> None:
         _require_prices(organization_id, plan, currency, field="plan")
 
 
-def _require_prices(organization_id: UUID, plan: Plan | PlanTerms, currency: str, *, field: str) -> None:
+def _require_prices(organization_id: UUID, plan: Plan | PlanTerms, currency: str, *, field: str) -> bool:
+    """Return whether the plan has any prices."""
     books = PriceBook.objects.filter(
         Q(organization=None) | Q(organization_id=organization_id), plan_id=plan.slug, published_at__isnull=False
     )
@@ -69,6 +79,7 @@ def _require_prices(organization_id: UUID, plan: Plan | PlanTerms, currency: str
     if priced_in and currency not in priced_in:
         message = f"The plan {plan.name} has no prices in {currency}, so all would be free. Publish them first."
         raise InvalidRequest(message, field=field)
+    return bool(priced_in)
 
 
 def end_currency(*, organization_id: UUID, now: datetime) -> dict[str, str]:

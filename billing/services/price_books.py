@@ -9,10 +9,11 @@ from uuid import UUID
 from django.db import transaction
 from django.db.models import Max
 
-from billing.models import Plan, Price, PriceBook
+from billing.models import Price, PriceBook
 from billing.pricing.changes import PriceChange
-from billing.selectors.price_changes import load_changes_by_book, load_price_changes, load_prices
-from billing.services.price_mails import announce_increases
+from billing.selectors.price_changes import load_changes_by_book, load_prices, query_organizations_on
+from billing.services.price_mails import PriceNotice
+from billing.services.price_notice import giving_notice
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
 from tenants.actor import Actor
@@ -32,51 +33,52 @@ def draft_next_version(*, actor: Actor, book_id: UUID) -> PriceBook:
 
 
 @transaction.atomic
-def publish_book(*, actor: Actor, book_id: UUID) -> PriceBook:
+def publish_book(*, actor: Actor, book_id: UUID, needs_notice: bool = True) -> PriceBook:
     """Give a draft the next version, and freeze it. Without a `valid_from`, it applies from this second.
 
-    The organizations whose prices rise when it begins or ends get a mail.
+    The organizations for which it adds or cancels an increase get a mail.
 
     Raises:
         Conflict: it is published already.
-        InvalidRequest: its dates are in the past, or in the wrong order.
+        InvalidRequest: its dates are in the past or in the wrong order, or it raises prices too soon.
     """
-    book = _freeze(book_id)
-    assert book.valid_from is not None
+    book, _ = _publish(book_id, needs_notice=needs_notice)
     changes = {"version": (None, book.version), "valid_from": (None, book.valid_from)}
     audit.record(actor, action="operator.pricebook.published", target=book, changes=changes)
-    announce_increases(load_changes_by_book(book), book.valid_from)
-    if book.organization_id and book.valid_until:
-        announce_increases(load_price_changes([book.organization_id], book.valid_until), book.valid_until)
     return book
 
 
-def preview_publication(book_id: UUID) -> dict[UUID, PriceChange]:
-    """Return how publishing a draft would change each organization's prices. Raises like `publish_book`."""
+def preview_publication(book_id: UUID) -> tuple[dict[UUID, PriceChange], list[PriceNotice]]:
+    """Return how a draft would change each organization's prices, and the mails. Raises like `publish_book`."""
     with transaction.atomic():
-        book = _freeze(book_id)
+        book, announcements = _publish(book_id, needs_notice=True)
         changes = load_changes_by_book(book)
         transaction.set_rollback(True)
     if book.valid_from != book.published_at:
-        return changes
+        return changes, announcements
     # The prices in force may have begun in this very second, and the confirmation must find the same ones.
     in_force = load_prices({key: change.currency for key, change in changes.items()}, database_now())
-    return {key: replace(change, before=in_force[key]) for key, change in changes.items()}
+    return {key: replace(change, before=in_force[key]) for key, change in changes.items()}, announcements
 
 
-def _freeze(book_id: UUID) -> PriceBook:
+def _publish(book_id: UUID, *, needs_notice: bool) -> tuple[PriceBook, list[PriceNotice]]:
     book = PriceBook.objects.select_for_update(no_key=True).get(pk=book_id)
     if book.published_at:
         raise Conflict("This price book is published already. To change a price, draft a new version.")
-    # The plan's lock keeps two publications from taking the same version.
-    Plan.objects.select_for_update(no_key=True).get(pk=book.plan_id)
-    versions = PriceBook.objects.filter(plan=book.plan, organization=book.organization, currency=book.currency)
-    book.version = versions.aggregate(last=Max("version", default=0))["last"] + 1
-    book.published_at = database_now().replace(microsecond=0)
-    book.valid_from = book.valid_from or book.published_at
-    _require_dates(book.valid_from, book.valid_until, now=book.published_at)
-    book.save()
-    return book
+    reached, is_waived = query_organizations_on(book.plan_id), not needs_notice
+    advice = "Give the draft a later “Valid from”."
+    if book.organization_id:
+        reached, is_waived = reached.filter(pk=book.organization_id), is_waived or book.is_agreed
+        advice = "Give the draft later dates, or select “Agreed with the organization”."
+    # Its lock also keeps two publications from taking the same version.
+    with giving_notice(reached.values_list("pk", flat=True), is_waived=is_waived, advice=advice) as announcements:
+        versions = PriceBook.objects.filter(plan=book.plan, organization=book.organization, currency=book.currency)
+        book.version = versions.aggregate(last=Max("version", default=0))["last"] + 1
+        book.published_at = database_now().replace(microsecond=0)
+        book.valid_from = book.valid_from or book.published_at
+        _require_dates(book.valid_from, book.valid_until, now=book.published_at)
+        book.save()
+    return book, announcements
 
 
 def _require_dates(valid_from: datetime, valid_until: datetime | None, *, now: datetime) -> None:

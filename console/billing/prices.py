@@ -11,7 +11,7 @@ from django.shortcuts import redirect, render
 from django.views.decorators.http import require_http_methods
 
 from billing.pricing.descriptions import describe_prices
-from billing.selectors.prices import current_prices
+from billing.selectors.prices import get_prices
 from billing.services.coupons import redeem_coupon
 from console.views.common import call_service, organization_page, status_of
 from provisioning.selectors.names import load_display_names
@@ -37,11 +37,13 @@ def prices(request: HttpRequest, actor: Actor) -> HttpResponse:
         if call_service(form, redeem):
             messages.success(request, "The coupon applies from now on.")
             return redirect("console:billing_prices")
-    current = current_prices(actor)
-    rules = describe_prices(current.prices, current.currency, load_display_names()["plan_type"]) if current else []
+    outlook, size_names = get_prices(actor), load_display_names()["plan_type"]
+    current = outlook.current
+    rules = describe_prices(current.prices, current.currency, size_names) if current else []
     context = {
         "current": current,
         "rules": rules,
+        "increases": [(at, change.list_differences(size_names)) for at, change in outlook.increases.items()],
         "form": form,
         "may_redeem": Permission.BILLING_WRITE in actor.permissions,
     }

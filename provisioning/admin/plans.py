@@ -6,11 +6,12 @@ from copy import copy
 from typing import Any
 from uuid import UUID
 
-from django.contrib import admin
+from django.contrib import admin, messages
 from django.db import transaction
 from django.db.models import Model
-from django.forms import ModelForm
-from django.http import HttpRequest
+from django.forms import BooleanField, ModelForm
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect
 
 from billing.entitlements import plan_of
 from billing.models import LimitException, Plan, Subscription
@@ -21,7 +22,7 @@ from billing.selectors.accounts import load_currencies
 from billing.selectors.price_changes import query_organizations_on
 from billing.selectors.prices import load_current_prices
 from billing.services import accounts
-from billing.services.price_mails import announce_new_plan
+from billing.services.price_notice import giving_notice
 from common.errors import InvalidRequest
 from provisioning.admin.impacts import find_excesses, title_of_limit
 from tenants.admin.base import ChangeForm, OperatorAdmin
@@ -30,6 +31,10 @@ from tenants.db_time import database_now
 from tenants.models import Organization
 
 _LOWERED = "A lowered limit stops no cluster and removes nobody. An organization above it can add no more."
+_AGREE = (
+    "Select “Agreed with the organization” if it has agreed. Otherwise keep its trial, and first publish a price book "
+    "for it on the new plan, with its present prices until after that time."
+)
 
 
 class PlanForm(ChangeForm):
@@ -85,7 +90,7 @@ class TermsAdmin(OperatorAdmin):
         old, old_prices = plan_of(key), _prices_of(key)
         with transaction.atomic():
             if form:
-                copy(row).save(update_fields=None if row._state.adding else form.changed_data)
+                copy(row).save(update_fields=None if row._state.adding else set(form.changed_data) - {"is_agreed"})
             else:
                 copy(row).delete()
             new, new_prices = plan_of(key), _prices_of(key)
@@ -114,7 +119,13 @@ def _show(limit: int | None) -> str:
 
 
 class SubscriptionForm(ChangeForm):
-    """Rejects a plan that would be free by mistake."""
+    """Rejects a plan that would be free by mistake, or dearer without notice."""
+
+    is_agreed = BooleanField(
+        label="Agreed with the organization",
+        required=False,
+        help_text="Needed for a dearer plan or a shorter trial, because they apply without notice.",
+    )
 
     def clean(self) -> None:
         """Refuse a plan whose prices are all in other currencies."""
@@ -125,6 +136,19 @@ class SubscriptionForm(ChangeForm):
                 accounts.check_plan(organization_id=organization.pk, plan=plan, now=database_now())
             except InvalidRequest as error:
                 self.refuse("plan", error.message)
+        if not self.errors and not self.cleaned_data["is_agreed"]:
+            self._check_notice()
+
+    def _check_notice(self) -> None:
+        key = self.value_of("organization").pk
+        values = {name: self.value_of(name) for name in ("plan", "trial_until") if self.changes(name)}
+        try:
+            with transaction.atomic():
+                with giving_notice([key], is_waived=False, advice=_AGREE):
+                    Subscription.objects.update_or_create(organization_id=key, defaults=values)
+                transaction.set_rollback(True)
+        except InvalidRequest as error:
+            self.refuse("is_agreed", error.message)
 
 
 @admin.register(Subscription)
@@ -141,14 +165,21 @@ class SubscriptionAdmin(TermsAdmin):
 
     def save_model(self, request: HttpRequest, obj: Any, form: ModelForm[Any], change: bool) -> None:
         """Save the row, and announce a dearer plan."""
-        super().save_model(request, obj, form, change)
-        if not change or obj.plan_id != form.initial["plan"]:
-            announce_new_plan(obj.organization_id)
+        with giving_notice([obj.organization_id], is_waived=form.cleaned_data["is_agreed"], advice=_AGREE):
+            super().save_model(request, obj, form, change)
 
     def delete_model(self, request: HttpRequest, obj: Any) -> None:
         """Delete the row. Some prices of the free plan may be higher."""
-        super().delete_model(request, obj)
-        announce_new_plan(obj.organization_id)
+        with giving_notice([obj.organization_id], is_waived=False, advice="Choose the free plan here instead."):
+            super().delete_model(request, obj)
+
+    def delete_view(self, request: HttpRequest, object_id: str, extra_context: Any = None) -> HttpResponse:
+        """Return to the row's form if the deletion is refused."""
+        try:
+            return super().delete_view(request, object_id, extra_context)
+        except InvalidRequest as error:
+            messages.error(request, error.message)
+            return redirect("admin:billing_subscription_change", object_id)
 
     def get_readonly_fields(self, request: HttpRequest, obj: Subscription | None = None) -> tuple[str, ...]:
         """Prevent moving a subscription to another organization."""

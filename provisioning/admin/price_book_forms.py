@@ -37,6 +37,12 @@ class PriceBookForm(ChangeForm):
                 _currency_of(self.instance, self), label=self.fields[name].label, required=False
             )
 
+    def clean(self) -> None:
+        """Keep the notice for a whole plan from being waived."""
+        super().clean()
+        if self.value_of("is_agreed") and not self.value_of("organization"):
+            self.refuse("is_agreed", "Only a book for one organization can be agreed.")
+
 
 class PriceForm(ChangeForm):
     """A tier. Its size is a choice, because a misspelt size would get another price unnoticed."""

@@ -33,7 +33,7 @@ from tenants.db_time import database_now
 from tenants.models import Organization
 
 _OWNER = ("plan", "organization", "currency")
-_VALIDITY = ("valid_from", "valid_until")
+_VALIDITY = ("valid_from", "valid_until", "is_agreed")
 
 
 class PriceInline(TabularInline):
@@ -143,7 +143,7 @@ class PriceBookAdmin(OperatorAdmin):
 
 
 def _impact_of_publication(book: PriceBook) -> Impact:
-    changes = price_books.preview_publication(book.pk)
+    changes, announcements = price_books.preview_publication(book.pk)
     months = estimate_months(changes, now=database_now())
 
     def describe(old: int, new: int) -> str:
@@ -154,9 +154,12 @@ def _impact_of_publication(book: PriceBook) -> Impact:
         "Nobody can change or delete it afterwards. What has no price is free.",
         f"At this month’s pace, these organizations together pay {total}, before trials and coupons.",
     ]
-    if any(change.is_increase for change in changes.values()):
-        notice = "" if book.valid_from else " To give them notice, cancel and set “Valid from”."
-        notes.append(f"This raises prices. The organizations get a mail now, and a notification.{notice}")
+    if any(not it.is_cancelled for it in announcements):
+        notes.append("This raises prices. The organizations get a mail now, and a notification.")
+    notes.extend(
+        f"This cancels the increase of {format_minute(at)}. The organizations get a mail."
+        for at in sorted({it.at for it in announcements if it.is_cancelled})
+    )
     start = format_minute(book.valid_from) if book.valid_from else "now"
     end = f" until {format_minute(book.valid_until)}" if book.valid_until else ""
     change = next(iter(changes.values()), None) or _compare_with_latest(book)

@@ -46,4 +46,4 @@ def publish_starting_prices(*, currency: str) -> None:
         for (meter, size), tier in _PRICES.items():
             above = allowances.get((meter, size), 0)
             Price.objects.create(book=book, meter=meter, size=size, above=above, price=tier.price, per=tier.per)
-        publish_book(actor=SYSTEM, book_id=book.pk)
+        publish_book(actor=SYSTEM, book_id=book.pk, needs_notice=False)

@@ -6,6 +6,7 @@ from uuid import UUID, uuid4
 
 from allauth.account.models import EmailAddress
 from django.db import transaction
+from django.dispatch import Signal
 
 from common.errors import Conflict, NotFound, NotPermitted
 from tenants import audit
@@ -19,6 +20,9 @@ from tenants.selectors import own_membership
 from tenants.services.delegation import require_rights_of
 from tenants.services.former_members import bar_member
 from tenants.services.ownership_limit import CountFree, within_ownership_limit
+
+# For higher layers. It is sent with the `organization`, in its scope, once it has its owner.
+organization_created = Signal()
 
 
 @transaction.atomic
@@ -39,6 +43,7 @@ def create_organization(*, actor: Actor, name: str, count_free: CountFree) -> Or
         audit.record(
             actor, action="organization.created", target=organization, changes={"name": (None, organization.name)}
         )
+        organization_created.send(Organization, organization=organization)
     return organization
 
 

@@ -85,10 +85,10 @@ def test_a_new_currency_leaves_the_running_month_alone(acorn, site):
         return [compute_statements([acorn.pk], period, now=now)[acorn.pk].currency for period in periods]
 
     assert "no prices in USD" in submit(site, "billingaccount_add", organization=acorn.pk, currency="USD").text
-    submit(site, "billingaccount_add", organization=acorn.pk, currency="JPY")
+    submit(site, "billingaccount_add", organization=acorn.pk, currency="JPY", is_agreed="on")
     assert currencies() == ["EUR", "EUR", "JPY"]
     assert load_currencies([acorn.pk]) == {acorn.pk: "EUR"}
-    submit(site, "billingaccount_change", BillingAccount.objects.get().pk, currency="EUR")
+    submit(site, "billingaccount_change", BillingAccount.objects.get().pk, currency="EUR", is_agreed="on")
     assert currencies() == ["EUR", "EUR", "EUR"]
 
 
@@ -111,7 +111,7 @@ def test_another_organizations_prices_allow_no_currency(acorn, birch, site):
     make_price_book()
     make_price_book(currency="JPY", organization=birch)
     assert "no prices in JPY" in submit(site, "billingaccount_add", organization=acorn.pk, currency="JPY").text
-    assert submit(site, "billingaccount_add", organization=birch.pk, currency="JPY").status_code == 302
+    assert submit(site, "billingaccount_add", organization=birch.pk, currency="JPY", is_agreed="on").status_code == 302
 
 
 @pytest.mark.parametrize(("running", "coming"), [("JPY", "EUR"), ("EUR", "JPY")])
@@ -124,7 +124,7 @@ def test_a_plan_needs_prices_in_the_organizations_currencies(acorn, site, runnin
     assert "no prices in JPY" in submit(site, "subscription_change", subscription.pk, plan="team").text
 
     make_price_book("team", currency="JPY")
-    assert submit(site, "subscription_change", subscription.pk, plan="team").status_code == 302
+    assert submit(site, "subscription_change", subscription.pk, plan="team", is_agreed="on").status_code == 302
 
 
 def test_an_operator_states_one_seller(site):

@@ -99,6 +99,6 @@ def test_without_a_price_book_no_price_is_shown(api, browser, alice, orders):
     for url in (page("cluster_new"), page("cluster_resize", orders), page("cluster_delete", orders)):
         assert "month" not in text_of(session, url)
     assert "nothing is charged" in text_of(session, page("billing_prices"))
-    assert client.get("/api/v1/billing/prices").json() == {"price_list": None}
+    assert client.get("/api/v1/billing/prices").json() == {"price_list": None, "increases": []}
     assert client.post(f"/api/v1/clusters/{orders}/suspend?dry_run=true").json()["cost"] is None
     assert sizes_of(client)["small"]["monthly_price"] is None

@@ -10,7 +10,7 @@ from django.urls import reverse
 from billing.enums import Meter
 from billing.models import Plan, Price, PriceBook
 from billing.pricing.estimates import Footprint
-from billing.selectors.prices import current_prices
+from billing.selectors.prices import get_prices
 from billing.services.price_books import draft_next_version, preview_publication, publish_book
 from common.errors import Conflict, InvalidRequest
 from provisioning.domain.catalogue import SIZES
@@ -45,17 +45,18 @@ def act(site, action, book):
     return submit(site, reverse(f"admin:billing_pricebook_{action}", args=[book.pk]), follow=True).content.decode()
 
 
-def test_an_operator_drafts_publishes_and_copies_a_book(site, alice):
+def test_an_operator_drafts_publishes_and_copies_a_book(site, alice, settings):
+    settings.BILLING_NOTICE_DAYS = 0
     assert draft(site, {"price": "0,07", "above": 10}, currency=" eur", monthly_fee="1,200.50").status_code == 302
     first = PriceBook.objects.get()
-    assert current_prices(alice.actor) is None
+    assert get_prices(alice.actor).current is None
     assert 'value="1200.50"' in site.get(page_of(first)).content.decode()
 
     published = act(site, "publish", first)
     assert "10 hours a month included, then €0.07 per hour" in published
     assert "€1,200.50" in published
     assert site.post(page_of(first), {}).status_code == 403
-    assert current_prices(alice.actor).prices.title == "Free EUR, version 1"
+    assert get_prices(alice.actor).current.prices.title == "Free EUR, version 1"
 
     act(site, "copy", first)
     second = PriceBook.objects.get(version=None)
@@ -63,7 +64,7 @@ def test_an_operator_drafts_publishes_and_copies_a_book(site, alice):
     data = initial_form_data(site, page_of(second)) | {"prices-TOTAL_FORMS": 1, "prices-INITIAL_FORMS": 1}
     assert site.post(page_of(second), data | {f"prices-0-{key}": price[key] for key in price}).status_code == 302
     act(site, "publish", second)
-    current = current_prices(alice.actor)
+    current = get_prices(alice.actor).current
     assert (current.prices.title, current.prices.monthly_fee) == ("Free EUR, version 2", 120050)
     assert [rule.text for rule in current.rules] == ["€2.00 per hour"]
     assert AuditEvent.objects.filter(action="operator.pricebook.published").count() == 2
@@ -74,7 +75,7 @@ def test_a_preview_compares_with_a_book_of_the_same_second(acorn, monkeypatch):
     monkeypatch.setattr("billing.services.price_books.database_now", lambda: now)
     second = draft_next_version(actor=SYSTEM, book_id=make_price_book(valid_from=now).pk)
 
-    assert preview_publication(second.pk)[acorn.pk].before.title == "Free EUR, version 1"
+    assert preview_publication(second.pk)[0][acorn.pk].before.title == "Free EUR, version 1"
 
 
 @pytest.mark.parametrize(("currency", "typed", "stored"), [("JPY", "1 200", 1200), ("KWD", "0.125", 125)])
@@ -95,6 +96,7 @@ def test_a_bad_draft_is_refused_with_a_sentence(site):
         ([{"meter": "storage"}], {}, "Only running time has a price by size."),
         ([{}, {"price": "2"}], {}, "duplicate"),
         ([{}], {"currency": "EUX"}, "three letters"),
+        ([], {"is_agreed": "on"}, "Only a book for one organization can be agreed."),
         ([], {"discount_percent": 101}, "at most 100 percent"),
         ([], {"valid_until_0": "2999-01-01", "valid_until_1": "00:00"}, "Only a book for one organization can end."),
     ):
@@ -147,7 +149,7 @@ def test_the_web_process_reads_neither_drafts_nor_another_organizations_prices(a
 
 
 @pytest.mark.usefixtures("plans", "fake_local_region")
-def test_only_a_new_installation_gets_starting_prices(settings):
+def test_only_a_new_installation_gets_starting_prices(settings, acorn):
     settings.BILLING_CURRENCY = "CHF"
     call_command("bootstrap")
     assert not PriceBook.objects.exists()
@@ -157,7 +159,7 @@ def test_only_a_new_installation_gets_starting_prices(settings):
     call_command("bootstrap")
 
     assert sorted(map(str, PriceBook.objects.all())) == ["Free CHF, version 1", "Team CHF, version 1"]
-    free, micro = current_prices(make_person().actor), Footprint("micro", 1024)
+    free, micro = get_prices(make_person().actor).current, Footprint("micro", 1024)
     assert {size.slug for size in SIZES} <= {rule.size for rule in free.rules}
     assert free.estimate_month(micro, others=[]) == 0
     assert free.estimate_month(micro, others=[micro]) > 0

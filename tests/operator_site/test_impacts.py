@@ -43,7 +43,12 @@ def test_nothing_changes_until_the_operator_has_seen_its_impact(site, cluster, a
         (cluster.channel, {"name": "Old"}, ("Name", "Stable", "Old"), "1 cluster: orders"),
         (Plan.objects.get(pk="team"), {"max_memory_mib": 64}, ("Max memory in MiB", "None", "64"), "with 640"),
         (LimitException.objects.get(), {"max_clusters": 0}, ("Max clusters in force", "10", "0"), "with 1"),
-        (Subscription.objects.get(organization=acorn), {"plan": "free"}, ("Plan", "Team", "Free"), ""),
+        (
+            Subscription.objects.get(organization=acorn),
+            {"plan": "free", "is_agreed": "on"},
+            ("Plan", "Team", "Free"),
+            "",
+        ),
     ):
         stored = type(row).objects.filter(pk=row.pk).values()
         before, question = stored.get(), ask(site, row, **fields)
@@ -106,13 +111,14 @@ def test_a_higher_fee_is_shown_confirmed_and_announced(site, browser, draft, ali
 @pytest.mark.parametrize(("allowance", "is_told"), [(5_000, True), (20_000, False)])
 def test_a_smaller_allowance_is_an_increase(site, draft, alice, allowance, is_told):
     draft.prices.filter(above=10_000).update(above=allowance)
+    PriceBook.objects.filter(pk=draft.pk).update(valid_from=database_now() + timedelta(days=40))
     submit(site, reverse("admin:billing_pricebook_publish", args=[draft.pk]))
 
     assert OutgoingMail.objects.filter(kind=MailKind.PRICES_RAISED, address=alice.user.email).exists() is is_told
 
 
 def test_more_organizations_take_no_more_statements_to_hear_of_a_rise(site, draft, alice):
-    PriceBook.objects.filter(pk=draft.pk).update(monthly_fee=9900)
+    PriceBook.objects.filter(pk=draft.pk).update(monthly_fee=9900, valid_from=database_now() + timedelta(days=40))
     counts = []
     for more in (1, 5):
         for _ in range(more):
@@ -129,7 +135,7 @@ def test_more_organizations_take_no_more_statements_to_hear_of_a_rise(site, draf
 
 def test_a_dearer_plan_is_announced(site, draft, alice):
     make_price_book("team", monthly_fee=4900)
-    assert not add(site, Subscription, organization=alice.organization.pk, plan="team")
+    assert not add(site, Subscription, organization=alice.organization.pk, plan="team", is_agreed="on")
 
     assert ["new: €49.00" in sent.body for sent in price_mails()] == [True]
 
