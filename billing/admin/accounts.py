@@ -20,6 +20,8 @@ from billing.pricing.periods import Period
 from billing.pricing.tax import is_in_eu
 from billing.selectors.accounts import load_seller
 from billing.services import accounts
+from billing.services.drafts import refresh_drafts
+from billing.services.numbers import lock_invoices
 from billing.services.price_notice import giving_notice
 from common.errors import InvalidRequest
 from tenants.admin.base import ChangeForm, OperatorAdmin
@@ -27,6 +29,7 @@ from tenants.admin.impact import Impact, on_everyone
 from tenants.db_time import database_now
 from tenants.models import Organization
 
+_FINAL_STAYS = "Final invoices keep their rate. To correct one, credit it and charge its net amount as an adjustment."
 _PARTY = ("legal_name", "street", "postcode", "city", "country", "vat_id", "email")
 
 
@@ -106,7 +109,7 @@ class VatRateForm(ChangeForm):
     month = MonthField(
         label="From the month of",
         show_hidden_initial=True,
-        help_text="The month of the usage, such as 2027-01. A draft gets the rate when it becomes final.",
+        help_text="The month of the usage, such as 2027-01. Drafts get the rate at once.",
     )
 
     class Meta:
@@ -125,15 +128,13 @@ class VatRateForm(ChangeForm):
             self.refuse("month", "This country already has a rate from that month. Change that one.")
         elif not seller.vat_id:
             self.refuse("country", "Invoices have no tax until the seller has a VAT ID. Add it first, under Seller.")
-        elif country == seller.country and seller.tax_percent:
-            self.refuse("country", "The seller’s domestic tax rate applies there. Empty it first, under Seller.")
         elif country != seller.country and not is_in_eu(country):
             self.refuse("country", "Flowplane charges tax only in the seller’s country and in the EU.")
 
 
 @admin.register(VatRate)
 class VatRateAdmin(OperatorAdmin):
-    """Rates that replace the built-in ones."""
+    """Rates that replace the built-in ones, and the seller's own."""
 
     list_display = ("__str__",)
     fields = ("country", "month", "percent")
@@ -145,9 +146,21 @@ class VatRateAdmin(OperatorAdmin):
         """Name the organizations in the rate's country. The seller's own rate may apply to any."""
         countries = {row.country, *VatRate.objects.filter(pk=row.pk).values_list("country", flat=True)}
         if load_seller().country in countries:
-            return on_everyone()
+            return on_everyone(_FINAL_STAYS)
         located = BillingAccount.objects.filter(country__in=countries)
-        return Impact(Organization.objects.filter(pk__in=located.values("organization")))
+        return Impact(Organization.objects.filter(pk__in=located.values("organization")), [_FINAL_STAYS])
+
+    def save_model(self, request: HttpRequest, obj: Model, form: ModelForm[Any], change: bool) -> None:
+        """Save the rate, and apply it to the drafts."""
+        with lock_invoices():
+            super().save_model(request, obj, form, change)
+            refresh_drafts()
+
+    def delete_model(self, request: HttpRequest, obj: Model) -> None:
+        """Delete the rate, and give the drafts the one that then applies."""
+        with lock_invoices():
+            super().delete_model(request, obj)
+            refresh_drafts()
 
 
 class AccountForm(PartyForm):

@@ -14,7 +14,7 @@ from billing.pricing.exchange import ConvertedTax
 from billing.pricing.holds import HoldReason
 from billing.pricing.periods import Period
 from billing.pricing.rating import Tier
-from billing.pricing.tax import TaxRule
+from billing.pricing.tax import TaxRule, list_standard_rates
 from tenants.models import OwnedByOrganization
 
 MAX_REASON_LENGTH = 150
@@ -150,6 +150,8 @@ class DraftProgress(models.Model):
     month = models.DateField(primary_key=True)
     drafted_through = models.UUIDField(default=uuid.UUID(int=0))
     is_finished = models.BooleanField(default=False)
+    # The package has no dates, so an upgrade would give a waiting draft the rate of a later month.
+    standard_rates = models.JSONField(null=True, default=list_standard_rates)
 
     def __str__(self) -> str:
         return f"{self.month:%Y-%m}"

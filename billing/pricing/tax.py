@@ -54,25 +54,34 @@ def is_in_eu(country: str) -> bool:
     return bool(eu_vat_rates_data.is_eu_member(country))
 
 
-def choose_tax_rule(seller: Party, buyer: Party, rates: Mapping[str, Decimal]) -> TaxRule:
+def list_standard_rates() -> dict[str, str]:
+    """Return the installed package's rate for each member state. It has floats, and only their text is exact."""
+    countries = filter(is_in_eu, eu_vat_rates_data.get_all_rates())
+    return {country: str(eu_vat_rates_data.get_standard_rate(country)) for country in countries}
+
+
+def choose_tax_rule(
+    seller: Party, buyer: Party, rates: Mapping[str, Decimal], standard_rates: Mapping[str, str] | None = None
+) -> TaxRule:
     """Return how an electronic service between these two is taxed. A buyer without a country counts as domestic.
 
-    `rates` has the standard rates that operators have stated for the month, by country.
+    The `rates` that operators have stated for the month come first, then the seller's own, then the month's
+    `standard_rates`, and last the package's.
     """
+
+    def charge_in(country: str, own_percent: str = "") -> TaxRule:
+        if country in rates:
+            return _charge(rates[country])
+        installed = eu_vat_rates_data.get_standard_rate(country) if is_in_eu(country) else 0
+        return _charge(Decimal(own_percent or (standard_rates or {}).get(country, str(installed))))
+
     if not seller.vat_id:
         return TaxRule()
     if buyer.country in ("", seller.country):
-        return _charge(Decimal(seller.tax_percent) if seller.tax_percent else _find_rate(seller.country, rates))
+        return charge_in(seller.country, seller.tax_percent)
     if not (is_in_eu(seller.country) and is_in_eu(buyer.country)):
         return TaxRule()
-    return TaxRule(TaxCategory.REVERSE_CHARGE) if buyer.vat_id else _charge(_find_rate(buyer.country, rates))
-
-
-def _find_rate(country: str, rates: Mapping[str, Decimal]) -> Decimal:
-    if country in rates:
-        return rates[country]
-    # The data has floats, and only their text is exact.
-    return Decimal(str(eu_vat_rates_data.get_standard_rate(country) if is_in_eu(country) else 0))
+    return TaxRule(TaxCategory.REVERSE_CHARGE) if buyer.vat_id else charge_in(buyer.country)
 
 
 def _charge(percent: Decimal) -> TaxRule:

@@ -12,7 +12,7 @@ from uuid import UUID, uuid5
 from django.db import connection
 
 from billing.enums import ChargeKind, InvoiceKind
-from billing.models import Invoice, InvoiceLine
+from billing.models import DraftProgress, Invoice, InvoiceLine
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party, choose_tax_rule
 from billing.selectors.accounts import load_buyers, load_seller, load_vat_rates
@@ -58,11 +58,27 @@ def set_parties_and_tax(drafts: Sequence[Invoice]) -> None:
     """Copy today's seller and buyers into the drafts, with the tax of each draft's month. The caller saves them."""
     seller, buyers = load_seller(), load_buyers([draft.organization_id for draft in drafts])
     load_rates = cache(load_vat_rates)
+    months = DraftProgress.objects.filter(month__in={draft.month for draft in drafts})
+    standard_rates = dict(months.values_list("month", "standard_rates"))
     for draft in drafts:
         buyer = buyers[draft.organization_id]
-        rule = choose_tax_rule(seller, buyer, load_rates(Period(draft.month)))
+        rule = choose_tax_rule(seller, buyer, load_rates(Period(draft.month)), standard_rates.get(draft.month))
         draft.seller, draft.buyer = _to_json(seller), _to_json(buyer)
         draft.tax_category, draft.tax_percent, draft.tax = rule.category, rule.percent, rule.apply(draft.net)
+
+
+def refresh_drafts() -> None:
+    """Give all drafts the tax that they would get if they became final now. Needs `lock_invoices`."""
+    drafts = list(Invoice.objects.filter(number=""))
+    before = {draft.pk: draft.tax_rule for draft in drafts}
+    set_parties_and_tax(drafts)
+    Invoice.objects.bulk_create(
+        [draft for draft in drafts if draft.tax_rule != before[draft.pk]],
+        batch_size=1000,
+        update_conflicts=True,
+        unique_fields=["id"],
+        update_fields=["seller", "buyer", "tax_category", "tax_percent", "tax"],
+    )
 
 
 def _to_json(party: Party) -> dict[str, str]:

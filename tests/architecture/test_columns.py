@@ -195,6 +195,7 @@ REASONS = {
     "billing.FoldedUsage.meter": "one of the meters",
     "billing.FoldedUsage.size": "copy of the size's slug",
     "billing.FoldedUsage.quantities": "integers: a meter's quantity on each day",
+    "billing.DraftProgress.standard_rates": "VAT rates from a package",
     "billing.VatRate.country": "chosen by an operator",
     "billing.RegionCost.region": "chosen by an operator",
     "billing.Plan.slug": "written by an operator",

@@ -1,18 +1,20 @@
 """Members keep their billing details, and operators the seller and the currency."""
 
+import eu_vat_rates_data
 import pytest
 from django.db import ProgrammingError, transaction
 from django.urls import reverse
 
-from billing.models import BillingAccount, Seller, Subscription, VatRate
+from billing.models import BillingAccount, Invoice, Seller, Subscription, VatRate
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party
 from billing.selectors.accounts import load_buyers, load_currencies, load_seller
 from billing.selectors.statements import compute_statements
+from billing.services.invoices import draft_invoices
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tenants.scoping import scope
-from tests.billing.invoice_rows import adjust, make_invoice, make_taxing_seller
+from tests.billing.invoice_rows import DRAFTED_AT, adjust, make_invoice, make_taxing_seller, make_usage
 from tests.billing.rows import NOVEMBER, make_price_book, make_resource
 from tests.conftest import web_role
 from tests.operator_site import pages
@@ -155,6 +157,25 @@ def test_an_invoice_has_the_vat_rate_of_its_month_and_keeps_it(acorn, site):
     assert [str(invoice.tax_rule) for invoice in invoices] == ["VAT 20 %", "VAT 21.5 %", "VAT 22 %", "VAT 23 %"]
 
 
+def test_a_draft_follows_a_corrected_rate_but_not_a_later_package(acorn, site, monkeypatch):
+    make_taxing_seller()
+    make_price_book()
+    make_usage(acorn)
+    draft_invoices(period=NOVEMBER, now=DRAFTED_AT)
+    # Time passes, and an upgrade brings next year's rate.
+    monkeypatch.setitem(eu_vat_rates_data.get_rate("DE"), "standard", 21.0)
+    assert eu_vat_rates_data.get_standard_rate("DE") == 21
+
+    Seller.objects.update(tax_percent=7)
+    submit(site, "vatrate_add", country="DE", month=str(NOVEMBER), percent="16")
+    draft = Invoice.objects.get()
+    assert (draft.tax_percent, draft.tax) == (16, round(draft.net * 0.16))
+
+    Seller.objects.update(tax_percent=None)
+    site.post(reverse("admin:billing_vatrate_delete", args=[VatRate.objects.get().pk]), {"post": "yes"})
+    assert Invoice.objects.get().tax_percent == 19
+
+
 def test_a_vat_rate_that_is_wrong_or_without_effect_is_refused(site):
     assert "until the seller has" in submit(site, "vatrate_add", country="FR", month="2027-01", percent="21").text
     Seller.objects.create(legal_name="Seller", country="DE", vat_id="DE136695976", tax_percent=19)
@@ -162,7 +183,6 @@ def test_a_vat_rate_that_is_wrong_or_without_effect_is_refused(site):
     for typed, message in (
         ({"country": "AT"}, "already has a rate"),
         ({"percent": "0.19"}, "in percent, such as 19"),
-        ({"country": "DE"}, "domestic tax rate applies"),
         ({"country": "US"}, "only in the seller’s country and in the EU"),
         ({"month": "November"}, "such as 2026-11"),
         ({"percent": "210"}, "less than or equal to 100"),
