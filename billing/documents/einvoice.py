@@ -139,7 +139,7 @@ def _describe_line(line: InvoiceLine, invoice: Invoice) -> _Terms:
     shares = [f"{share.name}: {share.quantity}, {share.amount}" for share in describe_shares(line, invoice.currency)]
     return {
         "BT-126": str(line.position),
-        "BT-153": line.description,
+        "BT-153": line.title,
         "BT-154": "; ".join(filter(None, (describe_rule(line, invoice.currency), *shares))),
         "BT-131": _to_text(line.amount, invoice),
         "BT-134": first_day,

@@ -33,10 +33,12 @@ def name_file(invoice: Invoice, suffix: str) -> str:
 
 
 def describe_allocation(invoice: Invoice) -> str:
-    """Say that an invoice needs no payment, or nothing. A new one says what it will say once it is taken in."""
+    """Say that an invoice needs no payment, or nothing. Only one of an earlier release depends on its payments."""
     if not (invoice.due_on and invoice.total):
         return ""
-    if Receivable.objects.filter(invoice=invoice).exists():
+    if invoice.is_allocated is not None:
+        is_allocated = invoice.is_allocated
+    elif Receivable.objects.filter(invoice=invoice).exists():
         is_allocated = invoice.payments.filter(method=PaymentMethod.ALLOCATION).exists()
     else:
         is_allocated = not has_provider()

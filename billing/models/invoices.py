@@ -32,6 +32,8 @@ class Invoice(OwnedByOrganization):
     number = models.CharField(max_length=32, blank=True)
     issued_on = models.DateField(null=True, blank=True)
     due_on = models.DateField(null=True, blank=True)
+    # Whether it was issued without a payment provider. Null for drafts, and for those of earlier releases.
+    is_allocated = models.BooleanField(null=True, editable=False)
     # Both are a `tax.Party`.
     seller = models.JSONField()
     buyer = models.JSONField()
@@ -123,6 +125,7 @@ class InvoiceLine(OwnedByOrganization):
     price_book = models.CharField(max_length=200, blank=True)
     meter = models.CharField(max_length=16, choices=choices_of(Meter), blank=True)
     size = models.CharField(max_length=32, blank=True)
+    size_name = models.TextField(blank=True, default="", db_default="")
     quantity = models.BigIntegerField(default=0)
     above = models.BigIntegerField(default=0)
     price = models.BigIntegerField(default=0)
@@ -137,6 +140,11 @@ class InvoiceLine(OwnedByOrganization):
 
     def __str__(self) -> str:
         return self.description
+
+    @property
+    def title(self) -> str:
+        """The description for people. Programs read the size's slug from `description`, so that keeps it."""
+        return self.description.removesuffix(self.size) + self.size_name if self.size_name else self.description
 
     @property
     def tier(self) -> Tier | None:

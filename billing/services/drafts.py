@@ -17,6 +17,7 @@ from billing.pricing.periods import Period
 from billing.pricing.tax import Party, choose_tax_rule
 from billing.selectors.accounts import load_buyers, load_seller, load_vat_rates
 from billing.selectors.lines import build_lines
+from billing.selectors.sizes import load_size_names
 from billing.selectors.statements import MonthlyStatement, compute_statements
 
 _COLUMNS = [field.attname for field in InvoiceLine._meta.fields if not field.primary_key]
@@ -50,7 +51,10 @@ def write_drafts(
     ]
     set_parties_and_tax(drafts)
     Invoice.objects.bulk_create(drafts)
-    _insert_lines(build_lines(drafts, statements))
+    lines, size_names = build_lines(drafts, statements), load_size_names()
+    for line in lines:
+        line.size_name = size_names.get(line.size, "")
+    _insert_lines(lines)
     return drafts
 
 

@@ -12,6 +12,7 @@ from django.db import connection, transaction
 from billing.enums import InvoiceKind
 from billing.errors import NumbersHeld
 from billing.models import Invoice, NumberSeries, PriceBook, UnannouncedInvoice
+from billing.providers import has_provider
 from billing.services.webhook_events import announce_invoices
 from common.errors import Conflict, InvalidRequest
 from tenants import audit
@@ -22,7 +23,7 @@ _LOCK = "hashtext('flowplane.invoices')"
 _PREFIXES = {InvoiceKind.INVOICE: "INV", InvoiceKind.CREDIT_NOTE: "CN"}
 _SET_WHEN_ISSUED = (
     *("number", "issued_on", "due_on", "seller", "buyer", "tax_category", "tax_percent", "tax"),
-    *("conversion", "vat_evidence", "hold_reasons"),
+    *("conversion", "vat_evidence", "hold_reasons", "is_allocated"),
 )
 
 
@@ -60,6 +61,7 @@ def issue_drafts(*, kind: InvoiceKind, drafts: Sequence[Invoice], now: datetime)
     for draft in drafts:
         series.last += 1
         draft.number, draft.issued_on, draft.due_on = format_number(kind, series.last), today, due_on
+        draft.is_allocated = not has_provider()
     series.save()
     # `bulk_update` would build a CASE with a branch for each row and field, which takes several times as long.
     Invoice.objects.bulk_create(drafts, update_conflicts=True, unique_fields=["id"], update_fields=_SET_WHEN_ISSUED)

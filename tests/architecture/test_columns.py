@@ -196,6 +196,7 @@ REASONS = {
     "billing.FoldedUsage.size": "copy of the size's slug",
     "billing.FoldedUsage.quantities": "integers: a meter's quantity on each day",
     "billing.DraftProgress.standard_rates": "VAT rates from a package",
+    "billing.InvoiceLine.size_name": "chosen by an operator",
     "billing.VatRate.country": "chosen by an operator",
     "billing.RegionCost.region": "chosen by an operator",
     "billing.Plan.slug": "written by an operator",

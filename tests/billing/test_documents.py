@@ -2,17 +2,19 @@
 
 import re
 import socket
+from contextlib import nullcontext
 from datetime import timedelta
 from io import BytesIO
 from xml.etree import ElementTree
 
 import pytest
+from django.test import override_settings
 from pypdf import PdfReader, PdfWriter
 
 from billing.documents.einvoice import write_xml
 from billing.documents.pdf import convert_html, write_pdf
 from billing.errors import NoElectronicInvoice, PdfUnavailable
-from billing.models import BillingAccount, ExchangeRate, Receivable, Resource, Seller
+from billing.models import BillingAccount, ExchangeRate, Resource, Seller
 from billing.pricing.money import format_money
 from billing.services.corrections import add_adjustment, finalize_early, issue_credit_note
 from billing.services.receivables import take_in_invoices
@@ -39,10 +41,9 @@ GERMAN_SELLER = {
 ODD_NAME = '<img src="x"> & Ψ Я مرحبا 注文 ไทย 🚀'
 
 
-def leave_open(invoice):
-    """Take it in as an installation with a payment provider does."""
-    Receivable.objects.create(organization_id=invoice.organization_id, invoice=invoice)
-    return invoice
+def taking_payments():
+    """Issue invoices as an installation with a payment provider does. Issuing does not call it."""
+    return override_settings(STRIPE={})
 
 
 def bill(currency="EUR", *, is_allocated=False, **details):
@@ -52,8 +53,8 @@ def bill(currency="EUR", *, is_allocated=False, **details):
     BillingAccount.objects.create(organization=organization, currency=currency, **details)
     make_span(make_resource(organization, ODD_NAME), NOVEMBER.since, NOVEMBER.since + timedelta(seconds=100_001))
     add_adjustment(actor=SYSTEM, organization_id=organization.pk, amount=-501, reason="Outage", now=NOVEMBER.since)
-    invoice = make_invoice(organization)
-    return invoice if is_allocated else leave_open(invoice)
+    with nullcontext() if is_allocated else taking_payments():
+        return make_invoice(organization)
 
 
 def bill_with_rate(currency, national, country):
@@ -63,9 +64,10 @@ def bill_with_rate(currency, national, country):
     BillingAccount.objects.create(organization=organization, currency=currency, **ADDRESS | {"country": country})
     ExchangeRate.objects.create(day=NOVEMBER.month, base=national, quote=currency, rate="162.5")
     draft = make_draft(organization)
-    finalize_early(actor=SYSTEM, invoice_id=draft.pk, now=draft.review_until)
+    with taking_payments():
+        finalize_early(actor=SYSTEM, invoice_id=draft.pk, now=draft.review_until)
     draft.refresh_from_db()
-    return leave_open(draft)
+    return draft
 
 
 @pytest.fixture
@@ -142,7 +144,8 @@ def test_mustang_accepts_the_documents_and_refuses_damaged_ones(price_books, tmp
 @pytest.mark.product
 def test_console_and_api_send_the_same_bytes_whatever_has_changed_since(alice, browser, bearer):
     seller = Seller.objects.create(**GERMAN_SELLER)
-    invoice = leave_open(make_invoice(alice.organization))
+    with taking_payments():
+        invoice = make_invoice(alice.organization)
     first = browser(alice).get(f"/invoices/{invoice.pk}/pdf")
     seller.delete()
     Resource.objects.update(name="renamed")
