@@ -44,8 +44,8 @@ target_kind, target_id, changes) VALUES (gen_random_uuid(), 'system', '', %s, ''
 
 # The cluster columns that a restore changes: it pauses each cluster and fences earlier reconciliations.
 PAUSE_COLUMNS = ["hold", "due_at", "lease_epoch", "lease_expires_at"]
-# The tables that a restore changes, to record its audit event and mark the database as stale.
-CHANGED_TABLES = {"tenants_auditevent", "provisioning_cluster", "provisioning_installation"}
+# The tables that a restore changes, to record its audit event, mark the database as stale and end all logins.
+CHANGED_TABLES = {"tenants_auditevent", "provisioning_cluster", "provisioning_installation", "tenants_login"}
 
 CASTS = re.compile(r"::(character varying|text)(\[\])?|[()]")
 
@@ -191,6 +191,8 @@ def installation(django_db_blocker: DjangoDbBlocker) -> Iterator[Installation]:
         installation = Installation(bench)
         with installation.connect("flowplane_owner") as connection:
             fill(connection, CLUSTERS)
+        script = "from tests.config.access_rows import add_rows; add_rows()"
+        assert installation.run_process("shell", "--no-imports", "--command", script, role="system").status == 0
         with django_db_blocker.unblock():
             yield installation
     finally:
@@ -491,6 +493,7 @@ def test_restore_recovers_rows_schema_and_grants_and_marks_them_stale(
 
     now = installation.checksums()
     assert {table for table in state if now[table] != state[table]} == CHANGED_TABLES
+    assert (state["tenants_login"][0], now["tenants_login"][0]) == (1, 0)
     assert installation.clusters() == clusters
     assert installation.schema() == schema
     assert grants == installation.query(
@@ -534,7 +537,7 @@ def assert_tenants_are_isolated(installation: Installation) -> None:
 def test_the_product_and_tenant_isolation_work_on_a_restored_database(
     installation: Installation, saved: Path, reset_database: None
 ) -> None:
-    """The token-signing keys decrypt, sequences continue, and the catalogue is complete."""
+    """Signing keys and sealed secrets decrypt, sequences continue, and the catalogue is complete."""
     assert installation.run(*installation.restore_arguments(saved)).status == 0
     (previous,) = [name for name in installation.databases() if "_replaced_" in name]
     assert installation.pause_state(previous) == [([""], False)]
@@ -542,6 +545,7 @@ def test_the_product_and_tenant_isolation_work_on_a_restored_database(
     script = (
         "from tenants import tokens; from tenants.models import SigningKey;"
         "from django.contrib.auth.models import Group;"
+        "from tests.config.access_rows import check_secrets; check_secrets();"
         "tokens.keys.private_key(SigningKey.objects.get().kid); Group.objects.create(name='next'); print('opened')"
     )
     result = installation.run_process("shell", "--no-imports", "--command", script, role="owner")
