@@ -73,6 +73,7 @@ contract: setup-development ## Export the routes that the engine declares below 
 	@mkdir -p build
 	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file > build/contract.json
 	@mv build/contract.json provisioning/workflows/contract.json
+	cp engine/flowplane_engine/support/proxy.py common/
 	cp engine/flowplane_engine/queries/conditions.py provisioning/workflows/
 	cp engine/flowplane_engine/outbound/addresses.py engine/flowplane_engine/support/retry_after.py tenants/outbound/
 	cp engine/flowplane_engine/outbound/notices.py tenants/outbound/

@@ -9,6 +9,7 @@ from typing import Any
 from config.connections.broker import read_broker_url
 from config.connections.database import read_database_url
 from config.connections.mail import read_mail_url
+from config.connections.proxy import read_proxy
 from config.connections.stores import read_region_stores
 from config.env import Environment
 from config.sign_in import read_sign_in_settings
@@ -48,6 +49,7 @@ API_AUDIENCE = API_URL
 _is_https = PUBLIC_URL.startswith("https://")
 ALLOWED_HOSTS = [host.strip() for host in env.text("ALLOWED_HOSTS").split(",")]
 TRUSTED_PROXIES = env.networks("TRUSTED_PROXIES")
+OUTBOUND_PROXY = read_proxy(env)
 OUTBOUND_PRIVATE_NETWORKS = env.networks("OUTBOUND_PRIVATE_NETWORKS")
 CSRF_TRUSTED_ORIGINS = sorted({PUBLIC_URL, API_URL})
 SESSION_COOKIE_SECURE = CSRF_COOKIE_SECURE = _is_https

@@ -52,6 +52,7 @@ def _create_local_backend(region_slug: str) -> ClusterBackend:
             memory_budget_mib=settings.ENGINE_MEMORY_MIB,
             log_server_program=settings.ENGINE_LOG_SERVER_PROGRAM,
             private_networks=tuple(map(str, settings.ENGINE_PRIVATE_NETWORKS)),
+            proxy=settings.OUTBOUND_PROXY,
             machine_home=settings.HOME_DIR,
             list_client_ports=_list_local_client_ports,
             store=store_of(region_slug),

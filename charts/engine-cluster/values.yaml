@@ -172,6 +172,20 @@ extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
+outboundProxy:
+  # An HTTP proxy for the TLS connections of webhooks, exports, sources and connectors. Releases before 1.7 ignore it.
+  # Give http://HOST:PORT, or a Secret whose entry `key` is http://USER:PASSWORD@HOST:PORT.
+  url: ""
+  existingSecret: ""
+  key: url
+  # Domains, addresses and networks that are reached directly.
+  exceptions: []
+  # Exact names that the proxy looks up itself. Their addresses are not checked. For all others it gets an IP address.
+  hosts: []
+  # The proxy, for the network policy: a list of NetworkPolicyPeer. To close the direct way, disable networkPolicy.webhooks.
+  peers: []
+  port: 3128
+
 caBundle:
   # A Secret or ConfigMap with extra CA certificates (PEM) to trust for the backup store.
   existingSecret: ""

@@ -275,6 +275,20 @@ extraEnvFrom: []
 extraVolumes: []
 extraVolumeMounts: []
 
+outboundProxy:
+  # An HTTP proxy for organizations' webhooks, token issuers and identity providers. For engines, repeat it in region.values.
+  # Give http://HOST:PORT, or a Secret whose entry `key` is http://USER:PASSWORD@HOST:PORT.
+  url: ""
+  existingSecret: ""
+  key: url
+  # Domains, addresses and networks that are reached directly.
+  exceptions: []
+  # Exact names that the proxy looks up itself. Their addresses are not checked. For all others it gets an IP address.
+  hosts: []
+  # The proxy, for the network policy: a list of NetworkPolicyPeer. To close the direct way, disable networkPolicy.outbound.
+  peers: []
+  port: 3128
+
 caBundle:
   # A Secret or ConfigMap with extra CA certificates (PEM) to trust for the backup store, mail and Redis. For
   # PostgreSQL, add ?sslmode=verify-full&sslrootcert=/etc/ca-bundle/ca.crt to the database URLs.

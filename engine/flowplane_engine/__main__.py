@@ -21,6 +21,8 @@ from flowplane_engine.testing.command import serve_tests
 def main() -> None:
     """Read the settings, lock the folder, and run the node."""
     settings = read_settings()
+    # For the view. Its other settings are in its command line, which would show the password.
+    os.environ.update(settings.proxy.as_variables())
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
     # The engine state is a large, long-lived tree, so frequent garbage collection would only waste time on it.
     gc.set_threshold(50_000, 20, 100)

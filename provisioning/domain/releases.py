@@ -38,6 +38,7 @@ class Feature(Enum):
     MANUAL_STEPS = auto()  # a person can start instances and continue their steps
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
     MOVES = auto()  # it can be sealed and continued elsewhere, and stops when it has been replaced
+    OUTBOUND_PROXY = auto()
     CONNECTORS = auto()
     ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
@@ -97,6 +98,7 @@ TABLE = (
             Feature.MANUAL_STEPS,
             Feature.GROWTH,
             Feature.MOVES,
+            Feature.OUTBOUND_PROXY,
             Feature.CONNECTORS,
             Feature.ALERT_CHANNELS,
             Feature.SCOPES,

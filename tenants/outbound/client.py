@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import os
 import socket
@@ -17,7 +16,6 @@ from functools import lru_cache
 from http import HTTPStatus
 from http.client import HTTPConnection, HTTPException, HTTPResponse
 from typing import Any
-from urllib.parse import unquote, urlsplit
 
 import certifi
 from django.conf import settings
@@ -25,6 +23,7 @@ from requests.utils import get_environ_proxies
 
 from common import __version__
 from common.errors import InvalidRequest, Temporary
+from common.proxy import UNREACHABLE, Proxy, ProxyFailed, check_tunnel
 from tenants.outbound.addresses import Target, check_url, parse_url, resolve_allowed
 
 MAX_URL_LENGTH = 2000
@@ -121,21 +120,33 @@ def _seconds_until(deadline: float) -> float:
     return seconds
 
 
+def _find_proxy(target: Target) -> Proxy:
+    proxy: Proxy = settings.OUTBOUND_PROXY
+    if proxy.host or not target.is_encrypted:
+        return proxy
+    try:
+        return Proxy.parse(get_environ_proxies(target.origin).get("https", ""))
+    except ValueError as error:
+        raise OutboundFailed(f"An operator must correct HTTPS_PROXY. {error}") from None
+
+
 def _open(target: Target, deadline: float, stack: ExitStack) -> socket.socket:
-    proxy = get_environ_proxies(target.origin).get("https") if target.is_encrypted else None
-    for address in _resolve(target, deadline):
+    proxy, failure = _find_proxy(target), f"{target.origin} accepts no connection, or a firewall is in the way."
+    is_by_name = proxy.resolves(target.host, is_encrypted=target.is_encrypted)
+    for address in [target.host] if is_by_name else _resolve(target, deadline):
         try:
-            if proxy:
+            if proxy.carries(target.host, address, is_encrypted=target.is_encrypted):
                 stream = _tunnel(proxy, address, target.port, deadline, stack)
             else:
                 stream = _connect(address, target.port, deadline, stack)
-        except OSError:
+        except OSError as error:
             _seconds_until(deadline)
+            failure = str(error) if isinstance(error, ProxyFailed) else failure
             continue
         if not target.is_encrypted:
             return stream
         return _load_tls(os.environ.get("SSL_CERT_FILE")).wrap_socket(stream, server_hostname=target.host.rstrip("."))
-    raise OutboundFailed(f"{target.origin} accepts no connection, or a firewall or proxy is in the way.")
+    raise OutboundFailed(failure)
 
 
 def _resolve(target: Target, deadline: float) -> list[str]:
@@ -168,22 +179,15 @@ def _shut_down(stream: socket.socket) -> None:
         stream.shutdown(socket.SHUT_RDWR)
 
 
-def _tunnel(proxy: str, address: str, port: int, deadline: float, stack: ExitStack) -> socket.socket:
-    """Ask the proxy for the checked address. Given the name, it could find another one."""
-    parts = urlsplit(proxy if "://" in proxy else f"http://{proxy}")
-    if parts.scheme != "http" or not parts.hostname:
-        raise OutboundFailed("An operator must set HTTPS_PROXY to an address that begins with http://.")
-    authority = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
-    lines = [f"CONNECT {authority} HTTP/1.1", f"Host: {authority}"]
-    if parts.username:
-        pair = unquote(f"{parts.username}:{parts.password or ''}")
-        lines.append(f"Proxy-Authorization: Basic {base64.b64encode(pair.encode()).decode()}")
-    stream = _connect(parts.hostname, parts.port or 80, deadline, stack)
-    stream.sendall("\r\n".join([*lines, "", ""]).encode())
-    with HTTPResponse(stream, method="CONNECT") as response:
-        response.begin()
-        if response.status != HTTPStatus.OK:
-            raise ConnectionRefusedError
+def _tunnel(proxy: Proxy, address: str, port: int, deadline: float, stack: ExitStack) -> socket.socket:
+    try:
+        stream = _connect(proxy.host, proxy.port, deadline, stack)
+        stream.sendall(proxy.make_request(address, port))
+        with HTTPResponse(stream, method="CONNECT") as response:
+            response.begin()
+    except (OSError, HTTPException):
+        raise ProxyFailed(UNREACHABLE) from None
+    check_tunnel(response.status)
     return stream
 
 

@@ -1,11 +1,16 @@
 """Requests to customers' servers go only where they may, and end in time."""
 
+import inspect
 import time
 from pathlib import Path
 
 import flowplane_engine
 import pytest
+from flowplane_engine.support import proxy as engine_proxy
 
+import common.proxy
+from config.connections.proxy import read_proxy
+from config.env import Environment
 from tenants import outbound
 from tests.receiver import receiver, serve
 
@@ -51,3 +56,26 @@ def test_a_proxy_is_asked_for_the_checked_address(receiver, settings, monkeypatc
     assert target.rpartition(":")[0] in ("127.0.0.1", "[::1]")
     assert headers["Proxy-Authorization"] == "Basic YTpi"
     assert "Proxy-Authorization" not in receiver.requests[0][1]
+
+
+def test_the_proxy_setting_works_as_the_engines(receiver, settings):
+    def configure(**others):
+        values = {"": proxy.url.replace("//", "//a:hidden@")} | {f"_{name}": it for name, it in others.items()}
+        settings.OUTBOUND_PROXY = read_proxy(
+            Environment({f"FLOWPLANE_OUTBOUND_PROXY{it}": values[it] for it in values})
+        )
+
+    assert inspect.getsource(common.proxy) == inspect.getsource(engine_proxy)
+    with serve() as proxy:
+        proxy.upstream = receiver.server_address
+        for exceptions in ("", "127.0.0.0/8"):
+            configure(EXCEPTIONS=exceptions)
+            assert outbound.send("GET", receiver.url, seconds=60).status == 200
+        settings.OUTBOUND_PRIVATE_NETWORKS, named = (), receiver.url.replace("127.0.0.1", "localhost")
+        configure()
+        with pytest.raises(outbound.OutboundFailed, match="not public"):
+            outbound.send("GET", named, seconds=60)
+        configure(HOSTS="localhost")
+        assert outbound.send("GET", named, seconds=60).status == 200
+    assert [target.partition(":")[0] for target, *_ in proxy.requests] == ["127.0.0.1", "localhost"]
+    assert "hidden" not in repr(settings.OUTBOUND_PROXY)

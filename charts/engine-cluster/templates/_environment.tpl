@@ -60,6 +60,16 @@
       name: {{ $secret.existingSecret | default "cluster-secret" | quote }}
       key: {{ and $secret.existingSecret $secret.key | default "secret" | quote }}
 {{- end }}
+{{- if include "engine-cluster.usesProxy" . }}
+{{- include "shared.proxyVariables" (dict "proxy" .Values.outboundProxy "prefix" "FLOWPLANE_ENGINE_") }}
+{{- with .Values.outboundProxy.existingSecret }}
+- name: FLOWPLANE_ENGINE_OUTBOUND_PROXY
+  valueFrom:
+    secretKeyRef:
+      name: {{ quote . }}
+      key: {{ $.Values.outboundProxy.key | default "url" | quote }}
+{{- end }}
+{{- end }}
 {{- $sealing := .Values.sealingKeys | default dict }}
 {{- if or $sealing.value $sealing.existingSecret }}
 - name: FLOWPLANE_ENGINE_SEALING_KEYS
@@ -83,6 +93,12 @@
       key: {{ $key | quote }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* "true" if there is a proxy, and the release can use it. The pods of an earlier one stay as they are. */}}
+{{- define "engine-cluster.usesProxy" -}}
+{{- $proxy := .Values.outboundProxy | default dict -}}
+{{- if and (or $proxy.url $proxy.existingSecret) (not (regexMatch "^v?1\\.[0-6]\\.[0-9]" .Values.release.version)) }}true{{ end -}}
 {{- end }}
 
 {{/* "true" if a node runs the view in a child process, which it does from release 1.4.0 on. Otherwise empty. */}}

@@ -178,6 +178,7 @@ securityContext:
 
 {{/* Rejects extras in `values` that conflict with the chart's `volumes` and `paths`. `at` prefixes value names in errors. */}}
 {{- define "shared.validateExtras" -}}
+{{- include "shared.validateProxy" . -}}
 {{- if and (.values.caBundle).existingSecret (.values.caBundle).existingConfigMap -}}
 {{- fail (printf "%scaBundle: set existingSecret or existingConfigMap, not both." .at) -}}
 {{- end -}}
@@ -199,6 +200,26 @@ securityContext:
 {{- fail (printf "%sextraVolumeMounts: there is no volume %s. Add it to extraVolumes." $.at .name) -}}
 {{- end -}}
 {{- end -}}
+{{- end }}
+
+{{/* The schema does not check the URL, because its error would quote a password. */}}
+{{- define "shared.validateProxy" -}}
+{{- $proxy := .values.outboundProxy | default dict -}}
+{{- if and $proxy.url (or $proxy.existingSecret (not (regexMatch "^(http://)?([\\w.-]+|\\[[0-9A-Fa-f:]+\\])(:[0-9]+)?/?$" $proxy.url))) -}}
+{{- fail (printf "%soutboundProxy: set either url, as http://HOST:PORT, or existingSecret for a URL with a password." .at) -}}
+{{- end -}}
+{{- if and (or $proxy.url $proxy.existingSecret) (not $proxy.peers) (ne (toString (.values.networkPolicy).enabled) "false") -}}
+{{- fail (printf "%soutboundProxy.peers: is required so that the network policy lets pods reach the proxy." .at) -}}
+{{- end -}}
+{{- end }}
+
+{{/* The variables of a `proxy` that are no secret. Their names begin with `prefix`. */}}
+{{- define "shared.proxyVariables" -}}
+{{- range $name, $value := dict "" .proxy.url "_EXCEPTIONS" (join "," .proxy.exceptions) "_HOSTS" (join "," .proxy.hosts) }}
+{{- if $value }}
+- {name: {{ $.prefix }}OUTBOUND_PROXY{{ $name }}, value: {{ quote $value }}}
+{{- end }}
+{{- end }}
 {{- end }}
 
 {{- define "shared.validateCpuLimit" -}}

@@ -110,6 +110,26 @@ spec:
           protocol: TCP
         {{- end }}
 {{- end }}
+{{- if include "engine-cluster.usesProxy" . }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: outbound-proxy
+  namespace: {{ .Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "engine-cluster.selector" . | nindent 6 }}
+  policyTypes: [Egress]
+  egress:
+    - to:
+        {{- toYaml .Values.outboundProxy.peers | nindent 8 }}
+      ports:
+        - port: {{ int (.Values.outboundProxy.port | default 3128) }}
+          protocol: TCP
+{{- end }}
 {{- with .Values.networkPolicy.extraEgress }}
 ---
 apiVersion: networking.k8s.io/v1

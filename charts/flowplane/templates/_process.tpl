@@ -114,6 +114,12 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   {{- if and $values.backupStore.regionsSecret (or $isReconciler (eq .component "web")) }}
   - {name: FLOWPLANE_REGION_STORES_FILE, value: {{ $folder }}/stores.yaml}
   {{- end }}
+  {{- if include "flowplane.usesProxy" . }}
+  {{- include "shared.proxyVariables" (dict "proxy" $values.outboundProxy "prefix" "FLOWPLANE_") | trim | nindent 2 }}
+  {{- if $values.outboundProxy.existingSecret }}
+  - {name: FLOWPLANE_OUTBOUND_PROXY_FILE, value: {{ $folder }}/outbound-proxy}
+  {{- end }}
+  {{- end }}
   {{- if include "flowplane.usesStripe" . }}
   - {name: FLOWPLANE_STRIPE_SECRET_KEY_FILE, value: {{ $folder }}/stripe-secret-key}
   - {name: FLOWPLANE_STRIPE_WEBHOOK_SECRET_FILE, value: {{ $folder }}/stripe-webhook-secret}
@@ -127,6 +133,12 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
   {{- if has .component (list "worker" "clock" "watch") }}
   - {name: FLOWPLANE_PULSE_FILE, value: /run/flowplane/pulse}
   {{- end }}
+{{- end }}
+
+{{/* Not empty for the processes that reach customers' servers through a proxy. */}}
+{{- define "flowplane.usesProxy" -}}
+{{- $proxy := .root.Values.outboundProxy | default dict -}}
+{{- if and (or $proxy.url $proxy.existingSecret) (has .component (list "web" "clock")) }}true{{ end -}}
 {{- end }}
 
 {{/* Not empty for the processes that call Stripe. */}}
@@ -198,6 +210,12 @@ only the secrets that it needs. `isReconciler` is true for the worker and clock 
             {{- if $oidc.withCa }}
             - {key: {{ ($oidc.secretKeys).ca | default "ca.crt" | quote }}, path: oidc-ca.crt}
             {{- end }}
+      {{- end }}
+      {{- if and (include "flowplane.usesProxy" .) $values.outboundProxy.existingSecret }}
+      - secret:
+          name: {{ $values.outboundProxy.existingSecret | quote }}
+          items:
+            - {key: {{ $values.outboundProxy.key | default "url" | quote }}, path: outbound-proxy}
       {{- end }}
       {{- if include "flowplane.usesStripe" . }}
       - secret:

@@ -24,13 +24,13 @@
 {{- $_ := set $values "backupStore" (set $store "enabled" .Values.backupStore.enabled) -}}
 {{- end -}}
 {{- include "shared.validateEngine" (dict "values" $values "at" "region.values.") -}}
-{{- include "flowplane.refuseOwnSecrets" (dict "root" . "field" "" "part" (pick $values "caBundle" "extraEnv" "extraEnvFrom" "extraVolumes")) -}}
+{{- include "flowplane.refuseOwnSecrets" (dict "root" . "field" "" "part" (pick $values "outboundProxy" "caBundle" "extraEnv" "extraEnvFrom" "extraVolumes")) -}}
 {{- end }}
 
 {{/* Secrets that engine pods refer to are copied to every tenant namespace. From Flowplane's own, allow only certificates. */}}
 {{- define "flowplane.refuseOwnSecrets" -}}
 {{- $v := .root.Values -}}
-{{- if and .part (has .field (list "caBundle" "secret" "secretRef" "secretKeyRef" "nodePublishSecretRef")) -}}
+{{- if and .part (has .field (list "outboundProxy" "caBundle" "secret" "secretRef" "secretKeyRef" "nodePublishSecretRef")) -}}
 {{- $own := compact (list $v.secrets.existingSecret $v.database.ownerSecret $v.database.appSecret $v.database.systemSecret $v.broker.existingSecret $v.authority.existingSecret (($v.signIn).oidc).existingSecret ($v.stripe).existingSecret $v.region.kubeconfigSecret $v.backupStore.regionsSecret $v.backupStore.webRegionsSecret) -}}
 {{- $name := .part.secretName | default .part.existingSecret | default .part.name -}}
 {{- $certificates := list "ca.crt" (($v.authority.secretKeys).certificate | default "tls.crt") -}}

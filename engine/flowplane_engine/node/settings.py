@@ -18,6 +18,7 @@ from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.versions import Origin
 from flowplane_engine.support.exit_codes import Problem
+from flowplane_engine.support.proxy import Proxy
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
@@ -28,8 +29,9 @@ MAX_NODES: Final = 100
 MIN_SECRET_LENGTH: Final = 32
 MAX_ALERT_DELAY_SECONDS: Final = 86_400
 _LOOPBACK: Final = ("127.0.0.0/8", "::1/128")
+_PROXY_OPTIONS: Final = ("outbound-proxy", "outbound-proxy-exceptions", "outbound-proxy-hosts")
 # All other options are refused, also future ones: none may lead an engine that can be purged to real data.
-_TEST_OPTIONS: Final = ("listen", "advertise", "log-server-program", "webhook-networks", "connectors")
+_TEST_OPTIONS: Final = ("listen", "advertise", "log-server-program", "webhook-networks", "connectors", *_PROXY_OPTIONS)
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +82,7 @@ class Settings:
     alert_delay_seconds: int
     console_url: str
     webhook_networks: tuple[str, ...]
+    proxy: Proxy
     runs_connectors: bool
     store: StoreSettings | None
     archive_interval_seconds: int
@@ -165,6 +168,11 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         "private networks for webhooks, exports, sources and connectors (none; loopback with --test)",
         type=_parse_networks,
     )
+    add("outbound-proxy", "URL", "an HTTP proxy for their TLS connections; only the variable may have USER:PASSWORD@")
+    add("outbound-proxy-exceptions", "DOMAIN|CIDR,...", "what they reach without the proxy")
+    add(
+        "outbound-proxy-hosts", "HOST,...", "trusted names that the proxy looks up; otherwise it gets checked addresses"
+    )
     secrets = f"{PREFIX}SECRET_NAME gives them a secret"
     add("connectors", "yes|no", f"new data runs HTTP connectors (yes, but no with --test); {secrets}", type=_parse_yes)
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY, or AWS's own variables"
@@ -237,6 +245,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         alert_delay_seconds=args.alert_delay,
         console_url=(args.console_url or "").partition("?")[0].rstrip("/"),
         webhook_networks=args.webhook_networks or (_LOOPBACK if args.test else ()),
+        proxy=_read_proxy(parser, args, environment),
         runs_connectors=not args.test if args.connectors is None else args.connectors,
         store=store,
         archive_interval_seconds=args.archive_interval,
@@ -258,6 +267,16 @@ def _check_test(parser: _Parser, arguments: Sequence[str]) -> None:
     for option in (it.partition("=")[0] for it in arguments if it.startswith("--")):
         if option not in ("--test", *allowed):
             parser.error(f"--test cannot be used with {option}. It takes only {', '.join(allowed)}")
+
+
+def _read_proxy(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> Proxy:
+    url, variable = args.outbound_proxy or "", _variable_of("outbound-proxy")
+    if "@" in url and url != environment.get(variable):
+        parser.error(f"every user of this machine can read a password in --outbound-proxy. Set {variable} instead")
+    try:
+        return Proxy.parse(url, args.outbound_proxy_exceptions or "", args.outbound_proxy_hosts or "")
+    except ValueError as error:
+        parser.error(f"--outbound-proxy: {error}")
 
 
 def _check_move(parser: _Parser, args: argparse.Namespace) -> None:

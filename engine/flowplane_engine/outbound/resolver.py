@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import TYPE_CHECKING
 
 from flowplane_engine.outbound.addresses import UNENCRYPTED, resolve_allowed
 from flowplane_engine.outbound.errors import RemoteFailed
+from flowplane_engine.support.proxy import Proxy
 from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
@@ -27,6 +29,7 @@ class Resolver:
             authority: certificates in PEM that are trusted instead of the system's.
             lookups: how many names may be looked up at once.
         """
+        self.proxy = Proxy.from_variables(os.environ)
         self._networks = networks
         self._authority = authority
         # A lookup cannot be cancelled. In the loop's own threads, slow ones would keep the view from its log server.
@@ -35,6 +38,8 @@ class Resolver:
 
     async def resolve(self, host: str, port: int, *, is_encrypted: bool, subject: str = "The host") -> list[str]:
         """Return a host's addresses if all are allowed. Raises `RemoteFailed`, whose message begins with `subject`."""
+        if self.proxy.resolves(host, is_encrypted=is_encrypted):
+            return [host]
         look_up = partial(resolve_allowed, host, port, self._networks, is_encrypted=is_encrypted)
         if addresses := await asyncio.get_running_loop().run_in_executor(self._threads, look_up):
             return addresses

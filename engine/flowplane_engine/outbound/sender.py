@@ -1,10 +1,9 @@
-"""Sends a request to an address that it has checked. It follows no redirect and uses no proxy."""
+"""Sends a request to an address that it has checked. It follows no redirect."""
 
 from __future__ import annotations
 
 import asyncio
 import ssl
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 import h11
@@ -12,6 +11,8 @@ import h11
 from flowplane_engine import __version__
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.resolver import Resolver
+from flowplane_engine.outbound.tunnel import open_tunnel
+from flowplane_engine.support.proxy import ProxyFailed
 from flowplane_engine.support.retry_after import read_retry_after
 
 if TYPE_CHECKING:
@@ -96,11 +97,19 @@ class Sender:
             ) from None
 
     async def _connect(self, target: Target) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        proxy, failure = (
+            self._resolver.proxy,
+            f"The {self._rules.noun} accepts no connection, or a firewall is in the way.",
+        )
         for address in await self._resolver.resolve(target.host, target.port, is_encrypted=target.is_encrypted):
-            with suppress(OSError):
+            try:
+                if proxy.carries(target.host, address, is_encrypted=target.is_encrypted):
+                    return await asyncio.open_connection(sock=await open_tunnel(proxy, address, target.port))
                 async with asyncio.timeout(_CONNECT_SECONDS):
                     return await asyncio.open_connection(address, target.port)
-        raise RemoteFailed(f"The {self._rules.noun} accepts no connection, or a firewall is in the way.")
+            except OSError as error:
+                failure = str(error) if isinstance(error, ProxyFailed) else failure
+        raise RemoteFailed(failure)
 
     def _release(self, _reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.transport.abort()

@@ -66,6 +66,8 @@ def build_environment(
     if keys := derive_sealing_keys(desired, settings.store):
         values["SEALING_KEYS"] = keys
     prefixed = {f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}
+    has_proxy = settings.proxy.host and supports(desired.release.version, Feature.OUTBOUND_PROXY)
+    prefixed |= settings.proxy.as_variables() if has_proxy else {}
     return {"LANG": "C.UTF-8", **prefixed, **_key_variables(desired, cluster, settings.store)}
 
 

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from common.proxy import Proxy
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local.layout import RegionFolder
 
@@ -23,6 +24,7 @@ class LocalSettings:
         memory_budget_mib: the total that engines may reserve. None uses the machine's available memory.
         private_networks: those that webhooks, exports, sources and connectors may reach besides public ones.
             Connectors let tenants read the responses.
+        proxy: for their connections.
         log_server_program: the operator's own nats-server. If empty, each release runs the one that it came with.
         address: the host name at which clients reach the engines.
         store: the backup store, or None if the region has none.
@@ -38,6 +40,7 @@ class LocalSettings:
     engine_user: str | None = None
     memory_budget_mib: int | None = None
     private_networks: tuple[str, ...] = ()
+    proxy: Proxy = field(default_factory=Proxy)
     log_server_program: str = ""
     address: str = "localhost"
     store: BackupStore | None = None

@@ -10,6 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from common.errors import Permanent, Temporary
+from common.proxy import Proxy
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
 from provisioning.backends.local import starting, status
 from provisioning.backends.local.capacity import DISK_WATERMARK_MIB
@@ -142,6 +143,14 @@ def test_only_a_release_with_the_view_gets_the_private_networks(harness, running
 
     assert find_networks("1.4.0", "127.0.0.1/32", "::1/128") == "127.0.0.1/32,::1/128"
     assert find_networks("1.4.0") is find_networks("1.3.0", "127.0.0.1/32") is None
+
+
+def test_only_a_release_that_can_use_the_proxy_gets_it(harness, running):
+    folder, region = harness.folder(running), replace(harness.settings, proxy=Proxy.parse("a:b@proxy.test:3128"))
+    for version, url in (("1.7.0", "http://a:b@proxy.test:3128"), ("1.6.0", None)):
+        desired = replace(running, release=DesiredRelease(version))
+        values = build_environment(desired, folder, 0, read_ports(folder.ports), region)
+        assert values.get("FLOWPLANE_ENGINE_OUTBOUND_PROXY") == url
 
 
 def test_the_secret_is_in_one_private_file_and_in_no_command_line(harness, running):
