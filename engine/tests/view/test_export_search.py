@@ -15,7 +15,7 @@ from tests.node.process import ONE_TASK, NodeProcess
 from tests.rest.client import result_of
 from tests.view.client import ViewClient, find_view
 from tests.view.opensearch.exported import ExportScenario, Indices
-from tests.view.opensearch.proxy import API_KEY, Proxy
+from tests.view.opensearch.proxy import API_KEY, AWS_KEY, Proxy
 from tests.view.opensearch.server import running_opensearch
 from tests.view.receiver import NETWORK, Receiver
 
@@ -164,7 +164,10 @@ def test_a_rebuild_doubles_nothing_and_a_restore_overwrites_nothing(scenario, in
     assert found == {(0, ended, "completed"), (0, running, "unknown"), (1, running, "active")}
 
 
-def test_instances_are_deleted_by_size_age_and_outcome(scenario, proxy, indices):
+def test_instances_are_deleted_by_size_age_and_outcome(tmp_path, proxy, indices):
+    # This makes the most kinds of requests, so it also has the rules of both Amazon and Elastic Serverless.
+    scenario, proxy.is_serverless = ExportScenario(tmp_path), True
+    assert scenario.create_export(proxy.destination(indices.prefix, AWS_KEY)).status == 200
     canceled = scenario.start()
     scenario.do(scenario.engine.cancel_instance, canceled)
     scenario.wait(DAY_SECONDS)
@@ -212,6 +215,7 @@ def test_another_cluster_cannot_use_the_same_prefix(scenario):
     ("change", "response", "sentence"),
     [
         ({"password": "wrong"}, None, "does not accept the credentials"),
+        ({"username": "", "password": "", **AWS_KEY, "aws_region": "us-east-1"}, None, "region is another"),
         ({"ca_certificate": ""}, None, "certificate is not trusted"),
         ({}, (200, b"<html>"), "not that of OpenSearch"),
         ({}, (200, b'{"items": []}'), "not that of OpenSearch"),

@@ -26,6 +26,9 @@ _ADVICE: Final[dict[int, str]] = {
     HTTPStatus.FORBIDDEN: " The user lacks a permission, or an index is read-only.",
     HTTPStatus.TOO_MANY_REQUESTS: " It is overloaded, or its disk is full.",
 }
+# Amazon responds with 403 to a wrong key too.
+_WRONG_AWS_KEY: Final = re.compile("(?i)signature|security token|should be scoped")
+_AWS_ADVICE: Final = " The AWS key is wrong or has expired, or the region is another."
 # The server's own sentences may quote a record, so only the name of an error is passed on.
 _ERROR_TYPE: Final = re.compile("[a-z_]{1,60}_exception")
 
@@ -64,10 +67,16 @@ class _Changed(msgspec.Struct):
     failures: list[msgspec.Raw]
 
 
-def refuse(status: int, text: str) -> RemoteFailed:
+class BadRequest(RemoteFailed):
+    """The server has responded with 400."""
+
+
+def refuse(status: int, text: str, retry_after_seconds: float = 0) -> RemoteFailed:
     """Return the error for a status, with the first error type in this text."""
     kind = f" ({found[0]})" if (found := _ERROR_TYPE.search(text)) else ""
-    return RemoteFailed(f"The search server responded with {status}{kind}.{_ADVICE.get(status, '')}")
+    advice = _AWS_ADVICE if status == HTTPStatus.FORBIDDEN and _WRONG_AWS_KEY.search(text) else _ADVICE.get(status, "")
+    error = BadRequest if status == HTTPStatus.BAD_REQUEST else RemoteFailed
+    return error(f"The search server responded with {status}{kind}.{advice}", retry_after_seconds=retry_after_seconds)
 
 
 class SearchClient:
@@ -80,7 +89,7 @@ class SearchClient:
     def __init__(self, settings: SearchDestination, networks: Sequence[str]) -> None:
         self.indices = f"{settings.index_prefix}.*"
         self._target = parse_url(settings.url)
-        self._authorization = settings.authorization
+        self._settings = settings
         self._sender = Sender(_RULES, networks, settings.ca_certificate)
 
     async def request(
@@ -91,14 +100,17 @@ class SearchClient:
         target = self._target._replace(path=f"{self._target.path.rstrip('/')}/{path}")
         kind = "application/x-ndjson" if isinstance(body, bytes) else "application/json"
         content = body if isinstance(body, bytes) else b"" if body is None else msgspec.json.encode(body)
-        headers = {"authorization": self._authorization, "content-type": kind, "accept": "application/json"}
-        status, _, response, _ = await self._sender.send(target, headers, content, method)
-        if status == HTTPStatus.NOT_FOUND and if_missing is not None:
+        headers = self._settings.authorize(method, target, content) | {
+            "content-type": kind,
+            "accept": "application/json",
+        }
+        response = await self._sender.send(target, headers, content, method)
+        if response.status == HTTPStatus.NOT_FOUND and if_missing is not None:
             return if_missing
-        if _RULES.classify(status) is not Outcome.ACCEPTED:
-            raise refuse(status, response[:200].decode(errors="replace"))
+        if _RULES.classify(response.status) is not Outcome.ACCEPTED:
+            raise refuse(response.status, response.body[:200].decode(errors="replace"), response.retry_after_seconds)
         try:
-            return msgspec.json.decode(response, type=answer)
+            return msgspec.json.decode(response.body, type=answer)
         except (msgspec.MsgspecError, UnicodeError, RecursionError):
             raise RemoteFailed(NOT_UNDERSTOOD) from None
 

@@ -32,13 +32,15 @@ _ANALYSIS: Final = {
     "char_filter": {"json_escapes": {"type": "pattern_replace", "pattern": r"\\[\\bfnrt]", "replacement": " "}},
     "analyzer": {"json_text": {"char_filter": ["json_escapes"], "tokenizer": "standard", "filter": ["lowercase"]}},
 }
+# Otherwise an index has five shards at Amazon, and is never green on a single server.
+_SHARDS: Final = {"number_of_shards": 1, "auto_expand_replicas": "0-1"}
 # Above the templates that Elasticsearch brings.
 _PRIORITY: Final = 200
 
 
-def make_template(indices: str, cluster: str) -> dict[str, Any]:
+def make_template(indices: str, cluster: str, *, sets_shards: bool = True) -> dict[str, Any]:
     """Return the template for the indices of this pattern."""
-    settings = {"number_of_shards": 1, "auto_expand_replicas": "0-1", "analysis": _ANALYSIS}
+    settings = {**(_SHARDS if sets_shards else {}), "analysis": _ANALYSIS}
     return {
         "index_patterns": [indices],
         "priority": _PRIORITY,

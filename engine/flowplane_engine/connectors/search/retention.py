@@ -94,7 +94,8 @@ class SearchRetention:
 
     async def _delete_empty_indices(self) -> AsyncIterator[None]:
         client = self._client
-        for index in await client.request(f"GET {client.indices}/_settings/index.uuid", dict):
+        # This lists indices without an alias too. Elastic Serverless hides most of their settings.
+        for index in await client.request(f"GET {client.indices}/_alias", dict):
             if _DAILY_INDEX.fullmatch(index) and index.startswith(client.indices.removesuffix("*")):
                 await client.request(f"POST {index}/_refresh", dict)
                 if not (await client.request(f"GET {index}/_count", _Count)).count:

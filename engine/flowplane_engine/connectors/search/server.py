@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.connectors.base.destination import Destination
-from flowplane_engine.connectors.search.client import NOT_UNDERSTOOD, SearchClient, refuse
+from flowplane_engine.connectors.search.client import NOT_UNDERSTOOD, BadRequest, SearchClient, refuse
 from flowplane_engine.connectors.search.documents import encode_document, make_template, name_document, name_instance
 from flowplane_engine.connectors.search.retention import SearchRetention
 from flowplane_engine.feeds.rows.records import Record
@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.projection.follower import Follower
 
-_BULK: Final = "POST _bulk?filter_path=items.index.status,items.index.error.type"
+# The comma is encoded, so that the query is sent as it is signed.
+_BULK: Final = "POST _bulk?filter_path=items.index.status%2Citems.index.error.type"
 # These are a document's own fault. Any other error may pass, even with the status 400.
 _REJECTIONS: Final = ("mapper_parsing_exception", "document_parsing_exception", "strict_dynamic_mapping_exception")
 _TAKEN: Final = (
@@ -85,7 +86,13 @@ class SearchServer(Destination[Record]):
         self._was_missing |= not await self._has_template()
         # Searches must find what was sent before a restart or a rebuild.
         await client.request(f"POST {client.indices}/_refresh", dict)
-        await client.request(f"PUT {path}", dict, make_template(client.indices, self._view.cluster))
+        try:
+            await client.request(f"PUT {path}", dict, make_template(client.indices, self._view.cluster))
+        except BadRequest:
+            # Elastic Serverless manages shards itself. Asking a server for its kind would need another permission.
+            await client.request(
+                f"PUT {path}", dict, make_template(client.indices, self._view.cluster, sets_shards=False)
+            )
         is_new, self._was_missing = self._was_missing, False
         return is_new
 
