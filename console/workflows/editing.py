@@ -16,7 +16,8 @@ from console.workflows.probes import redirect_with_probe
 
 _LISTS = {"webhook": "alerts", "export": "exports", "source": "sources", "sender_key": "sender_keys"}
 # No response has these, so their fields begin empty.
-_UNSHOWN = ("url", "username", "password", "api_key", "routing_key", "headers", "ca_certificate")
+_AWS_KEY = ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")
+_UNSHOWN = (*_AWS_KEY, "url", "username", "password", "api_key", "routing_key", "headers", "ca_certificate")
 _FIXED = ("start", "includes_history")
 _STALE = "Somebody has changed this since you opened the form, so nothing was saved. Go back, and open the form again."
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from itertools import groupby
 from typing import Any, ClassVar, NamedTuple
 
 from django import forms
@@ -119,6 +120,12 @@ class ExportForm(SettingForm):
         return {"kind": self.kind, "destination": destination, **options}
 
 
+def _aws(name: str, label: str, help_text: str = "", *, is_secret: bool = False) -> forms.CharField:
+    widget = forms.PasswordInput(_SECRET) if is_secret else forms.TextInput({"autocomplete": "off"})
+    limit = max_length("SearchDestination", name)
+    return forms.CharField(label=label, max_length=limit, required=False, help_text=help_text, widget=widget)
+
+
 class SearchForm(ExportForm):
     """Documents in a search server."""
 
@@ -134,7 +141,7 @@ class SearchForm(ExportForm):
         label="User name",
         max_length=max_length("SearchDestination", "username"),
         required=False,
-        help_text="Give a user name with its password, or an API key.",
+        help_text="Give a user name with its password, an API key, or an AWS key.",
         widget=forms.TextInput(attrs={"autocomplete": "off"}),
     )
     password = forms.CharField(
@@ -149,6 +156,10 @@ class SearchForm(ExportForm):
         required=False,
         widget=forms.PasswordInput(_SECRET),
     )
+    aws_access_key_id = _aws("aws_access_key_id", "Access key ID", "Its policy must allow es:ESHttp* on the domain.")
+    aws_secret_access_key = _aws("aws_secret_access_key", "Secret access key", is_secret=True)
+    aws_session_token = _aws("aws_session_token", "Session token", "Only for a temporary key.", is_secret=True)
+    aws_region = _aws("aws_region", "AWS region", "By default the one in the URL.")
     ca_certificate = _certificate()
     index_prefix = forms.CharField(
         max_length=max_length("SearchDestination", "index_prefix"),
@@ -163,8 +174,22 @@ class SearchForm(ExportForm):
     def list_settings(cls, export: Json) -> Iterator[Setting]:
         destination = export["destination"]
         yield Setting("Indices", f"{destination['index_prefix']}.*", is_code=True)
-        yield Setting("Signs in with", "An API key" if destination["authentication"] == "api_key" else "A password")
+        ways = {"api_key": "An API key", "aws": "An AWS key"}
+        yield Setting("Signs in with", ways.get(destination["authentication"], "A password"))
         yield from super().list_settings(export)
+
+    def clean(self) -> Json:
+        """Leave out an AWS key that is not given, because release 1.6.0 refuses even empty members of it."""
+        super().clean()
+        unused = {name for name in self.fields if name.startswith("aws_")} - {*self.changed_data}
+        return {name: it for name, it in self.cleaned_data.items() if name not in unused}
+
+    def sections(self) -> list[tuple[str, bool, list[forms.BoundField]]]:
+        """Return each run of fields with its title, if it folds, and whether it is open."""
+        is_typed = any(it.data for it in self if it.name.startswith("aws_"))
+        is_open = is_typed or self.initial.get("authentication") == "aws"
+        groups = groupby(self.visible_fields(), lambda it: it.name.startswith("aws_"))
+        return [("AWS key for Amazon OpenSearch" if is_aws else "", is_open, list(it)) for is_aws, it in groups]
 
 
 class _EventsForm(ExportForm):

@@ -359,7 +359,8 @@ class ViewRequests:
         self._change(export, body, export, api_key=secret, **form)
         self.expect(204, "DELETE", export)
         self.expect(404, "DELETE", "exports/{export_credentials}")
-        assert self.submit("exports/new", api_key=secret, **form)
+        key = {"aws_access_key_id": "TENANT", "aws_secret_access_key": secret, "aws_session_token": secret}
+        assert self.submit("exports/new", aws_region="eu-west-1", **key, **form)
         assert self.submit(f"exports/{self._wait_for_failed_export()}/delete")
         self._export_events_and_traces(url, secret)
 

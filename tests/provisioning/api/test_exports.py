@@ -94,6 +94,20 @@ def test_a_member_sets_an_export_up_reads_its_error_and_removes_it(exports, view
     assert_audited_by_id(export_id)
 
 
+def test_a_member_gives_a_search_export_an_aws_key(exports, view_engine, browser, bob):
+    client = browser(bob)
+    form = view_engine.destination | {"api_key": "", "aws_access_key_id": "TENANT", "aws_secret_access_key": "hid/den"}
+    refused = client.post(f"{exports}/new", form)
+    assert ("such as eu-central-1" in refused.text, "hid/den" in refused.text) == (True, False)
+    assert client.post(f"{exports}/new", form | {"aws_region": "EU-west-1"}).status_code == 302
+    assert "An AWS key" in (html := text_of(client, exports))
+    path = f"{exports}/{re.search('ex_[0-9a-f]{16}', html)[0]}"
+    assert 'value="eu-west-1"' in client.get(f"{path}/edit").text
+    assert client.post(f"{path}/edit", view_engine.destination | {"aws_region": "eu-west-1"}).status_code == 302
+    assert "An API key" in text_of(client, exports)
+    assert client.post(f"{path}/delete").status_code == 302
+
+
 def test_a_program_exports_events_and_traces(exports, view_engine, bearer, alice):
     client, exports = bearer(alice, *SCOPES), f"/api/v1{exports}"
     kafka = {"bootstrap_servers": f"localhost:{view_engine.port}", "username": "ann", "password": "hidden"}
