@@ -13,6 +13,7 @@ from flowplane_engine.connectors.kafka.settings import KafkaConnection
 from flowplane_engine.outbound.errors import RemoteFailed, TooLarge
 from tests.rpc.certificates import issue
 from tests.servers.kafka import PASSWORD, USERNAME
+from tests.servers.proxy import VARIABLE, running_proxy
 from tests.servers.relay import Relay
 
 LOOPBACK = ["127.0.0.0/8", "::1/128"]
@@ -75,6 +76,17 @@ def test_a_record_arrives_over_tls_with_sasl_and_nothing_is_logged(kafka, mechan
         produce(topic, **with_sasl(kafka), sasl_mechanism=mechanism)
     assert [it for it in caplog.records if it.name.startswith("aiokafka")] == []
     assert [(it.key, it.value, list(it.headers)) for it in kafka.read(topic)] == [RECORD]
+
+
+def test_a_record_goes_through_the_operators_proxy(kafka, monkeypatch):
+    topic = kafka.create_topic()
+    with running_proxy() as proxy:
+        monkeypatch.setenv(VARIABLE, proxy.url)
+        produce(topic, **with_sasl(kafka))
+        proxy.response = b"HTTP/1.1 403 No\r\n\r\n"
+        with pytest.raises(RemoteFailed, match="proxy refuses"):
+            produce(topic, **with_sasl(kafka))
+    assert len(kafka.read(topic)) == 1
 
 
 def test_records_keep_their_order_and_a_batch_that_is_too_large_is_refused_whole(kafka):

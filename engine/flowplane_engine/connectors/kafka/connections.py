@@ -22,8 +22,10 @@ from aiokafka.protocol.admin import SaslAuthenticateRequest
 
 from flowplane_engine.connectors.kafka.settings import join_address
 from flowplane_engine.connectors.kafka.tokens import TokenEndpoint, sign_msk_token
+from flowplane_engine.connectors.kafka.tunnels import TunnelingLoop
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.resolver import Resolver
+from flowplane_engine.support.proxy import Proxy, ProxyFailed
 
 if TYPE_CHECKING:
     import weakref
@@ -51,6 +53,9 @@ class _Connection(AIOKafkaConnection):  # type: ignore[misc]
     def is_usable(self) -> bool:
         """With `connections.max.reauth.ms`, a broker drops a connection that is used after its session's end."""
         return bool(self.connected()) and time.monotonic() < self._renew_at
+
+    def use_proxy(self, proxy: Proxy) -> None:
+        self._loop = TunnelingLoop(proxy)
 
     async def send(self, request: object) -> Any:
         sent_at = time.monotonic()
@@ -193,6 +198,8 @@ class Connections:
             sasl_plain_username=settings.username,
             sasl_plain_password=settings.password,
         )
+        if self._resolver.proxy.carries(host, address, is_encrypted=settings.tls):
+            connection.use_proxy(self._resolver.proxy)
         async with asyncio.timeout(_CONNECT_SECONDS):
             await connection.connect()
         return connection
@@ -208,6 +215,8 @@ def _explaining(broker: Broker, settings: KafkaConnection) -> Iterator[None]:
         yield
     except RemoteFailed:
         raise
+    except ProxyFailed as error:
+        raise RemoteFailed(f"{_name(broker)} was not reached. {error}") from None
     except Exception as error:  # noqa: BLE001 - aiokafka raises anything when it cannot parse a response
         raise RemoteFailed(f"{_name(broker)} {_explain(error, settings)}") from None
 
