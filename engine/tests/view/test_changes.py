@@ -117,7 +117,7 @@ def test_a_harmful_change_is_refused(view, tmp_path, kind, change, words):
 @pytest.mark.parametrize(
     ("kind", "member", "change", "implied"),
     [
-        ("search", "destination", {"url": OTHER, "username": "bo", "password": "new"}, {"api_key": ""}),
+        ("search", "destination", {"url": OTHER, "username": "bo", "password": "new"}, {"api_key": ...}),
         ("traces", "destination", {"format": "zipkin"}, {"url": f"{URL}/api/v2/spans"}),
         ("traces", "destination", {"url": f"{OTHER}/a", "headers": {"other": "new"}}, {}),
         ("source", "kafka", {"password": "new"}, {}),
@@ -127,7 +127,9 @@ def test_a_harmful_change_is_refused(view, tmp_path, kind, change, words):
 def test_inner_members_are_merged(view, tmp_path, kind, member, change, implied):
     path, stored = view.add(kind), read_stored(tmp_path)
     view.ask(path, method="PATCH", body={member: change})
-    assert read_stored(tmp_path) == stored | {member: stored[member] | change | implied}
+    # An ellipsis marks a member that is no longer stored.
+    expected = {name: it for name, it in (stored[member] | change | implied).items() if it is not ...}
+    assert read_stored(tmp_path) == stored | {member: expected}
 
 
 def test_an_empty_user_name_removes_the_password(view, tmp_path):
