@@ -100,7 +100,8 @@ def test_a_member_gives_a_search_export_an_aws_key(exports, view_engine, browser
     refused = client.post(f"{exports}/new", form)
     assert ("such as eu-central-1" in refused.text, "hid/den" in refused.text) == (True, False)
     assert client.post(f"{exports}/new", form | {"aws_region": "EU-west-1"}).status_code == 302
-    assert "An AWS key" in (html := text_of(client, exports))
+    html = text_of(client, exports)
+    assert "An AWS key" in html
     path = f"{exports}/{re.search('ex_[0-9a-f]{16}', html)[0]}"
     assert 'value="eu-west-1"' in client.get(f"{path}/edit").text
     assert client.post(f"{path}/edit", view_engine.destination | {"aws_region": "eu-west-1"}).status_code == 302
