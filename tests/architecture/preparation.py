@@ -118,7 +118,7 @@ def server_for(route: Route, engine: ViewEngine) -> dict[str, Any]:
         return engine.kafka | {"tls": "on", "topics": unique("orders"), "start": "latest"}
     if route.pattern.endswith("source_id>/edit"):
         return engine.kafka | {"tls": "on", "topics": "orders", "time_to_live_seconds": 60}
-    if "/sender-keys" in route.pattern:
+    if route.pattern.endswith(("sender-keys", "sender-keys/new", "sender_key_id>/edit")):
         return {"name": unique("shop")}
     if route.pattern.endswith("exports"):
         return {"destination": engine.destination}
