@@ -71,6 +71,7 @@ def address_of(name, *rows):
     return reverse(f"admin:billing_{name}", args=[row.pk for row in rows])
 
 
+@pytest.mark.product
 def test_a_missing_address_is_named_everywhere_until_it_is_added(alice, browser, api, site):
     draft, session, client = make_draft(alice.organization), browser(alice), api(alice)
     assert "until you add a street" in session.get(reverse("console:billing_details")).text
@@ -195,6 +196,7 @@ def test_a_missing_rate_comes_from_the_ecb(receiver, settings, country, rate, am
     assert ExchangeRate.objects.values_list("day", "rate").get() == (date(2026, 11, 27), Decimal(rate))
 
 
+@pytest.mark.product
 def test_an_outage_of_vies_is_no_refusal_and_the_evidence_is_kept(alice, api, receiver, settings, site):
     settings.VIES_URL, draft, now = f"{receiver.url}/vies", draft_for(AUSTRIAN, alice.organization), FINAL_AT
     wrapped = {"actionSucceed": False, "errorWrappers": [{"error": "MS_UNAVAILABLE"}]}
