@@ -49,8 +49,8 @@ class VatCheckAdmin(OperatorAdmin):
                 lines[0] += f" for usage up to {account.vat_confirmed_through:%B %Y}"
             lines += [describe_evidence(account.vat_evidence), account.vat_error]
             actions["discard"] = "Discard the check"
-        for name, text in actions.items():
-            lines.append(link(reverse(f"admin:billing_billingaccount_{name}", args=[account.pk]), text))
+        urls = {text: reverse(f"admin:billing_billingaccount_{it}", args=[account.pk]) for it, text in actions.items()}
+        lines.append(format_html_join(" · ", "{}", ((link(url, text),) for text, url in urls.items())))
         return format_html_join("", "<div>{}</div>", ((line,) for line in lines if line))
 
     def confirm_vat_id(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
