@@ -36,6 +36,7 @@ class ConvertedTax:
 
 def choose_tax_currency(country: str, currency: str, period: Period) -> str:
     """Return the currency in which a seller of this country must also state the tax, or "" if `currency` will do."""
+    # A currency that ISO 4217 no longer lists, such as the lev, has no known minor unit.
     national = [code for code in get_territory_currencies(country, period.days[-1]) if is_currency(code)]
     # The newest comes last.
     return national[-1] if national and currency not in national else ""
