@@ -26,8 +26,15 @@ class ReversalForm(forms.Form):
     reason = forms.CharField(max_length=100, help_text="The organization sees it.")
 
 
+class _AtProviderAdmin(OperatorAdmin):
+    @admin.display
+    def mode(self, row: Payer | Payment) -> str:
+        """Return whether the row's id is about real money."""
+        return {True: "Live", False: "Test", None: "Not seen at Stripe"}[row.livemode]
+
+
 @admin.register(Payment)
-class PaymentAdmin(OperatorAdmin):
+class PaymentAdmin(_AtProviderAdmin):
     """Every payment and failed attempt. Operators add one on its invoice's page under “Receivables”."""
 
     list_display = ("created_at", "organization", "invoice", "method", "kind_label", "outcome", "value", "reference")
@@ -35,7 +42,7 @@ class PaymentAdmin(OperatorAdmin):
     list_select_related = ("organization", "invoice")
     search_fields = ("organization__name", "invoice__number", "reference", "provider_id")
     ordering = ("-created_at", "id")
-    fields = (*list_display, "provider_id", "account", "livemode", "failure_code", "next_steps")
+    fields = (*list_display, "provider_id", "account", "mode", "failure_code", "next_steps")
 
     def get_urls(self) -> list[URLPattern]:
         """Add the action's URL ahead of Django's catch-all object URL."""
@@ -81,13 +88,20 @@ class PaymentAdmin(OperatorAdmin):
 
 
 @admin.register(Payer)
-class PayerAdmin(OperatorAdmin):
+class PayerAdmin(_AtProviderAdmin):
     """Deleting a row makes Flowplane look for the customer again when a member next enters a card."""
 
     list_display = ("organization", "customer_id", "card_label", "due_at", "last_error")
-    fields = (*list_display, "account", "livemode", "is_card_refused")
+    fields = (*list_display, "account", "mode", "card_status")
     list_filter = (("last_error", admin.EmptyFieldListFilter),)
     list_select_related = ("organization",)
     search_fields = ("organization__name", "customer_id")
     ordering = ("organization__name", "id")
     may_delete = True
+
+    @admin.display
+    def card_status(self, row: Payer) -> str:
+        """Return whether the card can be charged."""
+        if not row.card_id or row.is_elsewhere:
+            return "No card in this account"
+        return "Declined, and not tried again" if row.is_card_refused else "In use"
