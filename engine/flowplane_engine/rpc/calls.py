@@ -324,7 +324,8 @@ class Calls:
             self._end(call, RpcStatus.CANCELLED, "The server cancelled the call.")
             raise
         except Exception as error:  # noqa: BLE001 - the client always gets a response
-            self._end(call, *explain_error(error, call.head.path))
+            # An HTTP request's address may have a sender key, a signed link or a business key.
+            self._end(call, *explain_error(error, call.head.path if call.head.http is None else "An HTTP request"))
             return
         if not call.has_ended:
             self._close(call)

@@ -19,7 +19,7 @@ class Service:
 
     Its methods: `Echo` answers with what it got, `Wait` answers when released, `Count` streams this many
     numbers, `Flood` streams blocks of 100 kB without end, `Refuse` and `Break` fail.
-    By plain HTTP, `/echo` and `/wait` do the same.
+    By plain HTTP, `/echo`, `/wait` and `/break` do the same.
     """
 
     def __init__(self, limits=DEFAULTS, certificate=None, authorize=None):
@@ -100,7 +100,7 @@ class Service:
             self._changed.notify_all()
 
     def _route(self, head):
-        handler = {"/echo": self._echo, "/wait": self._wait}.get(head.target)
+        handler = {"/echo": self._echo, "/wait": self._wait, "/break": self._break}.get(head.target.partition("?")[0])
 
         async def respond(body):
             return HttpResponse(HTTPStatus.OK, await handler(body), "application/octet-stream")

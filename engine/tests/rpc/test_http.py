@@ -5,6 +5,7 @@ import json
 import socket
 from contextlib import closing
 
+import httpx
 import pytest
 from flowplane_engine.app import inbound_routes
 from flowplane_engine.contract.http_connectors import InboundResponse
@@ -217,3 +218,10 @@ def test_slow_uploads_to_webhooks_take_no_memory_from_other_requests(monkeypatch
             assert read_all(short).startswith(b"HTTP/1.1 200")
         wait_until(lambda: budget.used == 0)
         assert (upload(3), upload(5), service.buffered_bytes) == ("200", "200", 0)
+
+
+def test_an_unexpected_failure_logs_no_address(service, caplog):
+    client = httpx.Client(http1=False, http2=True, trust_env=False, verify=False, timeout=20)
+    with client, pytest.raises(httpx.RemoteProtocolError):
+        client.post(f"http://127.0.0.1:{service.port}/break?access_token=fpe_secret")
+    assert ("failed with" in caplog.text, "fpe_secret" in caplog.text) == (True, False)
