@@ -5,11 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass
 from datetime import UTC, date, timedelta
 
-from billing.enums import Meter, PaymentMethod, TaxCategory
-from billing.models import Invoice, InvoiceLine, Receivable
+from billing.enums import Meter, TaxCategory
+from billing.models import Invoice, InvoiceLine
 from billing.pricing.descriptions import describe_quantity, describe_tier
 from billing.pricing.money import format_money
-from billing.providers import has_provider
 
 TAX_NOTES = {
     TaxCategory.STANDARD: "",
@@ -33,15 +32,8 @@ def name_file(invoice: Invoice, suffix: str) -> str:
 
 
 def describe_allocation(invoice: Invoice) -> str:
-    """Say that an invoice needs no payment, or nothing. Only one of an earlier release depends on its payments."""
-    if not (invoice.due_on and invoice.total):
-        return ""
-    if invoice.is_allocated is not None:
-        is_allocated = invoice.is_allocated
-    elif Receivable.objects.filter(invoice=invoice).exists():
-        is_allocated = invoice.payments.filter(method=PaymentMethod.ALLOCATION).exists()
-    else:
-        is_allocated = not has_provider()
+    """Say that an invoice needs no payment, or nothing."""
+    is_allocated = invoice.is_allocated and invoice.due_on and invoice.total
     return "This invoice is allocated to your cost centre. There is nothing to pay." if is_allocated else ""
 
 
@@ -49,8 +41,10 @@ def describe_payment_terms(invoice: Invoice) -> str:
     """Return how to pay by transfer, or nothing. The words must stay true however the invoice is settled later."""
     if not (invoice.due_on and invoice.total and invoice.seller["iban"]):
         return ""
+    # An invoice of an earlier release keeps the words that it was issued with.
+    otherwise = " or allocated to a cost centre" if invoice.is_allocated is None else ""
     return (
-        "Transfer nothing if this invoice is charged to your card, as its mail tells you. "
+        f"Transfer nothing if this invoice is charged to your card{otherwise}, as its mail tells you. "
         f"Otherwise, pay by {invoice.due_on.day} {invoice.due_on:%B %Y}, with the reference {invoice.number}."
     )
 

@@ -4,14 +4,15 @@ import pytest
 from django.db import ProgrammingError, connection, transaction
 from django.urls import reverse
 
-from billing.models import BillingAccount, Plan, Receivable, Resource, Seller, VatRate
+from billing.documents.einvoice import write_xml
+from billing.models import BillingAccount, Invoice, Plan, Receivable, Resource, Seller, VatRate
 from billing.services.corrections import issue_credit_note
 from billing.services.drafts import refresh_drafts
 from billing.services.invoices import run_invoices
 from provisioning.models import Size
 from tenants.actor import SYSTEM
 from tenants.models import Organization
-from tests.billing.invoice_rows import FINAL_AT, make_invoice, make_taxing_seller
+from tests.billing.invoice_rows import FINAL_AT, make_draft, make_invoice, make_taxing_seller
 from tests.billing.rows import NOVEMBER, make_price_book
 from tests.provisioning.conftest import region
 
@@ -52,6 +53,15 @@ def test_its_files_keep_their_bytes(alice, bearer, browser, settings):
     _, xml, table, _ = before[0]
     assert (b"Running time, Small" in xml, b"Running time, small" in table) == (True, True)
     assert "Running time, Small" in browser(alice).get(reverse("console:invoice", args=[invoice.pk])).text
+
+
+def test_one_of_an_earlier_release_keeps_its_due_date_and_its_words(acorn):
+    make_taxing_seller()
+    Seller.objects.update(iban="DE89370400440532013000")
+    make_draft(acorn)
+    Invoice.objects.update(number="INV-000001", issued_on="2026-12-04", due_on="2026-12-18")
+    xml = write_xml(Invoice.objects.get()).content.decode()
+    assert "your card or allocated to a cost centre, as its mail tells you. Otherwise, pay by 18 December" in xml
 
 
 @pytest.mark.parametrize("role", ["flowplane_app", "flowplane_system"])
