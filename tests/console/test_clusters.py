@@ -192,7 +192,8 @@ def test_a_step_shows_what_it_waits_for(browser: Browser, alice: Person, orders:
 @pytest.mark.parametrize("change", ["suspend", "revoke-access"])
 def test_a_change_shows_a_preview_first(browser: Browser, alice: Person, orders: ClusterDetail, change: str) -> None:
     session, url = browser(alice), page(f"cluster_{change}", orders.row.pk)
-    assert ">Preview<" in session.get(url).content.decode()
+    text = session.get(url).text
+    assert (">Preview<" in text, ">check the sender keys<" in text) == (True, change == "revoke-access")
     assert operations(alice).count() == 1
     response = session.post(url, {"generation": orders.row.spec_generation})
     assert response.headers["Location"] == page("cluster", orders.row.pk)

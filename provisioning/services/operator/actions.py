@@ -112,7 +112,10 @@ def _is_running(row: Cluster) -> bool:
 _TARGET = ActionArgument(
     "region", "Region", lambda _actor, row: [it.pk for it in list_targets() if not target_refusal(row, it)]
 )
-_NEW_TOKENS = "Each engine concerned restarts, and then rejects all earlier tokens."
+_NEW_TOKENS = (
+    "Each engine concerned restarts, and then rejects all earlier tokens. Sender keys can still send events, until a "
+    "member revokes them or the cluster is suspended."
+)
 
 ACTIONS = (
     OperatorAction(
