@@ -81,6 +81,10 @@ class SellerForm(PartyForm):
 
     class Meta:
         field_classes = {"tax_percent": PercentField}
+        help_texts = {
+            "tax_percent": "In percent, for buyers in the seller’s country, unless “VAT rates” has a rate for it. "
+            "If empty: the standard rate in the EU, else no tax."
+        }
 
     def check(self) -> None:
         """Refuse a rate that would have no effect."""

@@ -14,6 +14,7 @@ from billing.pricing.holds import HoldReason
 from billing.providers import has_provider
 from billing.selectors.holds import WAITS_FOR_BUYER
 from billing.selectors.recipients import load_recipients
+from billing.selectors.tax_sources import advise_on_unset_sources
 from tenants import mail
 from tenants.models import MailKind, OutgoingMail, User
 from tenants.roles import OperatorRole
@@ -71,4 +72,5 @@ def _find_month(queued: OutgoingMail) -> mail.MailTopic | None:
     if not Invoice.objects.filter(number="", month=month, hold_reasons__contains=[reason]).exists():
         return None
     path = reverse("admin:billing_invoice_changelist", query={"state": "held"})
-    return mail.MailTopic(f"{month:%B %Y}", path, {"reason": HoldReason(reason).message})
+    details = {"reason": HoldReason(reason).message, "advice": advise_on_unset_sources().get(HoldReason(reason))}
+    return mail.MailTopic(f"{month:%B %Y}", path, details)

@@ -5,7 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from django.http import HttpRequest
+from django.utils import timezone
 
+from billing.selectors import tax_sources
 from provisioning import selectors
 from provisioning.admin import status
 from provisioning.admin.concerns import SHOWN_ROWS, Section, build_section, describe_operations
@@ -31,6 +33,7 @@ def overview() -> dict[str, Any]:
         "cluster_count": sum(region.cluster_count for region in regions),
         "regions": [(region, status.region_badges(region, survey.regions.get(region.pk, {}))) for region in regions],
         "stale_installation": Installation.objects.exclude(stale_since=None).first(),
+        "tax_advice": tax_sources.list_advice(timezone.now()),
         "busiest": _list_busiest(SHOWN_ROWS),
     }
 

@@ -13,6 +13,7 @@ from billing.errors import InArrears
 from billing.models import BillingAccount, ExchangeRate, Invoice, Seller, UsageSpan
 from billing.selectors.arrears import load_arrears_notice, refuse_if_in_arrears
 from billing.selectors.holds import select_for_operators
+from billing.selectors.tax_sources import list_advice
 from billing.services import corrections, exchange_rates, invoices, rollup, vat_checks
 from billing.services.invoices import finalize_invoices, run_invoices
 from billing.services.settlement import find_unsettled
@@ -241,3 +242,22 @@ def test_an_operator_confirms_only_the_id_that_they_saw(site):
     assert holds_of(draft) == ["vat_id_unconfirmed"]
     site.post(confirm, typed | {"vat_id": "ATU13585627"})
     assert (holds_of(draft), draft.vat_evidence["reference"]) == ([], "Letter 7")
+
+
+def test_operators_learn_ahead_which_source_to_set(site, settings):
+    now = NOVEMBER.since
+    draft_for(ADDRESS | {"country": "US", "currency": "USD"})
+    assert list_advice(now) == []
+    draft, _ = draft_for(AUSTRIAN), draft_for(ADDRESS | {"currency": "USD"})
+    vies, ecb = list_advice(now)
+    assert ("FLOWPLANE_VIES_URL to https" in vies, "FLOWPLANE_ECB_RATES_URL to https" in ecb) == (True, True)
+    assert vies in site.get(reverse("admin:index")).text
+    holds_of(draft)
+    assert sum(ecb in mail.body for mail in render_mails("drafts_held")) == 1
+
+    account = BillingAccount.objects.get(country="AT")
+    vat_checks.confirm_vat_id(actor=SYSTEM, account_id=account.pk, vat_id=account.vat_id, reason="Letter", now=now)
+    ExchangeRate.objects.create(day=NOVEMBER.month, base="USD", quote="EUR", rate=2)
+    assert (list_advice(now), list_advice(NOVEMBER.until)) == ([], [ecb])
+    settings.ECB_RATES_URL = "https://localhost/rates"
+    assert list_advice(NOVEMBER.until) == []
