@@ -10,7 +10,8 @@ from rest_framework import serializers
 from rest_framework.request import Request
 from rest_framework.response import Response
 
-from billing.selectors.charges import PaymentOverview, list_payments, load_payment_overview
+from billing.providers import has_provider
+from billing.selectors.charges import OpenInvoice, PaymentOverview, list_payments, load_payment_overview
 from billing.services import cards
 from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
@@ -69,9 +70,16 @@ class OpenInvoiceShape(Shape):
     stop_reason = serializers.CharField(
         allow_null=True,
         help_text="Why the stored card is not charged, even on request: `reopened`, `checkout_open`, `no_card`, "
-        "`card_refused`, `authentication_required` or `too_many_attempts`. A member can still pay at `card_url`.",
+        "`card_refused`, `authentication_required` or `too_many_attempts`. A member can still pay at `pay_url`.",
     )
     advice = serializers.CharField(allow_blank=True, help_text="`stop_reason` for people.")
+    pay_url = serializers.SerializerMethodField(
+        help_text="Where a signed-in member pays this invoice, with 3-D Secure. Null if no cards are taken."
+    )
+
+    def get_pay_url(self, invoice: OpenInvoice) -> str | None:
+        """Return the invoice's button in the console. Stripe's own address would expire within an hour."""
+        return f"{self.context['card_url']}#pay-{invoice.row.pk}" if has_provider() else None
 
 
 class PaymentMethodShape(Shape):
@@ -104,7 +112,11 @@ class PayView(StrictView):
     @extend_schema(operation_id="pay_invoices", request=None, responses=PaymentMethodShape)
     @idempotent()
     def post(self, request: Request) -> Response:
-        """Have the open invoices charged to the card now. `GET /billing/payments` then lists the outcome."""
+        """Have the open invoices charged to the card now. `GET /billing/payments` then lists the outcome.
+
+        If every invoice has a `stop_reason`, as when the bank asks for 3-D Secure, the answer is 409. Send a member
+        to its `pay_url` from `GET /billing/payment-method`.
+        """
         read_body(EmptyBody, request)
         cards.request_payment(actor=actor_in(request))
         return _respond(request)

@@ -26,11 +26,15 @@ from tests.billing.payments.steps import (
 pytestmark = pytest.mark.django_db
 
 
-def test_a_card_that_needs_3d_secure_pays(stripe, alice):
+def test_a_card_that_needs_3d_secure_pays(stripe, alice, bearer, browser, settings):
     invoice = issue(alice)
     add_card(stripe, alice, NEEDS_AUTHENTICATION)
     run_clock()
     run_clock(2 * DAY)
+    (listed,) = bearer(alice, "billing:read").get("/api/v1/billing/payment-method").json()["open_invoices"]
+    path, button = listed["pay_url"].removeprefix(settings.PUBLIC_URL).split("#")
+    assert listed["stop_reason"] == "authentication_required"
+    assert f'id="{button}"' in browser(alice).get(path).text
     url = pay_now(alice, invoice)
     stripe.pay_checkout(url, is_confirmed=False)
     run_clock()
