@@ -57,6 +57,24 @@ class History:
         disputed = sum(sum_moved(it) for it in self.stripe.disputes if it["payment_intent"] == intent["id"])
         return intent["amount"] - self.stripe.sum_refunded(intent["id"]) + disputed
 
+    def list_paid_for(self, invoice):
+        return [it for it in self.list_paid() if it["metadata"]["flowplane_month"] == invoice.month.isoformat()]
+
+    def sum_owed(self, invoice):
+        """Use only the documents and Stripe, and none of Flowplane's payments."""
+        credited = sum(note.total for note in Invoice.objects.filter(credits=invoice))
+        return invoice.total - credited - sum(map(self.sum_kept, self.list_paid_for(invoice)))
+
+    def run_clock(self):
+        """Books that copy a wrong charge or refund would still agree, so money may only move towards zero."""
+        before = {it: self.sum_owed(it) for it in self.invoices}
+        with suppress(Killed):
+            run_clock(self.later)
+        for invoice, owed in before.items():
+            # A charge that was pending at a crash keeps its amount, and the excess is refunded afterwards.
+            credited = sum(note.total for note in Invoice.objects.filter(credits=invoice))
+            assert min(owed, -credited) <= self.sum_owed(invoice) <= max(owed, 0)
+
     def step_card(self):
         self.stripe.attach_card(self.customer_id, self.random.choice([PAYS, DECLINES, NEEDS_AUTHENTICATION]))
         self.emit(customer=self.customer_id)
@@ -103,17 +121,17 @@ class History:
         """Any event may come, so some never do, some do twice, and the order is random."""
         for event_id, about in self.pick(self.events):
             send_event(event_id, **about)
-        run_clock(self.later)
+        self.run_clock()
 
     def step_wait(self):
         self.later += 1.1 * DAY
-        run_clock(self.later)
+        self.run_clock()
 
     def step_crash(self):
         def kill():
             raise Killed
 
-        with after_call(self.random.randrange(3, 10), kill), suppress(Killed):
+        with after_call(self.random.randrange(3, 10), kill):
             self.step_wait()
 
 
@@ -126,11 +144,10 @@ def test_the_balance_ends_equal_to_stripes(stripe, alice, seed):
 
     assert Payer.objects.get().last_error == ""
     for invoice in history.invoices:
-        paid = [it for it in history.list_paid() if it["metadata"]["flowplane_month"] == invoice.month.isoformat()]
-        kept = sum(map(history.sum_kept, paid))
-        credited = sum(note.total for note in Invoice.objects.filter(credits=invoice))
-        written_off = sum(row.amount for row in invoice.payments.filter(method="write_off"))
+        paid = history.list_paid_for(invoice)
+        written_off = [row.amount for row in invoice.payments.filter(method="write_off")]
+        assert max(written_off, default=0) < 50, "Only what Stripe cannot charge is written off."
         _, balance = state_of(invoice)
-        assert balance == invoice.total - credited - written_off - kept
+        assert balance == history.sum_owed(invoice) - sum(written_off)
         assert all("flowplane_checkout" in it["metadata"] for it in paid[1:]), "Only a member pays a second time."
         assert balance >= 0 or invoice.payments.filter(outcome="failed", amount__lt=0, dispute_status="").exists()
