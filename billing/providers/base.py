@@ -48,6 +48,7 @@ class CardPayment:
         month: the month of a charge's invoice. Unlike an invoice's number, it survives a restored database.
         is_prepared: the charge has not been confirmed, so no money has moved.
         declined_card_id: empty if the provider does not say.
+        returned_at: when a refund or dispute began.
     """
 
     id: str
@@ -58,9 +59,10 @@ class CardPayment:
     is_prepared: bool = False
     advice_code: str = ""
     declined_card_id: str = ""
-    has_refunds: bool = False
+    refunded: int = 0
     has_disputes: bool = False
     dispute_status: str = ""
+    returned_at: datetime | None = None
 
 
 @dataclass(frozen=True, slots=True)

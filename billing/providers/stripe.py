@@ -8,7 +8,7 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import replace
-from datetime import date, datetime
+from datetime import UTC, date, datetime
 from http import HTTPStatus
 from uuid import UUID
 
@@ -314,7 +314,7 @@ def _read_charge(intent: stripe.PaymentIntent) -> CardPayment:
         is_prepared=intent.status == "requires_confirmation",
         advice_code=getattr(error, "advice_code", None) or "",
         declined_card_id=getattr(getattr(error, "payment_method", None), "id", ""),
-        has_refunds=bool(charge and charge.amount_refunded),
+        refunded=stripe_amounts.from_stripe(charge.amount_refunded if charge else 0, intent.currency.upper()),
         has_disputes=bool(charge and charge.disputed),
     )
 
@@ -326,17 +326,18 @@ def _read_checkout(session: stripe.checkout.Session) -> Checkout:
 
 def _read_dispute(dispute: stripe.Dispute) -> CardPayment:
     """Follow the money rather than the status: a dispute can be won in part. Stripe's fee is the seller's cost."""
-    if all(it.currency == dispute.currency for it in dispute.balance_transactions):
-        taken = max(0, -sum(it.amount for it in dispute.balance_transactions))
-    else:
-        # The transactions are in the account's currency, each at its own day's rate.
-        taken = 0 if dispute.status == "won" else dispute.amount
+    moved = [it.amount for it in dispute.balance_transactions]
+    taken = max(0, -sum(moved))
+    if taken and any(it.currency != dispute.currency for it in dispute.balance_transactions):
+        # The transactions are in the account's currency, each at its own day's rate, so a share is approximate.
+        taken = 0 if dispute.status == "won" else min(dispute.amount, dispute.amount * taken // -min(moved))
     result = DisputeStatus.LOST if taken or dispute.status == "lost" else DisputeStatus.WON
     return CardPayment(
         id=dispute.id,
         amount=-stripe_amounts.from_stripe(taken or dispute.amount, dispute.currency.upper()),
         outcome=PaymentOutcome.SUCCEEDED if taken else PaymentOutcome.FAILED,
         dispute_status=result if dispute.status in _CLOSED_DISPUTES else DisputeStatus.OPEN,
+        returned_at=datetime.fromtimestamp(dispute.created, UTC),
     )
 
 
@@ -346,7 +347,9 @@ def _read_refund(refund: stripe.Refund) -> CardPayment:
         return CardPayment(
             refund.id, amount, PaymentOutcome.FAILED, getattr(refund, "failure_reason", None) or "failed"
         )
-    return CardPayment(refund.id, amount, PaymentOutcome.SUCCEEDED)
+    return CardPayment(
+        refund.id, amount, PaymentOutcome.SUCCEEDED, returned_at=datetime.fromtimestamp(refund.created, UTC)
+    )
 
 
 def _read_refusal(error: stripe.StripeError, amount: int) -> CardPayment:

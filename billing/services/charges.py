@@ -34,6 +34,11 @@ from tenants.actor import SYSTEM
 from tenants.models import MailKind
 
 PENDING_INTERVAL = timedelta(minutes=5)
+# Money that went back this long before it was noticed, as at an upgrade, was probably settled outside the books.
+# Operators decide about it: the organization is neither warned nor restricted.
+OLD_RETURN = timedelta(days=7)
+# Stripe reports a refund's failure within 30 days.
+REFUND_IS_FINAL_AFTER = timedelta(days=45)
 
 
 class InvoiceCollector:
@@ -99,8 +104,8 @@ class InvoiceCollector:
         charges = self._list_charges(PaymentOutcome.SUCCEEDED)
         kinds = {row.kind for row in list_card_payments(self._invoice)}
         has_disputes = PaymentKind.DISPUTE in kinds or any(it.has_disputes for it in self._charges.values())
-        has_refunds = kinds - {PaymentKind.PAYMENT} or any(it.has_refunds for it in self._charges.values())
-        if not charges or not (has_disputes or has_refunds or self._invoice.balance < 0):
+        needs_lists = has_disputes or PaymentKind.REVERSAL in kinds or self._invoice.balance < 0
+        if not charges or (not needs_lists and self._are_refunds_final()):
             return
         returned = {charge: self._provider.list_refunds(charge.provider_id) for charge in charges}
         for charge, listed in returned.items():
@@ -112,6 +117,14 @@ class InvoiceCollector:
             self._drop_corrections()
         for charge, listed in returned.items():
             self._refund(charge, listed)
+
+    def _are_refunds_final(self) -> bool:
+        """Return whether all refunds are known and too old to fail, so that calls do not grow with the years."""
+        refunds = list_card_payments(self._invoice, PaymentKind.REFUND)
+        counted = [row for row in refunds if row.outcome == PaymentOutcome.SUCCEEDED]
+        return -sum(row.amount for row in counted) == sum(it.refunded for it in self._charges.values()) and all(
+            is_followed(row, self._payer) and row.created_at < self._now - REFUND_IS_FINAL_AFTER for row in counted
+        )
 
     @lock_invoices()
     def _drop_corrections(self) -> None:
@@ -185,7 +198,8 @@ class InvoiceCollector:
     def _save(self, payment: Payment, reported: CardPayment) -> None:
         payment.outcome, payment.failure_code = reported.outcome, reported.failure_code
         payment.amount, payment.dispute_status = reported.amount, reported.dispute_status
-        save_payment(payment)
+        is_old = reported.returned_at is not None and reported.returned_at < self._now - OLD_RETURN
+        save_payment(payment, should_warn=not is_old or payment in self._invoice.payments.all())
         if reported.outcome is PaymentOutcome.FAILED and is_final_decline(reported.failure_code, reported.advice_code):
             self._refuse_card(payment, reported.declined_card_id)
         if reported.outcome is not PaymentOutcome.PENDING:

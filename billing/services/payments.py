@@ -40,15 +40,18 @@ def describe_payment(payment: Payment) -> audit.Changes:
     return {"invoice": (None, invoice.number), "method": (None, payment.method), "amount": (None, amount)}
 
 
-def save_payment(payment: Payment) -> None:
+def save_payment(payment: Payment, *, should_warn: bool = True) -> None:
     """Save a payment that may open its invoice again. That gets a new warning, so no old deadline applies."""
     invoices = query_balances().filter(pk=payment.invoice_id)
     was_settled = invoices.filter(balance__lte=0).exists()
     payment.save()
-    if was_settled and (invoice := invoices.filter(balance__gt=0).first()):
+    receivable = Receivable.objects.filter(pk=payment.invoice_id)
+    has_gone_back = payment.amount < 0 and payment.outcome == PaymentOutcome.SUCCEEDED
+    needs_deadline = was_settled or (has_gone_back and receivable.filter(check_at=None, warned_at=None).exists())
+    if needs_deadline and (invoice := invoices.filter(balance__gt=0).first()):
         overdue_at = datetime.combine(invoice.due_on + timedelta(days=1), time.min, UTC)
-        check_at = Greatest(Value(overdue_at), Now() + REOPENED_GRACE)
-        Receivable.objects.filter(pk=invoice.pk).update(check_at=check_at, warned_at=None, restricted_from=None)
+        check_at = Greatest(Value(overdue_at), Now() + REOPENED_GRACE) if should_warn else None
+        receivable.update(check_at=check_at, warned_at=None, restricted_from=None)
 
 
 @lock_invoices()

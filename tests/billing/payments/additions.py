@@ -3,6 +3,8 @@
 Each field that is made up here must exist in the types of Stripe's library.
 """
 
+import time
+
 import stripe
 
 FIRST_ACCOUNT = "acct_first"
@@ -118,6 +120,7 @@ class Additions:
             id=f"dp_{len(self.disputes)}",
             payment_intent=intent_id,
             amount=amount,
+            created=int(time.time()),
             currency="eur",
             balance_transactions=[],
         )
@@ -126,11 +129,11 @@ class Additions:
         return row
 
 
-def move_dispute(dispute, status, amount=0):
+def move_dispute(dispute, status, amount=0, currency="eur"):
     dispute |= typed(stripe.Dispute, status=status)
     if amount:
         dispute["balance_transactions"].append(
-            typed(stripe.BalanceTransaction, amount=amount, currency="eur", fee=2000)
+            typed(stripe.BalanceTransaction, amount=amount, currency=currency, fee=2000)
         )
 
 

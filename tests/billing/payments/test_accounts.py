@@ -60,6 +60,17 @@ def test_going_live_opens_what_a_test_card_has_paid(stripe, alice, browser, use_
     )
 
 
+def test_going_live_after_the_payer_was_deleted(stripe, alice, settings):
+    march, _ = pay_by_card(stripe, alice)
+    stripe.account, settings.STRIPE = "acct_live", settings.STRIPE | {"secret_key": "sk_live_flowplane"}
+    credit(march, 200)
+    Payer.objects.all().delete()
+    april = issue(alice, APRIL)
+    add_card(stripe, alice)
+    run_clock()
+    assert (list_taken(stripe)[1:], Payer.objects.get().last_error) == ([march.total - 200, april.total], "")
+
+
 def test_a_mistaken_key_loses_nothing(stripe, alice, use_key):
     add_card(stripe, alice)
     use_key("live", "acct_live")

@@ -3,7 +3,7 @@
 import pytest
 from django.urls import reverse
 
-from billing.models import Payment
+from billing.models import Payer, Payment
 from billing.selectors.arrears import load_arrears_notice
 from billing.services import payments
 from common.errors import Conflict
@@ -11,9 +11,11 @@ from tenants.actor import SYSTEM
 from tenants.models import AuditEvent
 from tests.billing.payments.additions import move_dispute
 from tests.billing.payments.steps import (
+    APRIL,
     DAY,
     add_card,
     check_again,
+    credit,
     issue,
     list_refunded,
     list_taken,
@@ -94,3 +96,53 @@ def test_an_operator_reverses_a_transfer_and_no_card_is_charged(stripe, alice, s
     assert state_of(invoice)[1] == invoice.total - 300
     assert "Reversal cancelled" in text_of(browser(alice), page("billing_payment"))
     assert AuditEvent.objects.filter(action="operator.payment.reversed").count() == 3
+
+
+@pytest.mark.parametrize("way", ["refund", "dispute"])
+def test_money_that_went_back_long_before_the_upgrade_causes_no_charge_or_warning(stripe, alice, way):
+    invoice = issue(alice)
+    warn(30 * DAY)
+    add_card(stripe, alice)
+    run_clock()
+    charge = Payment.objects.get()
+    getattr(stripe, way)(charge.provider_id, 300)
+    for model in (Payer, Payment):
+        model.objects.update(account="", livemode=None)
+    run_clock(100 * DAY)
+    assert (state_of(invoice)[1], list_taken(stripe)) == (300, [invoice.total])
+    assert (warn(-200 * DAY), load_arrears_notice(alice.organization.pk)) == (0, None)
+    stripe.dispute(charge.provider_id, 400)
+    check_again()
+    assert warn(-4 * DAY) == 1
+
+
+def test_an_old_refund_costs_no_call_and_hides_no_new_one(stripe, alice):
+    invoice, charge = pay_by_card(stripe, alice)
+    credit(invoice, 200)
+    run_clock()
+    stripe.requests.clear()
+    run_clock(50 * DAY)
+    assert len(stripe.requests) == 4
+    stripe.refund(charge.provider_id, 300)
+    run_clock(52 * DAY)
+    assert state_of(invoice)[1] == 300
+
+
+def test_an_inquiry_becomes_a_dispute_that_is_partly_won_in_another_currency(stripe, alice):
+    invoice, charge = pay_by_card(stripe, alice)
+    dispute = stripe.dispute(charge.provider_id, 1000, is_inquiry=True)
+    dispute["created"] -= 30 * 86_400
+    for status, moved, owed in [("warning_under_review", 0, 0), ("needs_response", -1200, 1000), ("lost", 900, 250)]:
+        move_dispute(dispute, status, moved, "usd")
+        check_again()
+        assert state_of(invoice)[1] == owed
+    assert warn(-4 * DAY) == 1
+
+
+def test_a_key_that_may_not_read_disputes_says_so_and_still_charges(stripe, alice):
+    march, charge = pay_by_card(stripe, alice)
+    stripe.dispute(charge.provider_id, 300)
+    stripe.forced_answers["GET", "/v1/disputes"] = 403, {"error": {"type": "invalid_request_error"}}
+    april = issue(alice, APRIL)
+    run_clock()
+    assert (state_of(april), Payer.objects.get().last_error) == (("Paid", 0), f"{march.number}: PermissionError 403")
