@@ -171,7 +171,7 @@ class StripeProvider:
         """An intent outlives its customer."""
         with _ignoring_missing():
             return _read_charge(self._api.payment_intents.retrieve(charge_id, {"expand": ["latest_charge"]}))
-        return None
+        return None  # type: ignore[unreachable]
 
     @_calling()
     def start_checkout(self, customer_id: str, invoice: Invoice, amount: int, return_url: str) -> Checkout:
@@ -212,7 +212,7 @@ class StripeProvider:
         """Read the session."""
         with _ignoring_missing():
             return _read_checkout(self._api.checkout.sessions.retrieve(checkout_id))
-        return Checkout(checkout_id)
+        return Checkout(checkout_id)  # type: ignore[unreachable]
 
     @_calling()
     def end_checkout(self, checkout_id: str) -> Checkout:

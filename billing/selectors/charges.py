@@ -127,7 +127,7 @@ def compute_card_refund(invoice: Any, payer: Payer | None) -> int:
     if any(row.outcome == PaymentOutcome.FAILED for row in list_card_payments(invoice, PaymentKind.REFUND)):
         return 0
     followed = [row for row in invoice.payments.all() if is_followed(row, payer)]
-    paid = sum(row.amount for row in followed if row.outcome == PaymentOutcome.SUCCEEDED)
+    paid: int = sum(row.amount for row in followed if row.outcome == PaymentOutcome.SUCCEEDED)
     return max(0, min(-int(invoice.balance), paid))
 
 

@@ -61,7 +61,7 @@ def collect_due(*, now: datetime) -> None:
         claimed.update(due_at=due_at, last_error="; ".join(errors)[:200])
         if account is None:
             # The provider is down or the key is invalid, which is the same for everyone.
-            return
+            return  # type: ignore[unreachable]  # `_noting` swallows the error.
 
 
 @contextmanager

@@ -37,6 +37,7 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/alerts/mails": {"is_subscribed": "true"},
     "/clusters/<uuid:cluster_id>/view/documents/delete": {"id": "unknown", "confirmed": "yes"},
     "/clusters/<uuid:cluster_id>/view/erasures/new": {"business_key": "nobody", "confirmed": 0},
+    "/clusters/<uuid:cluster_id>/view/exports/<slug:export_id>/edit": {"format": "single"},
     "/clusters/<uuid:cluster_id>/view/publish": {"name": "other", "time_to_live_seconds": 0},
     "/clusters/<uuid:cluster_id>/view/broadcast": {"name": "other"},
     "/clusters/<uuid:cluster_id>/view/secrets/new": {"name": "KEY", "value": "hidden"},

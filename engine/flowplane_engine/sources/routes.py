@@ -17,7 +17,7 @@ from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Json
 from flowplane_engine.events.schemas import FIRST_EVENTS
-from flowplane_engine.outbound.probes import Inconclusive
+from flowplane_engine.outbound.probes import Inconclusive, Probed
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.sources import schemas
 from flowplane_engine.sources.source import MessageRule, Source
@@ -53,6 +53,7 @@ def _describe(reader: Reader) -> schemas.SavedSource:
         "etag": source.etag,
         "changed_by": source.changed_by,
         **reader.describe(),
+        **Probed(),
     }
 
 
