@@ -173,7 +173,7 @@ def test_unsent_spans_are_deleted_with_the_history_and_counted(scenario):
     assert (scenario.describe()["lost_count"], scenario.count_rows()) == (1, 0)
 
 
-@pytest.mark.parametrize("status", [302, 429, 502, 503, 504])
+@pytest.mark.parametrize("status", [302, 401, 403, 404, 429, 502, 503, 504])
 def test_some_statuses_make_it_send_again(scenario, backend, status):
     backend.responses.append((status, {}, b"hidden"))
     scenario.finish()
@@ -183,7 +183,7 @@ def test_some_statuses_make_it_send_again(scenario, backend, status):
     assert (scenario.export()["state"], backend.list_paths()) == ("current", ONE_INSTANCE)
 
 
-@pytest.mark.parametrize("status", [400, 401, 404, 413, 500])
+@pytest.mark.parametrize("status", [400, 413, 500])
 def test_other_statuses_make_it_leave_the_spans_out(scenario, backend, status):
     backend.responses.append((status, {}, b"hidden"))
     scenario.finish()
@@ -202,13 +202,13 @@ def test_a_collector_that_takes_nothing_for_five_minutes_is_a_stall_until_it_doe
         scenario.finish()
         return scenario.export()["state"]
 
-    assert send(401) == "failing"
+    assert send(400) == "failing"
     wait(300)
     assert scenario.stalls() == []
-    assert send(401) == "failing"
+    assert send(400) == "failing"
     scenario.restart()
     (stall,) = scenario.ask("stalls")["items"]
-    assert (stall["summary"], "401" in stall["explanation"]) == ("The destination keeps rejecting records", True)
+    assert (stall["summary"], "400" in stall["explanation"]) == ("The destination keeps rejecting records", True)
     assert (send(200), scenario.stalls()) == ("current", [])
 
 

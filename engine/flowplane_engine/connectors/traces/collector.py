@@ -19,7 +19,9 @@ if TYPE_CHECKING:
     from flowplane_engine.connectors.traces.settings import TracesDestination
 
 _FORMATS: Final = {"otlp": otlp, "zipkin": zipkin}
-_RULES: Final = HttpRules("collector", max_response_bytes=64 * 1024, deferring=(429, 502, 503, 504))
+# OTLP drops spans on these too, but a corrected key or URL would deliver them.
+_CORRECTABLE: Final = (401, 403, 404)
+_RULES: Final = HttpRules("collector", max_response_bytes=64 * 1024, deferring=(*_CORRECTABLE, 429, 502, 503, 504))
 
 
 class Collector(Destination[Span]):
@@ -57,8 +59,9 @@ class Collector(Destination[Span]):
         if outcome is Outcome.REDIRECTED:
             raise RemoteFailed(f"{answered}, a redirect. Give the export the address that it leads to.")
         if outcome is Outcome.DEFERRED:
+            advice = " Check the export’s URL and headers." * (response.status in _CORRECTABLE)
             raise RemoteFailed(
-                f"{answered}. The spans will be sent again.", retry_after_seconds=response.retry_after_seconds
+                f"{answered}. The spans will be sent again.{advice}", retry_after_seconds=response.retry_after_seconds
             )
         self.rejection = f"{answered}, so these spans were left out. Check the export’s URL, format and headers."
         return len(records)
