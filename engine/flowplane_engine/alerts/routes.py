@@ -20,8 +20,9 @@ from flowplane_engine.contract.changes import (
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Json, Page
+from flowplane_engine.outbound.access import clean_access
 from flowplane_engine.outbound.addresses import parse_url, warn_of_host
-from flowplane_engine.outbound.headers import change_headers, clean_access
+from flowplane_engine.outbound.headers import change_headers
 from flowplane_engine.outbound.notices import TEST
 from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.outbound.signatures import make_secret

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from enum import Enum, auto
 from http import HTTPStatus
 from itertools import count
@@ -13,7 +12,6 @@ if TYPE_CHECKING:
 
 # More than any pause needs, and few enough for a float.
 _MAX_DOUBLINGS: Final = 32
-HEADER_NAME: Final = re.compile(r"[!#$%&'*+.^_`|~0-9a-z-]+")
 
 
 class Backoff(NamedTuple):

@@ -31,7 +31,7 @@ def count(scenario, rows):
     [
         ({"url": "http://search.test"}, "https://"),
         ({"url": "https://127.0.0.2"}, "not public"),
-        ({"url": "https://me:hidden@search.test"}, "no user"),
+        ({"url": "https://me:hidden@search.test"}, "either"),
         ({"url": "https://search.test/?hidden"}, "query"),
         ({"index_prefix": "hidden*"}, "index prefix"),
         ({"index_prefix": "hidden.a"}, "index prefix"),

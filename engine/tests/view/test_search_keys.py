@@ -37,3 +37,11 @@ def test_one_way_to_sign_in_replaces_the_other():
     signed = SearchDestination(url=URL, username="ann", password="x").change(KEY).clean()
     assert signed.describe() == {"origin": URL, "authentication": "aws", "index_prefix": "flowplane"}
     assert b"aws_" not in msgspec.json.encode(signed.change({"api_key": "new"}).clean())
+
+
+def test_a_url_may_have_the_user_and_password():
+    pasted, wanted = URL.replace("//", "//ann:p%40s:s@"), SearchDestination(url=URL, username="ann", password="p@s:s")
+    assert SearchDestination(url=pasted).clean() == wanted
+    assert SearchDestination(url="https://other.test", api_key="old").change({"url": pasted}).clean() == wanted
+    with pytest.raises(ValueError, match="again"):
+        wanted.change({"url": "https://ann@other.test"})

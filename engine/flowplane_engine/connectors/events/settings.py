@@ -14,9 +14,10 @@ from flowplane_engine.contract.changes import (
     merge,
 )
 from flowplane_engine.contract.types import Json, about
+from flowplane_engine.outbound.access import clean_access
 from flowplane_engine.outbound.addresses import check_url, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
-from flowplane_engine.outbound.headers import HeaderNames, SecretHeaders, change_headers, clean_access
+from flowplane_engine.outbound.headers import HeaderNames, SecretHeaders, change_headers
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -14,6 +14,7 @@ from flowplane_engine.contract.changes import (
     require_again,
 )
 from flowplane_engine.contract.types import Json, about
+from flowplane_engine.outbound.access import split_credentials
 from flowplane_engine.outbound.addresses import Target, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
 from flowplane_engine.support.sigv4 import Signer
@@ -97,6 +98,7 @@ class SearchDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
 
     def change(self, given: Json) -> SearchDestination:
         """Return the settings with these members. One way to sign in replaces the others. Raises `ValueError`."""
+        given = _move_credentials(given)
         if chosen := next(filter(given.get, _WAYS), None):
             given = {name: "" for way, names in _WAYS.items() if way != chosen for name in names} | given
         if given.get("aws_access_key_id", self.aws_access_key_id).strip() != self.aws_access_key_id:
@@ -109,10 +111,11 @@ class SearchDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
     def clean(self) -> SearchDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""
         api_key = re.sub(r"(?i)^apikey\s+", "", self.api_key.strip())
+        basic = _move_credentials({"url": self.url, "username": self.username.strip(), "password": self.password})
         cleaned = SearchDestination(
-            url=self.url.strip().rstrip("/"),
-            username=self.username.strip(),
-            password=self.password,
+            url=basic["url"].strip().rstrip("/"),
+            username=basic["username"],
+            password=basic["password"],
             api_key=_encode(api_key) if ":" in api_key else api_key,
             aws_access_key_id=self.aws_access_key_id.strip(),
             aws_secret_access_key=self.aws_secret_access_key.strip(),
@@ -124,6 +127,18 @@ class SearchDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
         _check_names(cleaned)
         _check_credentials(cleaned)
         return cleaned
+
+
+def _move_credentials(members: Json) -> Json:
+    """Hosting services show a server as https://USER:PASSWORD@HOST."""
+    url, headers = split_credentials(members.get("url", ""))
+    if not headers:
+        return members
+    pair = base64.b64decode(headers["authorization"].split()[1]).decode(errors="replace")
+    found = {name: it for name, it in zip(_WAYS["password"], pair.split(":", 1), strict=True) if it}
+    if any(members.get(name) not in (None, "", it) for name, it in found.items()):
+        raise ValueError("Give the user name and password either in the URL or in their own fields.")
+    return members | found | {"url": url}
 
 
 def _encode(text: str) -> str:

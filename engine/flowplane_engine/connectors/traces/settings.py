@@ -10,9 +10,10 @@ import msgspec
 from flowplane_engine.connectors.base.export import Format, Origin
 from flowplane_engine.contract.changes import merge
 from flowplane_engine.contract.types import Json, about
+from flowplane_engine.outbound.access import clean_access
 from flowplane_engine.outbound.addresses import Target, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
-from flowplane_engine.outbound.headers import HeaderNames, SecretHeaders, change_headers, clean_access
+from flowplane_engine.outbound.headers import HeaderNames, SecretHeaders, change_headers
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 _DEFAULT_PATHS: Final = {"otlp": "/v1/traces", "zipkin": "/api/v2/spans"}
