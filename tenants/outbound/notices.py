@@ -49,8 +49,18 @@ class Notice(NamedTuple):
 
 def describe_test(message_type: str, webhook_id: str, source: str, time: str, link: str) -> Notice:
     """Return the notice for `TEST` or `TEST_ENDED`."""
-    key, title = f"flowplane/test/{webhook_id}", "Test from Flowplane"
+    key, title = name_test(webhook_id), "Test from Flowplane"
     return Notice("info" if message_type == TEST else "resolved", key, title, source, time, link, "Nothing is wrong.")
+
+
+def name_test(webhook_id: str) -> str:
+    """Return the key of a webhook's tests."""
+    return f"flowplane/test/{webhook_id}"
+
+
+def describe_end(key: str) -> Notice:
+    """Return the notice that only resolves an incident at PagerDuty."""
+    return Notice("resolved", key, "", "", "")
 
 
 def clean_routing_key(text: str) -> str:

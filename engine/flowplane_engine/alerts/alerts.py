@@ -6,8 +6,11 @@ import asyncio
 import time
 from typing import TYPE_CHECKING, Final
 
+import msgspec
+
 from flowplane_engine.alerts.deliveries import Deliveries
 from flowplane_engine.alerts.evaluator import Evaluator
+from flowplane_engine.alerts.retired import RetiredChannels
 from flowplane_engine.alerts.unreplicated import UnreplicatedAlerts
 from flowplane_engine.connectors.base.channel import Channel, Reporter
 from flowplane_engine.connectors.registry import CHANNELS
@@ -61,6 +64,7 @@ class Alerts:
     def reload(self) -> None:
         """Read the stored webhooks, before `run`."""
         self.webhooks = self._store.open(Section.WEBHOOKS, CHANNELS)
+        self.retired = RetiredChannels(self._store, self.deliveries)
 
     def add_webhook(self, webhook: Channel) -> None:
         """Store a webhook, and tell it about the alerts that are open. Raises `OSError`."""
@@ -72,6 +76,9 @@ class Alerts:
     def change_webhook(self, webhook: Channel) -> None:
         """Replace a webhook, and tell it about the open alerts that only now pass its filters. Raises `OSError`."""
         earlier = self.webhooks[webhook.id]
+        has_moved = webhook.keeps_incidents and (webhook.url, webhook.routing_key) != (earlier.url, earlier.routing_key)
+        if has_moved:
+            webhook = msgspec.structs.replace(webhook, series=webhook.revision)
         self.webhooks.put(webhook)
         if sender := self._senders.pop(webhook.id, None):
             sender.cancel()
@@ -79,7 +86,8 @@ class Alerts:
         stalls = {it: self.evaluator.describe(it)["stall"] for it in self.evaluator.list_open().values()}
         untold = [alert for alert, stall in stalls.items() if not earlier.wants(stall["reason"], stall["process_id"])]
         # Another service of PagerDuty knows none of them.
-        if webhook.routing_key != earlier.routing_key:
+        if has_moved:
+            self.retired.add(earlier, stalls)
             untold = list(stalls)
         with transaction(self._database):
             self.deliveries.end_backoff(webhook.id)
@@ -87,7 +95,9 @@ class Alerts:
 
     def delete_webhook(self, webhook_id: str) -> None:
         """Delete a webhook with its queue and log. Raises `OSError`."""
+        webhook = self.webhooks[webhook_id]
         self.webhooks.delete(webhook_id)
+        self.retired.add(webhook, self.evaluator.list_open().values())
         if sender := self._senders.pop(webhook_id, None):
             sender.cancel()
         self.deliveries.delete_old(self._list_owners() - {webhook_id})
@@ -96,7 +106,7 @@ class Alerts:
         """Open, close and deliver alerts until this is cancelled."""
         self._is_running = True
         try:
-            await asyncio.gather(self._deliver(), self._delete_old())
+            await asyncio.gather(self._deliver(), self._delete_old(), self._resolve_retired())
         finally:
             self._is_running = False
             self._senders.clear()
@@ -153,6 +163,11 @@ class Alerts:
         except ExceptionGroup as group:
             # The process tells a damaged file by the error itself.
             raise group.exceptions[0] from None
+
+    async def _resolve_retired(self) -> None:
+        while True:
+            await self.retired.resolve_due()
+            await asyncio.sleep(_MAX_INTERVAL_SECONDS)
 
     async def _delete_old(self) -> None:
         while True:

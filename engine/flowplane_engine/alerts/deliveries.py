@@ -79,7 +79,7 @@ class Deliveries:
         database.executescript(_TABLES)
         self._database = database
         self._networks = networks
-        self._reporter = reporter or Reporter()
+        self.reporter = reporter or Reporter()
         self.replicate: Callable[[], Awaitable[None]] | None = None
         self.on_unreplicated: Callable[[str, int], None] = lambda *_: None
         self._senders: dict[str, Sender] = {}
@@ -87,7 +87,7 @@ class Deliveries:
 
     def add(self, webhook: Channel, kind: str, time: int, alert: Alert | None = None) -> int:
         """Queue a message about something that happened at this time, and return the delivery's id."""
-        body = webhook.encode(kind, time, alert)
+        body = webhook.encode(kind, time, alert, self.reporter)
         return self._queue(webhook.id, f"msg_{secrets.token_hex(16)}", kind, alert["id"] if alert else None, body)
 
     def add_test(self, webhook: Channel, time: int) -> int:
@@ -106,6 +106,11 @@ class Deliveries:
         """Return whether a webhook's queue or log has a message about an alert."""
         query = "SELECT 1 FROM deliveries WHERE webhook = ? AND alert = ?"
         return bool(self._database.execute(query, (webhook_id, alert)).fetchone())
+
+    def list_unconfirmed_ends(self, webhook_id: str) -> set[int | None]:
+        """Return the alerts whose end a webhook has not confirmed. None stands for a test."""
+        query = "SELECT alert FROM deliveries WHERE webhook = ? AND type IN ('alert.closed', ?) AND state != ?"
+        return {alert for (alert,) in self._database.execute(query, (webhook_id, TEST_ENDED, "succeeded"))}
 
     def replay(self, delivery: int) -> int:
         """Queue a message again unless it is still pending, end the backoff, and return the pending delivery."""
@@ -174,7 +179,7 @@ class Deliveries:
     async def post(self, webhook: Channel, message_id: str, message: bytes) -> Attempt:
         """Send a message once."""
         try:
-            body = webhook.render(message, self._reporter)
+            body = webhook.render(message, self.reporter)
         except ValueError:
             return Attempt(None, "The stored message is damaged, so it was not sent.", is_last=True)
         headers = webhook.make_headers(message_id, read_wall_ms() // SECOND, body)

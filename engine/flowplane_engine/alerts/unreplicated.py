@@ -80,7 +80,7 @@ class UnreplicatedAlerts:
             "closed_at": to_datetime(closed_at),
             "stall": announcement.stall,
         }
-        body = webhook.encode("alert.closed", closed_at, alert)
+        body = webhook.encode("alert.closed", closed_at, alert, self._deliveries.reporter)
         attempt = await self._deliveries.post(webhook, announcement.id, body)
         return attempt.error is None or now - closed_at > DAY
 

@@ -46,6 +46,7 @@ class Section(StrEnum):
     SECRETS = "secrets"
     BUSINESS_KEYS = "business_keys"
     SENDER_KEYS = "sender_keys"
+    RETIRED_CHANNELS = "retired_channels"
 
 
 def has_settings(data: Path) -> bool:

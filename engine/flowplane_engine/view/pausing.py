@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
+from flowplane_engine.alerts.retired import RetiredChannel
 from flowplane_engine.connectors.registry import CHANNELS, EXPORTS
 from flowplane_engine.contract.protocol import Section
 from flowplane_engine.http_connectors.settings import Switch
@@ -17,6 +18,7 @@ def pause_outbound(store: SettingsStore) -> None:
     """Pause all that reaches the outside, before a `View` reads it. Raises `OSError`, and can be repeated."""
     sections: list[Entries[Any]] = [
         store.open(Section.WEBHOOKS, CHANNELS),
+        store.open(Section.RETIRED_CHANNELS, RetiredChannel),
         store.open(Section.EXPORTS, EXPORTS),
         store.open(Section.SOURCES, Source),
     ]

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import pagerduty
 import pytest
-from flowplane_engine.alerts import deliveries
+from flowplane_engine.alerts import deliveries, retired
 from flowplane_engine.contract.protocol import ViewSettings
 from flowplane_engine.erasure.removal import redact_alerts
 from flowplane_engine.outbound.notices import PAGERDUTY_EU_URL
@@ -125,6 +125,24 @@ def test_no_test_filter_or_replay_leaves_an_incident_open(channels):
     assert [channels.request(f"deliveries/{it}/replay", method="POST").status for it in (1, 3, 4)] == [409, 409, 200]
 
 
+def test_a_new_key_and_a_deletion_resolve_incidents_through_a_failure_and_a_restart(channels, monkeypatch):
+    monkeypatch.setattr(retired, "ALERT_BACKOFF", retired.ALERT_BACKOFF._replace(first_seconds=0))
+    channels.add("pagerduty")
+    channels.observe(STALL)
+    channels.deliver()
+    channels.patch(routing_key=KEY.upper())
+    opened = {it["dedup_key"]: it["routing_key"] for it in channels.deliver()}
+    channels.observe()
+    channels.request(f"webhooks/{channels.id}", method="DELETE")
+    channels.receiver.statuses["/hidden"] = [503]
+    for _ in range(2):
+        channels.alerts.reload()
+        asyncio.run(channels.alerts.retired.resolve_due())
+    ends = [json.loads(it.body) for it in channels.receiver.requests[3:]]
+    assert {it["dedup_key"]: it["routing_key"] for it in ends if it["event_action"] == "resolve"} == opened
+    assert (len(opened), len(channels.alerts.retired.entries)) == (2, 0)
+
+
 def test_a_routing_key_is_checked_hidden_and_follows_no_new_url(channels):
     channels.add("pagerduty", routing_key=f' "{KEY}"\n')
     channels.observe(STALL)
@@ -156,7 +174,8 @@ def test_a_plain_webhook_keeps_its_body_has_secret_headers_and_obeys_retry_after
     channels.receiver.statuses["/hidden"], channels.receiver.reply_headers = [429], {"retry-after": "590"}
     channels.observe(STALL)
     (message,) = channels.deliver("attempts = 0")
-    assert (list(message), list(message["data"])) == (["type", "timestamp", "data"], ["webhook", "alert"])
+    assert (list(message), list(message["data"])) == (["type", "timestamp", "data"], ["webhook", "alert", "link"])
+    assert message["data"]["link"] == LINK
     assert channels.receiver.requests[0].headers["authorization"] == "Bearer hush"
     assert channels.database.execute("SELECT due_at - attempted_at FROM deliveries").fetchone() == (590_000,)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import secrets
 from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self
 
@@ -33,6 +34,16 @@ class Reporter(NamedTuple):
     cluster: str = ""
     console_url: str = ""
 
+    def link_to(self, alert: Alert | None) -> str:
+        """Return the console's page about an alert or a test, if there is a console."""
+        if alert is None:
+            page = "alerts"
+        elif alert["closed_at"] is None:
+            page = f"attention#stall-{alert['stall']['id']}"
+        else:
+            page = f"alerts/history#alert-{alert['id']}"
+        return self.console_url and f"{self.console_url}/view/{page}"
+
 
 class Channel(OutboundSetting, frozen=True, kw_only=True):
     """Where alerts go. An empty filter lets all of them pass."""
@@ -48,6 +59,8 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
     secret: str = msgspec.field(default_factory=make_secret)
     headers: dict[str, str] = {}
     routing_key: str = ""
+    # New with each routing key, so that resolving the incidents of the earlier one closes none of this one.
+    series: str = ""
     reasons: tuple[Reason, ...] = ()
     later_reasons: tuple[str, ...] = ()
     processes: tuple[str, ...] = ()
@@ -70,6 +83,11 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
         reasons = self.all_reasons
         return (not reasons or reason in reasons) and (not self.processes or process_id in self.processes)
 
+    def name_incident(self, alert_id: int, reporter: Reporter) -> str:
+        """Return an alert's key at the receiver. By the stall's id, a late end would resolve its next alert."""
+        digest = hashlib.sha256(f"{reporter.cluster}/{self.id}/{self.series}".encode()).hexdigest()
+        return f"flowplane/{digest[:16]}/{alert_id}"
+
     def clean(self, networks: Sequence[str]) -> Self:
         """Return it as it is stored. Raises `ValueError`."""
         if self.routing_key and not self.keeps_incidents:
@@ -77,7 +95,7 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
         host = check_url(self.url, networks).host
         return msgspec.structs.replace(self, name=self.name.strip() or host)
 
-    def encode(self, message_type: str, time: int, alert: Alert | None) -> bytes:
+    def encode(self, message_type: str, time: int, alert: Alert | None, reporter: Reporter) -> bytes:
         """Return the JSON of a message about something that happened at this time. A test has no alert."""
         raise NotImplementedError
 

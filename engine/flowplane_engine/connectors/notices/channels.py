@@ -5,7 +5,6 @@ So the queue holds no routing key, and an erasure finds every text in it.
 
 from __future__ import annotations
 
-import hashlib
 import re
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
@@ -36,21 +35,18 @@ class _Service(Webhook, frozen=True, kw_only=True):
             raise ValueError("The message is damaged.") from None
 
     def _describe(self, message: dict[str, Any], reporter: Reporter) -> notices.Notice:
-        def link(page: str) -> str:
-            return reporter.console_url and f"{reporter.console_url}/view/{page}"
-
         if (alert := message["data"]["alert"]) is None:
-            return notices.describe_test(message["type"], self.id, self.name, message["timestamp"], link("alerts"))
+            return notices.describe_test(
+                message["type"], self.id, self.name, message["timestamp"], reporter.link_to(None)
+            )
         stall, is_open = alert["stall"], alert["closed_at"] is None
-        # By the stall's id, a late or replayed end would resolve that stall's next alert.
-        key = f"flowplane/{hashlib.sha256(reporter.cluster.encode()).hexdigest()[:16]}/{alert['id']}"
         return notices.Notice(
             state="problem" if is_open else "resolved",
-            key=key,
+            key=self.name_incident(alert["id"], reporter),
             title=f"{'Problem' if is_open else 'Resolved'}: {stall['summary']}",
             source=self.name,
             time=message["timestamp"],
-            link=link(f"attention#stall-{stall['id']}" if is_open else f"alerts/history#alert-{alert['id']}"),
+            link=reporter.link_to(alert),
             text=f"{stall['explanation']}\n{stall['advice']}" if is_open else "",
             facts=(
                 ("Process", stall["process_name"] or stall["process_id"]),
@@ -109,7 +105,7 @@ class PagerDuty(_Service, frozen=True, kw_only=True):
 
     async def probe(self, sender: Sender) -> str:
         """Resolve the incident of a test, which pages nobody."""
-        notice = notices.describe_test(notices.TEST_ENDED, self.id, self.name, "", "")
+        notice = notices.describe_end(notices.name_test(self.id))
         response = await self.post(sender, notices.encode_notice(self.kind, notice, self.routing_key), {})
         if refusal := self.describe_refusal(response):
             raise RemoteFailed(refusal)

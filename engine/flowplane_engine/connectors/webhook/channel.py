@@ -4,7 +4,7 @@ from typing import ClassVar
 
 import msgspec
 
-from flowplane_engine.connectors.base.channel import Channel
+from flowplane_engine.connectors.base.channel import Channel, Reporter
 from flowplane_engine.outbound.signatures import sign
 from flowplane_engine.stalls.schemas import Alert
 from flowplane_engine.support.times import to_datetime
@@ -15,9 +15,11 @@ class Webhook(Channel, frozen=True, kw_only=True):
 
     kind: ClassVar[str] = "webhook"
 
-    def encode(self, message_type: str, time: int, alert: Alert | None) -> bytes:
+    def encode(self, message_type: str, time: int, alert: Alert | None, reporter: Reporter) -> bytes:
         """Include the whole alert."""
-        data = {"webhook": {"id": self.id, "name": self.name}, "alert": alert}
+        data: dict[str, object] = {"webhook": {"id": self.id, "name": self.name}, "alert": alert}
+        if link := reporter.link_to(alert):
+            data["link"] = link
         return msgspec.json.encode({"type": message_type, "timestamp": to_datetime(time), "data": data})
 
     def make_headers(self, message_id: str, seconds: int, body: bytes) -> dict[str, str]:
