@@ -76,7 +76,7 @@ contract: setup-development ## Export the routes that the engine declares below 
 	cp engine/flowplane_engine/support/proxy.py common/
 	cp engine/flowplane_engine/queries/conditions.py provisioning/workflows/
 	cp engine/flowplane_engine/outbound/addresses.py engine/flowplane_engine/support/retry_after.py tenants/outbound/
-	cp engine/flowplane_engine/outbound/notices.py tenants/outbound/
+	cp engine/flowplane_engine/outbound/notices.py engine/flowplane_engine/outbound/access.py tenants/outbound/
 
 shell: setup ## Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell

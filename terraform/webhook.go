@@ -6,6 +6,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/planmodifier"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringplanmodifier"
+	"github.com/hashicorp/terraform-plugin-framework/types"
 )
 
 var webhook = kind{
@@ -19,6 +20,7 @@ var webhook = kind{
 			PlanModifiers: []planmodifier.String{stringplanmodifier.UseStateForUnknown(), stringplanmodifier.RequiresReplace()},
 		},
 		"routing_key": schema.StringAttribute{Optional: true, Sensitive: true},
+		"headers":     schema.MapAttribute{Optional: true, Sensitive: true, ElementType: types.StringType},
 		"events":      requiredSet,
 		"is_paused":   optionalFlag,
 		"origin":      schema.StringAttribute{Computed: true},
@@ -40,10 +42,20 @@ func (w webhooks) read(ctx context.Context, api *client, state object) (object, 
 	return found, err
 }
 
-// update repeats the routing key with a new URL, because Flowplane sends no stored key there.
+// update repeats the routing key and the headers with a new URL, because Flowplane sends no stored secret there.
 func (w webhooks) update(ctx context.Context, api *client, state, changes object) error {
 	if changes["url"] != nil && changes["routing_key"] == nil && state["routing_key"] != nil {
 		changes["routing_key"] = state["routing_key"]
+	}
+	headers, isChanged := changes["headers"]
+	if !isChanged {
+		headers = state["headers"]
+	}
+	if headers == nil {
+		headers = object{}
+	}
+	if isChanged || changes["url"] != nil {
+		changes["headers"] = headers
 	}
 	return w.collection.update(ctx, api, state, changes)
 }

@@ -34,4 +34,7 @@ def make_rule(person, credential):
 
 
 def make_webhook(person, **fields):
-    return create_webhook(actor=person.actor, **WEBHOOK | fields)[0]
+    """Return a webhook with an empty queue."""
+    webhook, _ = create_webhook(actor=person.actor, **WEBHOOK | fields)
+    webhook.deliveries.all().delete()
+    return webhook

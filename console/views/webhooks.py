@@ -15,6 +15,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from console.forms.names import name_field
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
+from console.workflows.headers import HeadersField
 from tenants.actor import Actor
 from tenants.paging import Page, parse_page
 from tenants.roles import Permission
@@ -37,6 +38,7 @@ class OrganizationWebhookForm(forms.Form):
         help_text="Only for PagerDuty: the key of an Events API v2 integration. It is not shown again.",
         widget=forms.PasswordInput(attrs={"autocomplete": "new-password"}),
     )
+    headers = HeadersField()
     events = forms.MultipleChoiceField(
         choices=[(it.value, it.replace(".", " ").capitalize()) for it in Event],
         widget=forms.CheckboxSelectMultiple,
@@ -45,13 +47,15 @@ class OrganizationWebhookForm(forms.Form):
 
     def read_given(self) -> dict[str, Any]:
         """Return the fields that are filled in."""
-        return {name: value for name, value in self.cleaned_data.items() if value != ""}
+        given = {name: value for name, value in self.cleaned_data.items() if value not in ("", {})}
+        return {"headers": {}} | given if given.pop("removes_headers", False) else given
 
 
 class OrganizationWebhookChangeForm(OrganizationWebhookForm):
     """Changes to a webhook."""
 
     url = forms.CharField(label="New URL", required=False, help_text="Leave empty to keep the current one.")
+    removes_headers = forms.BooleanField(label="Remove the stored headers", required=False)
     is_paused = forms.BooleanField(label="Paused", required=False, help_text="Messages wait while it is paused.")
 
 
@@ -81,6 +85,10 @@ def webhook_page(request: HttpRequest, actor: Actor, hook_id: UUID) -> HttpRespo
     del form.fields["kind"]
     if webhook.kind != "pagerduty":
         del form.fields["routing_key"]
+    if webhook.header_names:
+        form.fields["headers"].help_text = f"Leave empty to keep {', '.join(webhook.header_names)}."
+    else:
+        del form.fields["removes_headers"]
     if form.is_valid():
         fields = form.read_given()
         if call_service(form, partial(subscriptions.update_webhook, actor=actor, webhook_id=hook_id, **fields)):

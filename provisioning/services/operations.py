@@ -13,7 +13,7 @@ from provisioning.conditions import from_json, to_json
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind, OperationState, StepKind, StepState
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups
-from provisioning.services.webhook_events import announce_operation
+from provisioning.services.webhook_events import announce_operation, announce_request
 from provisioning.sql import insert
 from tenants.actor import Actor
 
@@ -39,6 +39,7 @@ def open_operation(
         announce_operation(row, operation)
     else:
         insert(operation)
+        announce_request(row, kind)
     if steps:
         # Position 0 is kept free for a step that turns out to be needed first.
         insert(*(_build_step(operation, position, kind) for position, kind in enumerate(steps, start=1)))

@@ -7,8 +7,9 @@ from __future__ import annotations
 
 from typing import Any
 
-from provisioning.domain.enums import OperationState
+from provisioning.domain.enums import OperationKind, OperationState
 from provisioning.models import Backup, Cluster, Operation
+from tenants.services.webhooks.incidents import end_for_cluster
 from tenants.services.webhooks.outbox import Event, queue_events
 
 
@@ -17,6 +18,17 @@ def announce_operation(row: Cluster, operation: Operation) -> None:
     if operation.state in (OperationState.SUCCEEDED, OperationState.FAILED):
         data = {"id": operation.pk, "kind": operation.kind, "error_code": operation.error_code or None}
         _announce(Event(f"operation.{operation.state}"), row, operation=data)
+    # A restore test's copy is deleted right after its failure, which somebody must still look at.
+    if (operation.kind, operation.state, row.drill_of_id) == (OperationKind.DELETE, OperationState.SUCCEEDED, None):
+        end_for_cluster(row.organization_id, row.pk)
+
+
+def announce_request(row: Cluster, kind: OperationKind) -> None:
+    """Page nobody about an unhealthy cluster while its deletion can be undone, and again if it is undone."""
+    if kind == OperationKind.DELETE and row.is_announced_unhealthy and row.drill_of_id is None:
+        end_for_cluster(row.organization_id, row.pk)
+    elif kind == OperationKind.UNDO_DELETION and row.is_announced_unhealthy:
+        announce_health(row, is_unhealthy=True)
 
 
 def announce_backup(row: Cluster, backup: Backup) -> None:

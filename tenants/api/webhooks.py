@@ -25,7 +25,10 @@ _EventName = one_of(Event)
 
 
 class OrganizationWebhookBody(StrictSerializer):
-    """A new webhook. An organization can have 10."""
+    """A new webhook. An organization can have 10.
+
+    A new `url`, `routing_key` or `headers` queues the delivery `webhook.probe`, which notifies nobody.
+    """
 
     name = NameField()
     url = serializers.CharField(help_text="A public HTTPS address. Responses show only its origin.")
@@ -38,6 +41,12 @@ class OrganizationWebhookBody(StrictSerializer):
         required=False,
         help_text=f"PagerDuty's integration key, a secret. Give it with each new `url`: {PAGERDUTY_URL} or "
         f"{PAGERDUTY_EU_URL}. The cluster's next success of the same kind resolves an incident.",
+    )
+    headers = serializers.DictField(
+        child=serializers.CharField(),
+        required=False,
+        help_text="For each request, and replaced whole. Their values are secret, so a new origin needs them again. "
+        "`user:password@` in the URL becomes `Authorization`.",
     )
 
 
@@ -61,6 +70,7 @@ class OrganizationWebhookShape(Shape):
     name = serializers.CharField()
     kind = serializers.CharField()
     origin = serializers.CharField()
+    header_names = serializers.ListField(child=serializers.CharField(), allow_null=True)
     events = serializers.ListField(child=serializers.CharField())
     is_paused = serializers.BooleanField()
     created_at = serializers.DateTimeField()

@@ -1,5 +1,6 @@
-"""Lets an organization's webhook write for Slack, Teams or PagerDuty."""
+"""Lets an organization's webhook write for Slack, Teams or PagerDuty, and have secret headers."""
 
+from django.contrib.postgres.fields import ArrayField
 from django.db import migrations, models
 
 
@@ -13,4 +14,10 @@ class Migration(migrations.Migration):
             field=models.CharField(db_default="webhook", default="webhook", max_length=20),
         ),
         migrations.AddField(model_name="webhook", name="routing_key_sealed", field=models.BinaryField(null=True)),
+        migrations.AddField(model_name="webhook", name="series", field=models.UUIDField(null=True)),
+        migrations.AddField(
+            model_name="webhook", name="is_retired", field=models.BooleanField(db_default=False, default=False)
+        ),
+        migrations.AddField(model_name="webhook", name="headers_sealed", field=models.BinaryField(null=True)),
+        migrations.AddField(model_name="webhook", name="header_names", field=ArrayField(models.TextField(), null=True)),
     ]

@@ -22,6 +22,12 @@ class Webhook(OwnedByOrganization):
     origin = models.TextField()
     url_sealed = models.BinaryField()
     routing_key_sealed = models.BinaryField(null=True)
+    # New with each routing key, so that resolving the incidents of the earlier one closes none of this one.
+    series = models.UUIDField(null=True)
+    # A hidden copy that only resolves incidents, after a deletion or a new routing key.
+    is_retired = models.BooleanField(default=False, db_default=False)
+    headers_sealed = models.BinaryField(null=True)
+    header_names = ArrayField(models.TextField(), null=True)
     secret_sealed = models.BinaryField()
     previous_secret_sealed = models.BinaryField(null=True)
     overlap_ends_at = models.DateTimeField(null=True)

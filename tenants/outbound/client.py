@@ -72,7 +72,7 @@ def fetch_json(url: str, *, headers: Mapping[str, str] | None = None, seconds: f
 
 
 def send(
-    method: str,
+    method: str | None,
     url: str,
     *,
     headers: Mapping[str, str] | None = None,
@@ -83,6 +83,7 @@ def send(
     """Return the response, whatever its status. With `max_bytes` 0, its body is not read. Raises `OutboundFailed`.
 
     A URL without TLS reaches only the networks that the operator has allowed.
+    Without a `method`, this only connects and checks the certificate, and the status is 0.
     """
     try:
         target = check_url(url, _networks(), allows_http=True)
@@ -90,10 +91,13 @@ def send(
         raise OutboundFailed(str(error)) from None
     deadline = time.monotonic() + seconds
     fields = {"Host": target.authority, "User-Agent": f"flowplane/{__version__}", "Connection": "close"}
+    fields = {name: value for name, value in fields.items() if name.lower() not in (headers or {})}
     try:
         with ExitStack() as stack:
             connection = stack.enter_context(closing(HTTPConnection(target.host, target.port)))
             connection.sock = _open(target, deadline, stack)
+            if method is None:
+                return Response(0, {}, b"")
             connection.request(method, target.path, body, {**fields, **(headers or {})})
             response = stack.enter_context(connection.getresponse())
             content = response.read(max_bytes + 1) if max_bytes else b""

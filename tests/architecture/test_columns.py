@@ -44,6 +44,8 @@ REASONS = {
     "tenants.Webhook.name": "typed by an admin",
     "tenants.Webhook.kind": "one of our own formats",
     "tenants.Webhook.routing_key_sealed": "typed by an admin, encrypted",
+    "tenants.Webhook.headers_sealed": "typed by an admin, encrypted",
+    "tenants.Webhook.header_names": "typed by an admin",
     "tenants.Webhook.origin": "of the organization's receiver, never of a view's",
     "tenants.Webhook.url_sealed": "its whole URL, encrypted",
     "tenants.Webhook.secret_sealed": "random, encrypted",

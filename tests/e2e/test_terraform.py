@@ -13,6 +13,7 @@ from embedded.http_client import wait_for
 from embedded.setup import CHECKOUT
 from engine.tests.go_tools import build_go_tool
 from tenants.roles import API_SCOPES
+from tools.scratch import free_port
 
 pytestmark = [pytest.mark.servers, pytest.mark.engine]
 
@@ -82,7 +83,7 @@ def project(stack, owner, colleague, tmp_path_factory):
         "FLOWPLANE_CLIENT_ID": credential["client_id"],
         "FLOWPLANE_CLIENT_SECRET": credential["client_secret"],
         "TF_VAR_developer": colleague.api("GET", "/me")["label"].upper(),
-        "TF_VAR_webhook_url": "https://hooks.invalid/failures",
+        "TF_VAR_webhook_url": f"https://localhost:{free_port()}/failures",
     }
     project = Project(program, folder, environment)
     project.run("init")
@@ -122,7 +123,7 @@ def test_drift_is_found_and_undone(project, owner):
         cluster: {"tags": {}},
         f"/members/{project.state('member')['member_id']}": {"role": "developer", "limits": None},
         f"/api-credentials/{project.state('api_credential')['id']}": {"limits": None},
-        f"/webhooks/{project.state('webhook')['id']}": {"url": "https://other.invalid/"},
+        f"/webhooks/{project.state('webhook')['id']}": {"url": f"https://localhost:{free_port()}/"},
     }
 
     def read():

@@ -9,13 +9,14 @@ import pytest
 from cryptography.fernet import Fernet
 from django.db.models.functions import Now
 from django.urls import resolve
+from flowplane_engine.outbound import access as engine_access
 from flowplane_engine.outbound import notices as engine_notices
 from standardwebhooks import WebhookVerificationError
 
 from provisioning import reconciler, services
 from tenants import tokens
 from tenants.models import AuditEvent, Webhook, WebhookDelivery
-from tenants.outbound import notices
+from tenants.outbound import access, notices
 from tenants.services.webhooks import delivery
 from tenants.services.webhooks.outbox import Event, queue_events
 from tests.automation import WEBHOOK, make_webhook
@@ -83,7 +84,7 @@ def test_operations_health_backups_and_invoices_arrive_signed(alice, charlie, ap
 
     Webhook.objects.update(is_paused=False)
     delivery.deliver_due()
-    assert [(it["event_action"], it["dedup_key"]) for it in bodies(receiver, "/pager")] == [
+    assert [(it["event_action"], it["dedup_key"].rpartition("/")[0]) for it in bodies(receiver, "/pager")] == [
         (action, f"flowplane/{cluster.pk}/{it}") for it in ("cluster", "backup") for action in ("trigger", "resolve")
     ]
     cards = [it["attachments"][0]["content"] for it in bodies(receiver, "/chat")]
@@ -94,6 +95,7 @@ def test_operations_health_backups_and_invoices_arrive_signed(alice, charlie, ap
 
 def test_the_formats_are_the_engines():
     assert inspect.getsource(notices) == inspect.getsource(engine_notices), "Run make contract."
+    assert inspect.getsource(access) == inspect.getsource(engine_access), "Run make contract."
 
 
 def test_a_test_at_pagerduty_is_resolved_after_retry_after(alice, api, browser, receiver):
@@ -116,8 +118,50 @@ def test_a_test_at_pagerduty_is_resolved_after_retry_after(alice, api, browser, 
     receiver.answers.clear()
     console.post(path, WEBHOOK | {"name": "pager", "url": ""})
     delivery.deliver_due()
-    assert [it["event_action"] for it in bodies(receiver, "/")] == ["trigger", "resolve", "resolve"]
+    assert [it["event_action"] for it in bodies(receiver, "/")] == ["resolve", "trigger", "resolve", "resolve"]
     assert len({it["dedup_key"] for it in bodies(receiver, "/")}) == 1
+
+
+@pytest.mark.parametrize("ending", ["webhook", "subscription", "cluster"])
+def test_no_new_key_or_deletion_leaves_an_incident_open(alice, api, region, receiver, ending):
+    def list_open():
+        delivery.deliver_due()
+        last = {(it["routing_key"], it["dedup_key"]): it["event_action"] for it in bodies(receiver, "/")}
+        return [key for (key, _), action in last.items() if action == "trigger"]
+
+    pager = make_webhook(alice, url=receiver.url, kind="pagerduty", routing_key=KEY, events=["cluster.unhealthy"])
+    owner, path = api(alice), f"/api/v1/webhooks/{pager.pk}"
+    cluster = services.create_cluster(actor=alice.actor, request=cluster_request()).cluster
+    reconcile_until_idle(cluster)
+    for region.client_failure in ("", "Cut off.", "Cut off."):
+        make_due(cluster)
+        reconciler.reconcile_once(cluster.pk)
+    assert list_open() == [KEY]
+    owner.patch(path, {"routing_key": KEY.upper()}, format="json")
+    assert len(owner.get("/api/v1/webhooks").json()["items"]) == 1
+    assert list_open() == [KEY.upper()]
+    if ending == "subscription":
+        owner.patch(path, {"events": ["backup.failed"]}, format="json")
+    else:
+        assert owner.delete(path if ending == "webhook" else f"/api/v1/clusters/{cluster.pk}").status_code < 300
+    assert (list_open(), Webhook.objects.filter(is_retired=True).count()) == ([], 0)
+
+
+def test_saving_probes_with_secret_headers_that_follow_to_no_other_host(alice, api, browser, receiver):
+    def probe():
+        delivery.deliver_due()
+        return log(), [receiver.requests[-1][1].get(it) for it in ("authorization", "x-key")]
+
+    console, receiver.answers = browser(alice), {"/": 404, "/new": 400}
+    given = {"kind": "slack", "url": receiver.url.replace("//", "//a:b@"), "headers": "X-Key: hush"}
+    path = console.post("/webhooks", WEBHOOK | given).url
+    assert probe() == ([("failed", 1)], ["Basic YTpi", "hush"])
+    shown = console.get(path).text + api(alice).get(f"/api/v1{path}").text + str(list(AuditEvent.objects.values()))
+    assert ("status 404" in shown, "x-key" in shown, "hush" in shown) == (True, True, False)
+    moved = {"url": receiver.url.replace("127.0.0.1", "localhost")}
+    assert "again" in api(alice).patch(f"/api/v1{path}", moved, format="json").text
+    console.post(path, WEBHOOK | {"url": f"{receiver.url}/new", "removes_headers": "on"})
+    assert probe() == ([("delivered", 1)], [None, None])
 
 
 def test_retries_keep_order_and_id_and_end(alice, receiver, django_assert_num_queries):
@@ -174,7 +218,7 @@ def test_the_console_tests_rotates_pauses_and_deletes(alice, browser, receiver, 
     receiver.answers["/"] = 500
     console.post(f"{path}/test")
     delivery.deliver_due()
-    assert (log(), receiver.messages(first)[0]["type"]) == ([("failed", 1)], "webhook.test")
+    assert (log(), receiver.messages(first)[0]["type"]) == ([("delivered", 1), ("failed", 1)], "webhook.test")
     assert "status 500" in console.get(path).text
     assert "Failing" in console.get("/webhooks").text
 

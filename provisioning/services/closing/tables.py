@@ -50,7 +50,7 @@ ORGANIZATION_TABLES = (
     OwnedTable(
         "tenants.Webhook",
         "webhooks",
-        hidden=("url_sealed", "routing_key_sealed", "secret_sealed", "previous_secret_sealed"),
+        hidden=("url_sealed", "routing_key_sealed", "headers_sealed", "secret_sealed", "previous_secret_sealed"),
     ),
     OwnedTable("tenants.Invitation", "invitations", hidden=("token_digest",)),
     OwnedTable("tenants.ScimToken", "directory tokens", hidden=("digest",)),

@@ -25,7 +25,8 @@ from tenants import outbound, tokens
 from tenants.models import Webhook, WebhookDelivery
 from tenants.outbound.notices import TEST
 from tenants.outbound.retry_after import read_retry_after
-from tenants.services.webhooks.messages import encode_message
+from tenants.services.webhooks.messages import encode_message, read_headers
+from tenants.services.webhooks.outbox import PROBE
 
 TIMEOUT_SECONDS = 15
 # This many requests at once to receivers that were slow last time, and as many to the others.
@@ -85,7 +86,7 @@ def trim_logs() -> None:
 
 
 def _pending() -> QuerySet[WebhookDelivery]:
-    tests_first = Case(When(event=TEST, then=0), default=1)
+    tests_first = Case(When(event__in=(TEST, PROBE), then=0), default=1)
     return WebhookDelivery.objects.filter(due_at__isnull=False).order_by(tests_first, "created_at", "pk")
 
 
@@ -112,12 +113,12 @@ def _claim(room: int, *, is_slow: bool) -> list[_Attempt]:
 
 
 def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
-    started, webhook, delivery = time.monotonic(), attempt.webhook, attempt.delivery
+    started = time.monotonic()
     try:
-        body, url = encode_message(webhook, delivery), tokens.unseal(webhook.url_sealed)
-        response = outbound.send(
-            "POST", url, headers=_sign(attempt, body), body=body, seconds=TIMEOUT_SECONDS, max_bytes=0
-        )
+        response = _probe(attempt) if attempt.delivery.event == PROBE else _post(attempt)
+        if response is None:
+            attempt.error = ""
+            return
         status, attempt.retry_after_seconds = response.status, read_retry_after(response.headers.get("retry-after", ""))
         attempt.error = "" if status in range(200, 300) else f"The receiver responded with status {status}."
         attempt.is_refused = bool(attempt.error) and status not in _TEMPORARY
@@ -128,6 +129,26 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
     finally:
         attempt.is_slow = time.monotonic() - started > SLOW_SECONDS
         finished.put(attempt)
+
+
+def _post(attempt: _Attempt, body: bytes = b"", max_bytes: int = 0) -> outbound.Response:
+    webhook = attempt.webhook
+    body, url = body or encode_message(webhook, attempt.delivery), tokens.unseal(webhook.url_sealed)
+    headers = read_headers(webhook) | _sign(attempt, body)
+    return outbound.send("POST", url, headers=headers, body=body, seconds=TIMEOUT_SECONDS, max_bytes=max_bytes)
+
+
+def _probe(attempt: _Attempt) -> outbound.Response | None:
+    """Try a receiver in a way that nobody notices. Return the response if its status decides."""
+    if attempt.webhook.kind == "pagerduty":
+        return _post(attempt)
+    if attempt.webhook.kind == "slack":
+        # Slack checks the URL before it refuses broken JSON.
+        response = _post(attempt, b"{", max_bytes=64 * 1024)
+        return None if response.status == HTTPStatus.BAD_REQUEST and b"invalid_token" not in response.body else response
+    # Any other may act on any request.
+    outbound.send(None, tokens.unseal(attempt.webhook.url_sealed), seconds=TIMEOUT_SECONDS)
+    return None
 
 
 def _sign(attempt: _Attempt, body: bytes) -> dict[str, str]:
@@ -152,7 +173,8 @@ def _record(attempt: _Attempt) -> None:
         return
     delivery = attempt.delivery
     refusals, is_test = delivery.refusals + attempt.is_refused, delivery.event == TEST
-    is_last = is_test or refusals >= MAX_REFUSALS or attempt.started_at - delivery.created_at > RETRY_FOR
+    is_once = is_test or delivery.event == PROBE
+    is_last = is_once or refusals >= MAX_REFUSALS or attempt.started_at - delivery.created_at > RETRY_FOR
     delay = min(FIRST_DELAY * 2 ** min(delivery.attempts, 10), MAX_DELAY)
     delay = max(delay, timedelta(seconds=attempt.retry_after_seconds))
     WebhookDelivery.objects.filter(pk=delivery.pk).update(
@@ -161,5 +183,7 @@ def _record(attempt: _Attempt) -> None:
         error=attempt.error,
         due_at=Now() + delay if attempt.error and not is_last else None,
     )
-    if is_test and not attempt.error:
+    if attempt.webhook.is_retired and not _pending().filter(webhook=attempt.webhook).exists():
+        attempt.webhook.delete()
+    elif is_test and not attempt.error:
         _pending().filter(webhook=attempt.webhook, attempts__gt=0).order_by().update(due_at=Now())

@@ -9,24 +9,38 @@ from django.conf import settings
 
 from tenants import tokens
 from tenants.models import Webhook, WebhookDelivery
-from tenants.outbound.notices import SERVICES, TEST, TEST_ENDED, Notice, describe_test, encode_notice
-from tenants.services.webhooks.outbox import ENDS, Event
+from tenants.outbound.notices import SERVICES, TEST, TEST_ENDED, Notice, describe_end, describe_test, encode_notice
+from tenants.services.webhooks.outbox import ENDS, INCIDENT_ENDED, PROBE, Event
+
+
+def read_headers(webhook: Webhook) -> dict[str, str]:
+    """Return the secret headers. Raises `InvalidToken`."""
+    return dict(json.loads(tokens.unseal(webhook.headers_sealed))) if webhook.headers_sealed else {}
 
 
 def encode_message(webhook: Webhook, delivery: WebhookDelivery) -> bytes:
     """Return the request's body. Raises `InvalidToken`."""
-    time = f"{delivery.created_at:%Y-%m-%dT%H:%M:%SZ}"
     if webhook.kind not in SERVICES:
         sender = {"organization": {"id": webhook.organization_id}, "webhook": {"id": webhook.pk, "name": webhook.name}}
-        message = {"type": delivery.event, "timestamp": time, "data": sender | delivery.data}
+        message = {"type": delivery.event, "timestamp": _format_time(delivery), "data": sender | delivery.data}
         return json.dumps(message, default=str).encode()
-    if delivery.event in (TEST, TEST_ENDED):
-        link = f"{settings.PUBLIC_URL}/webhooks/{webhook.pk}"
-        notice = describe_test(delivery.event, str(webhook.pk), webhook.name, time, link)
-    else:
-        notice = _describe(delivery.event, delivery.data, webhook.name, time)
+    notice = describe_delivery(webhook, delivery)
     key = tokens.unseal(webhook.routing_key_sealed) if webhook.routing_key_sealed else ""
-    return encode_notice(webhook.kind, notice, key)
+    return encode_notice(webhook.kind, notice._replace(key=f"{notice.key}/{webhook.series}"), key)
+
+
+def describe_delivery(webhook: Webhook, delivery: WebhookDelivery) -> Notice:
+    """Return what a delivery tells people."""
+    if delivery.event == INCIDENT_ENDED:
+        return describe_end(delivery.data["key"])
+    if delivery.event in (TEST, TEST_ENDED, PROBE):
+        link = f"{settings.PUBLIC_URL}/webhooks/{webhook.pk}"
+        return describe_test(delivery.event, str(webhook.pk), webhook.name, _format_time(delivery), link)
+    return _describe(delivery.event, delivery.data, webhook.name, _format_time(delivery))
+
+
+def _format_time(delivery: WebhookDelivery) -> str:
+    return f"{delivery.created_at:%Y-%m-%dT%H:%M:%SZ}"
 
 
 def _describe(event: str, data: dict[str, Any], source: str, time: str) -> Notice:

@@ -12,6 +12,10 @@ from django.db import connection
 
 from tenants.roles import Permission
 
+# Deliveries that nobody subscribes to. The first tries a saved webhook, and notifies nobody.
+PROBE = "webhook.probe"
+INCIDENT_ENDED = "webhook.incident_ended"
+
 # The lock keeps a webhook's concurrent deletion from failing the caller's transaction.
 _QUEUE = """
 INSERT INTO tenants_webhookdelivery (id, organization_id, webhook_id, event, data)

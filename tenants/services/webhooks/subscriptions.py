@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import base64
+import json
 import secrets
 from collections.abc import Iterable
+from copy import copy
 from datetime import timedelta
 from typing import Any
-from uuid import UUID
+from uuid import UUID, uuid4
 
 from django.db import transaction
 from django.db.models import OuterRef, QuerySet, Subquery
@@ -20,11 +22,13 @@ from tenants.db_time import database_now
 from tenants.errors import NameTaken
 from tenants.models import Webhook, WebhookDelivery
 from tenants.naming import clean_name
-from tenants.outbound import notices
+from tenants.outbound import access, notices
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization
-from tenants.services.webhooks.outbox import ENDS, Event
+from tenants.services.webhooks import incidents
+from tenants.services.webhooks.messages import read_headers
+from tenants.services.webhooks.outbox import ENDS, INCIDENT_ENDED, PROBE, Event
 
 KINDS = {"webhook": "Signed JSON", **notices.SERVICES}
 MAX_WEBHOOKS = 10
@@ -60,6 +64,7 @@ def create_webhook(
     is_paused: bool = False,
     kind: str = "webhook",
     routing_key: str = "",
+    headers: dict[str, str] | None = None,
 ) -> tuple[Webhook, str]:
     """Return a new webhook and its secret. Raises `EntitlementExceeded`, `InvalidRequest`, `NameTaken`."""
     actor.require(Permission.WEBHOOKS_WRITE)
@@ -73,8 +78,9 @@ def create_webhook(
     webhook, secret = Webhook(organization_id=actor.organization, kind=kind), _new_secret()
     webhook.secret_sealed = tokens.seal(secret)
     fields = {"name": name, "url": url, "events": events, "is_paused": is_paused, "routing_key": routing_key}
-    changes = _assign(actor, webhook, fields) | {"kind": (None, kind)}
+    changes = _assign(actor, webhook, fields | {"headers": headers}) | {"kind": (None, kind)}
     webhook.save(force_insert=True)
+    _queue_probe(webhook)
     audit.record(
         actor, action="webhook.created", target=webhook, changes={key: (None, it[1]) for key, it in changes.items()}
     )
@@ -87,12 +93,18 @@ def update_webhook(*, actor: Actor, webhook_id: UUID, **fields: Any) -> Webhook:
     actor.require(Permission.WEBHOOKS_WRITE)
     lock_organization(actor.organization)
     webhook = _lock(actor, webhook_id)
+    earlier = copy(webhook)
     if changes := _assign(actor, webhook, fields):
         webhook.save()
+        incidents.follow_change(earlier, webhook)
+        if changes.keys() & {"url", "routing_key", "headers"}:
+            _queue_probe(webhook)
         pending = webhook.deliveries.exclude(due_at=None)
         ends = ENDS if webhook.kind == "pagerduty" else {}
         # Whoever changes the URL next need not have the right to read these.
-        pending.exclude(event__in=[*webhook.events, *ends, notices.TEST, notices.TEST_ENDED]).delete()
+        pending.exclude(
+            event__in=[*webhook.events, *ends, notices.TEST, notices.TEST_ENDED, PROBE, INCIDENT_ENDED]
+        ).delete()
         pending.update(due_at=Now())
         audit.record(actor, action="webhook.changed", target=webhook, changes=changes)
     return webhook
@@ -133,11 +145,18 @@ def delete_webhook(*, actor: Actor, webhook_id: UUID) -> None:
     actor.for_revoking().require(Permission.WEBHOOKS_WRITE)
     webhook = _find(_own(actor).select_for_update(), webhook_id)
     audit.record(actor, action="webhook.deleted", target=webhook, changes={"name": (webhook.name, None)})
+    incidents.retire(webhook)
     webhook.delete()
 
 
+def _queue_probe(webhook: Webhook) -> None:
+    """The request holds the organization's lock, so it must not wait for a receiver."""
+    webhook.deliveries.filter(event=PROBE).delete()
+    webhook.deliveries.create(organization_id=webhook.organization_id, event=PROBE)
+
+
 def _own(actor: Actor) -> QuerySet[Webhook]:
-    return Webhook.objects.for_organization(actor.organization)
+    return Webhook.objects.for_organization(actor.organization).filter(is_retired=False)
 
 
 def _find(rows: QuerySet[Webhook], webhook_id: UUID) -> Webhook:
@@ -168,20 +187,45 @@ def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str,
         if is_pagerduty and not {ENDS.get(it, it) for it in fields["events"]} <= {*ENDS.values()} & {*fields["events"]}:
             problems = ", ".join(ENDS.values())
             raise InvalidRequest(f"PagerDuty takes problems that end, and resolves them: {problems}.", field="events")
-    if "url" in fields:
-        url = outbound.clean_url(fields.pop("url"), allows_http=True)
-        url = notices.complete_pagerduty_url(url) if is_pagerduty else url
-        if not webhook.origin or url != tokens.unseal(webhook.url_sealed):
-            changes["url"] = (webhook.origin, outbound.origin_of(url))
-            webhook.origin, webhook.url_sealed = outbound.origin_of(url), tokens.seal(url)
+    url, headers = fields.pop("url", None), fields.pop("headers", None)
+    if url is not None or headers is not None:
+        changes |= _assign_access(webhook, url, headers)
     # A stored key never follows a new URL, where whoever chose that could read it.
     if routing_key or (is_pagerduty and "url" in changes):
-        webhook.routing_key_sealed = tokens.seal(_clean_routing_key(webhook, routing_key))
-        changes["routing_key"] = (None, "set")
+        routing_key, sealed = _clean_routing_key(webhook, routing_key), webhook.routing_key_sealed
+        if "url" in changes or not sealed or routing_key != tokens.unseal(sealed):
+            webhook.routing_key_sealed, webhook.series = tokens.seal(routing_key), uuid4()
+            changes["routing_key"] = (None, "set")
     for key, value in fields.items():
         if value != getattr(webhook, key):
             changes[key] = (getattr(webhook, key), value)
             setattr(webhook, key, value)
+    return changes
+
+
+def _assign_access(webhook: Webhook, url: str | None, headers: dict[str, str] | None) -> dict[str, tuple[Any, Any]]:
+    """Set the URL and the secret headers. None keeps what is stored."""
+    changes: dict[str, tuple[Any, Any]] = {}
+    old_url, old_headers = tokens.unseal(webhook.url_sealed) if webhook.origin else "", read_headers(webhook)
+    url = old_url if url is None else url
+    kept = {name: it for name, it in old_headers.items() if name not in access.split_credentials(url)[1]}
+    try:
+        url, cleaned = access.clean_access(url, kept if headers is None else headers)
+    except ValueError as error:
+        raise InvalidRequest(str(error), field="headers") from None
+    url = outbound.clean_url(url, allows_http=True)
+    url = notices.complete_pagerduty_url(url) if webhook.kind == "pagerduty" else url
+    origin = outbound.origin_of(url)
+    if kept and headers is None and origin != webhook.origin:
+        message = "Stored headers are not sent to a new address. Give them again, or remove them."
+        raise InvalidRequest(message, field="headers")
+    if url != old_url:
+        changes["url"] = (webhook.origin, origin)
+        webhook.origin, webhook.url_sealed = origin, tokens.seal(url)
+    if cleaned != old_headers:
+        changes["headers"] = (None, "set" if cleaned else "removed")
+        webhook.header_names = sorted(cleaned) or None
+        webhook.headers_sealed = tokens.seal(json.dumps(cleaned)) if cleaned else None
     return changes
 
 
