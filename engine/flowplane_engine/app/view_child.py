@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 import asyncio
-import os
 import re
 import signal
 import socket
 import subprocess
 import time
 from contextlib import suppress
-from functools import partial
 from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
 
 import msgspec
@@ -37,7 +35,6 @@ from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.support.channel import Channel, ChannelClosed
 from flowplane_engine.support.children import exit_with_parent, python_command
 from flowplane_engine.support.process_use import count_child
-from flowplane_engine.support.sealed_keys import VIEW_SECRETS, derive_secrets
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -78,11 +75,10 @@ class ChildProcess(Protocol):
     def wait(self) -> object: ...
 
 
-def _start_process(sealing_keys: tuple[str, ...], settings: str, connection: socket.socket) -> ChildProcess:
+def _start_process(settings: str, connection: socket.socket) -> ChildProcess:
     return subprocess.Popen(
         [*python_command(protocol.MODULE), settings],
         stdin=connection.fileno(),
-        env={**os.environ, VIEW_SECRETS: ",".join(derive_secrets(sealing_keys))},
         # Ctrl-C is for the node.
         process_group=0,
         preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
@@ -105,9 +101,7 @@ class ViewChild:
         self.borrowed_bytes = 0
         self.connector_default = ConnectorDefault(node, settings)
         self.has_news = asyncio.Event()
-        self.start_process: Callable[[str, socket.socket], ChildProcess] = partial(
-            _start_process, settings.sealing_keys
-        )
+        self.start_process: Callable[[str, socket.socket], ChildProcess] = _start_process
         self._node = node
         self._settings = settings
         self._origin = origin

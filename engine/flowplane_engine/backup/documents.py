@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import zlib
 from typing import TYPE_CHECKING
 
 import msgspec
@@ -10,17 +9,13 @@ import msgspec
 from flowplane_engine.backup.contents import DOCUMENTS_FILE, Reason, TransferFailed
 from flowplane_engine.contract.documents import OFFSETS, Document
 from flowplane_engine.node.documents import Changes, open_entry
-from flowplane_engine.storage.versions import RESTORED_SETTINGS
-from flowplane_engine.support.sealed_keys import derive_secrets, has_clear_key
-from flowplane_engine.support.sealing import Sealer
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
     from pathlib import Path
 
     from flowplane_engine.backup.contents import Chain
-    from flowplane_engine.contract.documents import Restored
     from flowplane_engine.log.key_values import Entry
+    from flowplane_engine.support.sealing import Sealer
 
 
 def write_changes(changes: Changes, chain: Chain, folder: Path) -> None:
@@ -53,11 +48,3 @@ def read_documents(folder: Path, until: int | None, sealer: Sealer) -> list[Docu
     except (msgspec.MsgspecError, UnicodeError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     return [open_entry(sealer, entry) for entry in entries.values() if entry.value]
-
-
-def encode_restored(restored: Restored, sealing_keys: Sequence[str]) -> bytes:
-    """Return the file that a restore leaves for the view. It is sealed if it has a private key."""
-    content = msgspec.json.encode(restored)
-    files = [it.content for it in restored.documents if it.content and it.name in ("files/sources", "files/exports")]
-    has_key = any(has_clear_key(zlib.decompress(it)) for it in files)
-    return Sealer(derive_secrets(sealing_keys)).seal(RESTORED_SETTINGS, content) if has_key else content

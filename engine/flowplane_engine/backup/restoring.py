@@ -11,7 +11,7 @@ import msgspec
 
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.backup.cut import find_position, read_batches, replay_together
-from flowplane_engine.backup.documents import encode_restored, read_documents
+from flowplane_engine.backup.documents import read_documents
 from flowplane_engine.backup.erasures import open_erasures
 from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.contract.documents import Document, Restored
@@ -177,8 +177,9 @@ async def restore(
             write_durably(settings.data / OFF_BY_DEFAULT, b"")
         # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
         if backup.documents and not has_settings(settings.data):
-            restored = encode_restored(Restored(backup.documents, is_copy, is_move), settings.sealing_keys)
-            write_privately(folder.path / RESTORED_SETTINGS, restored)
+            write_privately(
+                folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy, is_move))
+            )
         if is_move:
             write_privately(folder.path / SEAL_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.seal))
         if backup.erasures:

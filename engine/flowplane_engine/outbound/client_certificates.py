@@ -18,7 +18,6 @@ from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import Encoding, PrivateFormat
 
 from flowplane_engine.outbound.certificates import find_pem
-from flowplane_engine.support.sealed_keys import is_sealed
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -88,8 +87,6 @@ def _as_file(content: bytes) -> Iterator[str]:
 
 
 def _read_key(text: str, password: str) -> PrivateKeyTypes:
-    if is_sealed(text):
-        raise ValueError("Another sealing key has sealed the client key. Give the client key again.")
     if len(keys := find_pem(text, "PRIVATE KEY")) != 1:
         raise ValueError("The client key must be one key in PEM, from BEGIN PRIVATE KEY to its END.")
     is_encrypted = "ENCRYPTED" in keys[0]

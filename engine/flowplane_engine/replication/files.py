@@ -11,7 +11,6 @@ import msgspec
 from flowplane_engine.contract.protocol import SETTINGS_FOLDERS, Section
 from flowplane_engine.replication.part import Origin, Part
 from flowplane_engine.support.files import sync, write_privately
-from flowplane_engine.support.sealed_keys import open_keys, seal_keys
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -52,7 +51,6 @@ class Files(Part):
     def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`."""
         wanted = msgspec.msgpack.decode(content, type=dict[str, bytes]) if content else {}
-        wanted = {name: open_keys(text) for name, text in wanted.items()}
         present, folder = self._read_files(document_id), self._find_folder(document_id)
         if origin is Origin.REPLICA:
             wanted |= present
@@ -61,7 +59,7 @@ class Files(Part):
             file = (folder / "any").with_name(name)
             if name not in present and file.exists():
                 logger.warning("settings_replaced reason=file_damaged")
-            write_privately(file, seal_keys(text))
+            write_privately(file, text)
         for name in present.keys() - wanted.keys():
             (folder / name).unlink()
             sync(folder)
@@ -89,7 +87,7 @@ class Files(Part):
                 lasting = (OSError,) if file in self._unreadable else ()
                 with suppress(msgspec.MsgspecError, UnicodeError, RecursionError, *lasting):
                     msgspec.json.decode(text := file.read_bytes(), type=list[msgspec.Raw])
-                    files[file.name] = open_keys(text)
+                    files[file.name] = text
         return files
 
 

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-from contextlib import suppress
 from typing import TYPE_CHECKING, Final, Generic, TypeVar
 
 import msgspec
@@ -12,7 +11,6 @@ from flowplane_engine.settings.damaged_files import set_aside, was_set_aside
 from flowplane_engine.stalls.stall import Reason, Stall
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import sync, write_privately
-from flowplane_engine.support.sealed_keys import has_old_seal, open_keys, seal_keys
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -89,11 +87,7 @@ class EntryFile(Generic[_Entry]):
 
     def _split(self) -> list[msgspec.Raw]:
         try:
-            content = open_keys(stored := self._file.read_bytes())
-            if has_old_seal(stored):
-                with suppress(OSError):  # the next start tries again
-                    write_privately(self._file, seal_keys(content))
-            return msgspec.json.decode(content, type=list[msgspec.Raw])
+            return msgspec.json.decode(self._file.read_bytes(), type=list[msgspec.Raw])
         except FileNotFoundError:
             return []
         except _UNREADABLE:
@@ -123,4 +117,4 @@ def _replace(file: Path, entries: Sequence[object]) -> None:
         file.unlink(missing_ok=True)
         sync(file.parent)
         return
-    write_privately(file, seal_keys(msgspec.json.encode(entries)))
+    write_privately(file, msgspec.json.encode(entries))

@@ -29,7 +29,6 @@ from flowplane_engine.settings.damaged_files import set_aside
 from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.storage.versions import RESTORED_SETTINGS
 from flowplane_engine.support.files import sync
-from flowplane_engine.support.sealed_keys import make_view_sealer
 from flowplane_engine.view.pausing import pause_outbound
 
 if TYPE_CHECKING:
@@ -109,8 +108,7 @@ def _has_read_log(database: sqlite3.Connection) -> bool:
 def read_restored(data: Path) -> Restored:
     """Return the documents that a restore has left, if any."""
     try:
-        content = (data / RESTORED_SETTINGS).read_bytes()
-        return msgspec.json.decode(make_view_sealer().open(RESTORED_SETTINGS, content) or content, type=Restored)
+        return msgspec.json.decode((data / RESTORED_SETTINGS).read_bytes(), type=Restored)
     except FileNotFoundError:
         pass
     except (msgspec.MsgspecError, UnicodeError):

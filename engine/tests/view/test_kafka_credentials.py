@@ -4,7 +4,6 @@ import base64
 import json
 import textwrap
 import time
-import zlib
 from datetime import datetime
 from urllib.parse import parse_qs
 
@@ -14,19 +13,9 @@ from aws_msk_iam_sasl_signer.MSKAuthTokenProvider import generate_auth_token_fro
 from botocore.credentials import EnvProvider
 from cryptography.hazmat.primitives import serialization
 from cryptography.hazmat.primitives.serialization import Encoding, PrivateFormat
-from flowplane_engine.backup.documents import encode_restored
 from flowplane_engine.connectors.kafka.settings import KafkaConnection
 from flowplane_engine.connectors.kafka.tokens import sign_msk_token
-from flowplane_engine.contract.documents import Document, Restored
-from flowplane_engine.contract.protocol import Section
 from flowplane_engine.outbound import client_certificates
-from flowplane_engine.replication.files import Files
-from flowplane_engine.replication.part import Origin, write_documents
-from flowplane_engine.settings.store import SettingsStore
-from flowplane_engine.sources.source import Source
-from flowplane_engine.storage.versions import RESTORED_SETTINGS
-from flowplane_engine.support.sealed_keys import VIEW_SECRETS, derive_secrets
-from flowplane_engine.view.startup import read_restored
 from tests.rpc.certificates import issue
 
 CERTIFICATE, KEY, OTHER_CERTIFICATE, OTHER_KEY = (it.decode() for it in (*issue(), *issue()))
@@ -138,26 +127,3 @@ def test_a_token_for_msk_is_that_of_the_signer_by_aws(monkeypatch, session):
     monkeypatch.setattr(time, "gmtime", lambda *_: datetime.fromisoformat(expected[1]["X-Amz-Date"][0]).timetuple())
     settings = clean(**members, bootstrap_servers="b-1-public.shop.ab1.c2.kafka.eu-north-1.amazonaws.com:9198")
     assert read(sign_msk_token(settings)) == expected
-
-
-def test_a_key_is_sealed_on_disk_through_a_rotation_and_a_restore(tmp_path, monkeypatch):
-    def open_with(*keys):
-        monkeypatch.setenv(VIEW_SECRETS, ",".join(derive_secrets(keys)))
-        entries = SettingsStore(tmp_path).open(Section.SOURCES, Source)
-        assert not any(word in it.read_bytes() for it in tmp_path.iterdir() for word in (b"PRIVATE", b"documents"))
-        return entries
-
-    source = Source(kafka=clean(**PAIR), topics=("a",), start="latest", message=None, created_at=0)
-    open_with("old").put(source)
-    locked = open_with("new")[source.id].kafka
-    with pytest.raises(ValueError, match="Give the client key again"):
-        locked.clean([])
-    assert locked.change({"client_key": KEY}).clean([]) == source.kafka
-    assert open_with("new", "old")[source.id] == open_with("new")[source.id] == source
-
-    restored = Restored([Document("files/sources", zlib.compress(Files(tmp_path).read("sources")))], is_copy=True)
-    (tmp_path / "sources.json").unlink()
-    (tmp_path / RESTORED_SETTINGS).write_bytes(encode_restored(restored, ["copy"]))
-    assert not open_with("copy")
-    write_documents(Files(tmp_path), read_restored(tmp_path).documents, Origin.OTHER_CLUSTER)
-    assert open_with("copy")[source.id] == source
