@@ -91,6 +91,7 @@ def test_the_providers_own_notations_work():
 
 def test_credentials_are_hidden_and_follow_no_new_address():
     moves = [(it, {"bootstrap_servers": "two.test"}) for it in (OAUTH, AWS, PAIR)]
+    moves.append((AWS | {"aws_session_token": "hidden"}, AWS | {"bootstrap_servers": "two.test"}))
     for members, move in [*moves, (OAUTH, {"oauth_token_url": "https://one.test/other"})]:
         stored = clean(**members)
         assert [it for it in ("hidden", "BEGIN") if it in f"{stored} {stored.describe()}"] == []

@@ -58,7 +58,7 @@ _LOGINS: Final = (
         ("aws_session_token", "aws_region"),
     ),
 )
-_SECRETS: Final = ("password", "oauth_client_secret", "aws_secret_access_key", "client_key")
+_SECRETS: Final = ("password", "oauth_client_secret", "aws_secret_access_key", "aws_session_token", "client_key")
 
 
 def _added(description: str, **keywords: bool) -> msgspec.Meta:
