@@ -1,6 +1,7 @@
 """The types that the requests and responses of several features share."""
 
 from datetime import datetime
+from functools import cache
 from typing import Annotated, Any, Generic, Literal, NotRequired, TypeAlias, TypedDict, TypeVar
 
 import msgspec
@@ -38,6 +39,23 @@ def list_public_fields(kind: type[msgspec.Struct]) -> list[str]:
         for field in msgspec.structs.fields(kind)
         if not any((it.extra_json_schema or {}).get("internal") for it in getattr(field.type, "__metadata__", ()))
     ]
+
+
+def uses_later_members(value: object) -> bool:
+    """Return whether a member with `since` differs from its default, at any depth."""
+    return isinstance(value, msgspec.Struct) and (
+        any(getattr(value, name) != default for name, default in _find_later_defaults(type(value)).items())
+        or any(map(uses_later_members, msgspec.structs.astuple(value)))
+    )
+
+
+@cache
+def _find_later_defaults(kind: type) -> dict[str, object]:
+    return {
+        field.name: field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
+        for field in msgspec.structs.fields(kind)
+        if any("since" in (it.extra_json_schema or {}) for it in getattr(field.type, "__metadata__", ()))
+    }
 
 
 Key: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=2**63 - 1), about(format="key")]

@@ -11,6 +11,7 @@ import msgspec
 
 from flowplane_engine.contract.changes import OutboundSetting
 from flowplane_engine.contract.protocol import MODELS_FOLDER, Section
+from flowplane_engine.contract.types import uses_later_members
 from flowplane_engine.settings.damaged_files import find_damaged_files
 from flowplane_engine.settings.entry_file import EntryFile
 
@@ -23,16 +24,20 @@ _Entry = TypeVar("_Entry", bound=msgspec.Struct)
 _read_id: Final = attrgetter("id")
 # An earlier release takes a kind that it does not know for damage, so each later kind has a file of its own.
 _FIRST_KINDS: Final = {Section.WEBHOOKS: "webhook", Section.EXPORTS: "search"}
+# Releases before 1.7.0 do not read these files. They would run a paused entry, and for one member that they do not
+# know, they would drop all entries of the file.
+_LATER: Final = "-later"
+_PAUSED: Final = "-paused"
 
 
 class Entries(Mapping[str, _Entry]):
     """The settings of one section, by their ids. A change that raises `OSError` leaves them as they were."""
 
-    def __init__(self, files: dict[tuple[type[_Entry], bool], EntryFile[_Entry]]) -> None:
-        """`files` are by the class of their entries, and by whether these are paused."""
+    def __init__(self, files: dict[tuple[type[_Entry], str], EntryFile[_Entry]]) -> None:
+        """`files` are by the class of their entries, and by how their names end."""
         self._files = files
         self._written = {place: file.entries for place, file in files.items()}
-        # After a crash during a move, an entry is in two files. The paused one comes later, and counts.
+        # After a crash during a move, an entry is in two files. The last one counts, so a pause holds.
         self._entries: dict[str, _Entry] = {_read_id(it): it for file in files.values() for it in file.entries}
 
     def __getitem__(self, entry_id: str) -> _Entry:
@@ -82,15 +87,17 @@ class Entries(Mapping[str, _Entry]):
             raise
         self._entries = entries
 
-    def _write(self, entries: dict[str, _Entry], places: list[tuple[type[_Entry], bool]]) -> None:
+    def _write(self, entries: dict[str, _Entry], places: list[tuple[type[_Entry], str]]) -> None:
         for place in places:
             if (wanted := [it for it in entries.values() if _find_place(it) == place]) != self._written[place]:
                 self._files[place].write(wanted)
                 self._written[place] = wanted
 
 
-def _find_place(entry: _Entry) -> tuple[type[_Entry], bool]:
-    return type(entry), isinstance(entry, OutboundSetting) and entry.is_paused
+def _find_place(entry: _Entry) -> tuple[type[_Entry], str]:
+    if not isinstance(entry, OutboundSetting):
+        return type(entry), ""
+    return type(entry), _PAUSED if entry.is_paused else _LATER if uses_later_members(entry) else ""
 
 
 class SettingsStore:
@@ -108,10 +115,8 @@ class SettingsStore:
         files = {}
         for name, kind in (kinds if isinstance(kinds, Mapping) else {first: kinds}).items():
             stem = section if name == first else f"{section}-{name}"
-            files[kind, False] = EntryFile(self._data / f"{stem}.json", kind, self._note_change)
-            # Releases before 1.7.0 would run a paused entry, but do not read this file.
-            if "is_paused" in kind.__struct_fields__:
-                files[kind, True] = EntryFile(self._data / f"{stem}-paused.json", kind, self._note_change)
+            for end in ("", _LATER, _PAUSED) if "is_paused" in kind.__struct_fields__ else ("",):
+                files[kind, end] = EntryFile(self._data / f"{stem}{end}.json", kind, self._note_change)
         self._files[section] = list(files.values())
         return Entries(files)
 

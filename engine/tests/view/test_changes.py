@@ -16,6 +16,7 @@ from tests.view.receiver import Receiver
 # No view with these addresses runs, so nothing connects to them.
 URL, OTHER = "https://one.test", "https://two.test"
 KAFKA = {"bootstrap_servers": "one.test", "username": "ann", "password": "hidden"}
+AWS = {"aws_access_key_id": "ID", "aws_secret_access_key": "hidden", "aws_region": "eu-west-1"}
 OUTBOUND = {
     "webhook": ("webhooks", {"url": f"{URL}/hidden", "reasons": ["incident", "lagging_export"]}),
     "search": ("exports", {"kind": "search", "destination": {"url": URL, "api_key": "hidden"}}),
@@ -172,6 +173,25 @@ def test_a_paused_copy_has_no_lag_and_no_file_that_an_earlier_release_reads(view
     assert ({view.ask(it)["is_paused"] for it in paths}, view.stalls()) == ({True}, [])
     assert {*tmp_path.glob("*.json")} == {*tmp_path.glob("*-paused.json")}
     assert view.request(f"{paths[0]}/test", method="POST").status == 409
+
+
+@pytest.mark.parametrize(
+    ("kind", "change", "back"),
+    [
+        ("webhook", {"headers": {"key": "hidden"}}, {"headers": {}}),
+        ("search", {"destination": AWS}, {"destination": {"api_key": "hidden"}}),
+        ("receiver", {"destination": {"format": "single"}}, {"destination": {"format": "batch"}}),
+        ("topic", {"destination": {"kafka": AWS}}, {"destination": {"kafka": KAFKA}}),
+        ("source", {"kafka": AWS}, {"kafka": KAFKA}),
+    ],
+)
+def test_later_members_are_in_no_file_that_an_earlier_release_reads(view, tmp_path, kind, change, back):
+    path, stored, (file,) = view.add(kind), read_stored(tmp_path), tmp_path.glob("*.json")
+    view.ask(path, method="PATCH", body=change)
+    assert [it.stem for it in tmp_path.glob("*.json")] == [f"{file.stem}-later"]
+    view.reopen()
+    view.ask(path, method="PATCH", body=back)
+    assert (file.exists(), read_stored(tmp_path)) == (True, stored)
 
 
 def test_a_pause_that_cannot_be_stored_changes_nothing(view, tmp_path):

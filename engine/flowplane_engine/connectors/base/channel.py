@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import hashlib
 import secrets
-from typing import TYPE_CHECKING, ClassVar, Final, NamedTuple, Self
+from typing import TYPE_CHECKING, Annotated, ClassVar, Final, NamedTuple, Self
 
 import msgspec
 
 from flowplane_engine.contract.changes import (
     OutboundSetting,
 )
+from flowplane_engine.contract.types import about
 from flowplane_engine.outbound.addresses import check_url, parse_url
 from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.outbound.rules import HttpRules
@@ -57,7 +58,7 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
     name: str
     url: str
     secret: str = msgspec.field(default_factory=make_secret)
-    headers: dict[str, str] = {}
+    headers: Annotated[dict[str, str], about(since="1.7.0")] = {}
     routing_key: str = ""
     # New with each routing key, so that resolving the incidents of the earlier one closes none of this one.
     series: str = ""
