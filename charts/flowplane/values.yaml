@@ -287,7 +287,8 @@ outboundProxy:
   hosts: []
   # The proxy, for the network policy: a list of NetworkPolicyPeer. To close the direct way, disable networkPolicy.outbound.
   peers: []
-  port: 3128
+  # Its port there. 0 means that of `url`, or 3128 with a Secret.
+  port: 0
 
 caBundle:
   # A Secret or ConfigMap with extra CA certificates (PEM) to trust for the backup store, mail and Redis. For

@@ -20,7 +20,7 @@ def test_an_engine_gets_the_proxy_unless_its_release_is_too_old(helm):
     assert found["OUTBOUND_PROXY"]["valueFrom"] == {"secretKeyRef": {"name": "proxy", "key": "url"}}
     assert found["OUTBOUND_PROXY_EXCEPTIONS"]["value"] == ".corp.example,10.0.0.0/8"
     assert get_object(new, "NetworkPolicy", "outbound-proxy")["spec"]["egress"] == EGRESS
-    assert "OUTBOUND_PROXY" not in str(old)
+    assert old == cases.render(helm, minimal(release={"version": "1.6.0"}))
 
 
 def test_only_web_and_clock_get_the_proxy(helm):
@@ -36,3 +36,12 @@ def test_only_web_and_clock_get_the_proxy(helm):
 def test_a_password_in_the_values_and_a_closed_network_are_refused(helm, url, words):
     error = cases.run_helm(helm, "template", str(cases.CHART), values=minimal(outboundProxy={"url": url})).stderr
     assert (words in error, "hidden" in error) == (True, False)
+
+
+@pytest.mark.parametrize(
+    ("url", "port", "opened"), [("http://proxy:8080/", 0, 8080), ("proxy", 0, 80), ("proxy:1", 2, 2)]
+)
+def test_the_network_policy_opens_the_port_of_the_url_unless_one_is_given(helm, url, port, opened):
+    values = minimal(outboundProxy={"url": url, "port": port, "peers": PEERS}, release={"version": "1.7.0"})
+    (rule,) = get_object(cases.render(helm, values), "NetworkPolicy", "outbound-proxy")["spec"]["egress"]
+    assert rule["ports"] == [{"port": opened, "protocol": "TCP"}]

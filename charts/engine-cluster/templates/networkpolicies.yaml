@@ -127,7 +127,7 @@ spec:
     - to:
         {{- toYaml .Values.outboundProxy.peers | nindent 8 }}
       ports:
-        - port: {{ int (.Values.outboundProxy.port | default 3128) }}
+        - port: {{ include "shared.proxyPort" .Values.outboundProxy }}
           protocol: TCP
 {{- end }}
 {{- with .Values.networkPolicy.extraEgress }}

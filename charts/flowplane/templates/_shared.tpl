@@ -213,6 +213,12 @@ securityContext:
 {{- end -}}
 {{- end }}
 
+{{/* The port that a network policy opens for this proxy. */}}
+{{- define "shared.proxyPort" -}}
+{{- $inUrl := regexFind ":[0-9]+/?$" (.url | default ":3128") | trimAll ":/" -}}
+{{- int .port | default (atoi $inUrl) | default 80 -}}
+{{- end }}
+
 {{/* The variables of a `proxy` that are no secret. Their names begin with `prefix`. */}}
 {{- define "shared.proxyVariables" -}}
 {{- range $name, $value := dict "" .proxy.url "_EXCEPTIONS" (join "," .proxy.exceptions) "_HOSTS" (join "," .proxy.hosts) }}

@@ -159,7 +159,7 @@ spec:
 {{- $destinations = append $destinations (dict "name" "stripe" "target" (merge (dict) $policy.stripe (dict "port" 443)) "from" (list "web" "clock")) }}
 {{- end }}
 {{- if include "flowplane.usesProxy" (dict "root" $root "component" "web") }}
-{{- $destinations = append $destinations (dict "name" "outbound-proxy" "target" (merge (dict) .Values.outboundProxy (dict "port" 3128)) "from" (list "web" "clock")) }}
+{{- $destinations = append $destinations (dict "name" "outbound-proxy" "target" (dict "peers" .Values.outboundProxy.peers "port" (int (include "shared.proxyPort" .Values.outboundProxy))) "from" (list "web" "clock")) }}
 {{- end }}
 {{- if ($policy.engines).peers }}
 {{- $engines := merge (dict) $policy.engines (dict "port" 443) }}
