@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
 _ENGINE_VARIABLES: Final = tuple(f"FLOWPLANE_ENGINE_OUTBOUND_PROXY{it}" for it in ("", "_EXCEPTIONS", "_HOSTS"))
-_NAME: Final = re.compile(r"([a-z0-9_-]+\.)*[a-z][a-z0-9-]*")
+_NAME: Final = re.compile(r"([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*")
 UNREACHABLE: Final = "The outbound proxy cannot be reached, or is no HTTP proxy. An operator must check it."
 
 

@@ -104,3 +104,7 @@ def test_a_wrong_setting_is_not_repeated(url, options, capsys):
         read_settings(["--data", "here", *options], {VARIABLE: url})
     error = capsys.readouterr().err
     assert ("--outbound-proxy" in error, "hidden" in error) == (True, False)
+
+
+def test_a_proxy_may_have_the_name_of_a_container():
+    assert Proxy.parse("http://egress_proxy:3128").host == "egress_proxy"
