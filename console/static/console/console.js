@@ -125,9 +125,9 @@
     if (target.matches("[action$='/logout/']")) sessionStorage.clear();
   });
 
-  // A second request would replace the answer to the first with an error, such as a name that is taken.
+  // A second request would replace the answer to the first with an error, or charge an amount twice.
   document.addEventListener("click", (event) => {
-    const button = event.target.closest("button");
+    const button = event.target.closest("button, input");
     if (event.detail > 1 && button?.type === "submit" && button.form?.matches("[method=post]")) event.preventDefault();
   });
 })();
