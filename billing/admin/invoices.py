@@ -249,8 +249,10 @@ def _link_remedy(draft: Invoice, reason: HoldReason) -> str:
     if reason is HoldReason.SELLER_ADDRESS:
         return link(list_of(Seller), "Open the seller")
     if reason is HoldReason.EXCHANGE_RATE:
-        base = choose_tax_currency(draft.seller["country"], draft.currency, draft.period)
-        query = {"day": str(draft.period.days[-1]), "base": base, "quote": draft.currency}
+        national = choose_tax_currency(draft.seller["country"], draft.currency, draft.period)
+        # Central banks publish rates in this direction, and an operator copies their number.
+        base, quote = (national, draft.currency) if national == "EUR" else (draft.currency, national)
+        query = {"day": str(draft.period.days[-1]), "base": base, "quote": quote}
         return link(reverse("admin:billing_exchangerate_add", query=query), "Add the rate")
     if account := BillingAccount.objects.for_organization(draft.organization_id).first():
         return link(page_of(account), "Open the billing account")

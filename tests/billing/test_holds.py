@@ -146,6 +146,14 @@ def test_withholding_details_ends_like_not_paying(alice, browser, settings):
     assert load_arrears_notice(draft.organization_id) is None
 
 
+@pytest.mark.parametrize(("country", "currency", "quote"), [("DE", "USD", "USD"), ("PL", "EUR", "PLN")])
+def test_a_rate_is_asked_for_as_banks_publish_it(alice, site, country, currency, quote):
+    Seller.objects.update(country=country)
+    draft = draft_for(ADDRESS | {"currency": currency}, alice.organization)
+    assert holds_of(draft) == ["exchange_rate"]
+    assert f"base=EUR&amp;quote={quote}" in site.get(address_of("invoice_change", draft)).text
+
+
 def test_the_tax_is_stated_at_an_operators_rate_for_good(alice, api, site, monkeypatch):
     monkeypatch.setattr(invoices, "BATCH", 1)
     monkeypatch.setattr("billing.documents.pdf.convert_html", lambda html, xml, _: html + xml)
