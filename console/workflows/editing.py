@@ -11,6 +11,7 @@ from django.shortcuts import redirect
 
 from common.errors import ControlPlaneError, StaleGeneration
 from console.views.common import status_of
+from console.workflows.headers import SecretLines
 from console.workflows.page import Json, ViewPage
 from console.workflows.probes import redirect_with_probe
 
@@ -50,6 +51,12 @@ class SettingForm(forms.Form):
                 label="Remove what is stored", choices=choices, required=False, widget=forms.CheckboxSelectMultiple
             )
         return form
+
+    def list_cleared(self) -> list[str]:
+        """Return the labels of the secrets that were typed, and that a refused form does not send back."""
+        return [
+            str(it.label) for it in self if it.data and isinstance(it.field.widget, forms.PasswordInput | SecretLines)
+        ]
 
     def as_request(self) -> Json:
         """Return the body for a creation."""

@@ -9,6 +9,7 @@ from urllib.parse import unquote
 from django import forms
 
 _OTEL_VARIABLE = re.compile(r"""(?:export\s+)?OTEL_EXPORTER_OTLP_\w*HEADERS\s*[=:]\s*(["']?)(.*)\1""")
+_CURL_OPTION = re.compile(r"""(?:-H|--header)\s*(["'])((?:(?!\1).)*)\1\s*\\?""")
 
 
 class SecretLines(forms.Textarea):
@@ -19,7 +20,7 @@ class SecretLines(forms.Textarea):
 
 
 class HeadersField(forms.CharField):
-    """Takes a header in each line, or OpenTelemetry's variable, and gives the values by name."""
+    """Takes a header in each line, also as curl's option, or OpenTelemetry's variable, and gives the values by name."""
 
     def __init__(self) -> None:
         super().__init__(
@@ -37,7 +38,7 @@ class HeadersField(forms.CharField):
 
 
 def _split(line: str) -> list[list[str]]:
-    line = found[2] if (found := _OTEL_VARIABLE.fullmatch(line)) else line
+    line = found[2] if (found := _OTEL_VARIABLE.fullmatch(line) or _CURL_OPTION.fullmatch(line)) else line
     if re.match("[^:]*=", line):
         return [unquote(it).split("=", 1) for it in re.split(r",(?=\s*[\w-]+=)", line)]
     return [line.split(":", 1)]

@@ -141,6 +141,8 @@ def test_a_member_sets_each_kind_up_and_sees_the_secret_once(exports, view_engin
     for wrong, sentence in [({"sampling": "101"}, "from 0 to 100"), ({"headers": "topsecret"}, "Name: value")]:
         refused = client.post(f"{exports}/new?to=traces", traces | wrong).text
         assert (sentence in refused, "topsecret" in refused, "Basic" in refused) == (True, False, False)
+        assert "Enter again: Headers." in refused
+    traces["headers"] += "  -H 'X-Team: a' \\"
     assert client.post(f"{exports}/new?to=traces", traces).status_code == 302
 
     html = text_of(client, exports)
