@@ -108,7 +108,7 @@ def webhook_delete(page: ViewPage, webhook_id: str) -> HttpResponse:
     """Confirm the deletion of a webhook."""
     if page.request.method == "POST":
         page.change("delete_webhook", webhook_id)
-        messages.success(page.request, "The webhook was deleted.")
+        messages.success(page.request, "The channel was deleted.")
         return redirect(page.url("alerts"))
     webhook = find_item(page.query("webhooks")["items"], webhook_id, "webhook")
     return page.render("webhook_delete", {"webhook": webhook})
@@ -135,7 +135,7 @@ def _query_all(page: ViewPage) -> Json:
     for webhook in webhooks:
         webhook["title"] = find_form(webhook).title
         webhook["reasons"] = [REASONS.get(reason, reason) for reason in webhook["reasons"]]
-    names = {webhook["id"]: webhook["name"] for webhook in webhooks}
+    names = {webhook["id"]: f"{webhook['name']} ({webhook['title']})" for webhook in webhooks}
     paused = {webhook["id"] for webhook in webhooks if webhook.get("is_paused")}
     wanted = {name: query.get(name) for name in ("webhook", "state", "cursor")}
     deliveries = page.query_part("deliveries", limit=str(_DELIVERIES_PER_PAGE), **wanted)

@@ -16,6 +16,7 @@ from console.workflows.page import Json, ViewPage
 from console.workflows.probes import redirect_with_probe
 
 _LISTS = {"webhook": "alerts", "export": "exports", "source": "sources", "sender_key": "sender_keys"}
+_WORDS = {"webhook": "channel", "sender_key": "sender key"}
 # No response has these, so their fields begin empty.
 _AWS_KEY = ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")
 _UNSHOWN = (*_AWS_KEY, "url", "username", "password", "api_key", "routing_key", "headers", "ca_certificate")
@@ -93,7 +94,7 @@ def edit(page: ViewPage, noun: str, setting: Json, form_class: type[SettingForm]
         except ControlPlaneError as error:
             form.add_error(None, explain(error))
         else:
-            messages.success(page.request, f"The {noun} was saved.")
+            messages.success(page.request, f"The {context['noun']} was saved.")
             return redirect_with_probe(page, context["list_url"], saved)
     return page.render("setting_edit", context | {"form": form}, status_of(form))
 
@@ -102,7 +103,7 @@ def set_paused(page: ViewPage, noun: str, setting_id: str) -> HttpResponse:
     """Pause or resume a setting."""
     is_paused = page.request.POST.get("is_paused") != "false"
     saved = page.change(f"change_{noun}", setting_id, body={"is_paused": is_paused})
-    messages.success(page.request, f"The {noun.replace('_', ' ')} was {'paused' if is_paused else 'resumed'}.")
+    messages.success(page.request, f"The {_WORDS.get(noun, noun)} was {'paused' if is_paused else 'resumed'}.")
     return redirect_with_probe(page, page.url(_LISTS[noun]), saved)
 
 
@@ -121,4 +122,4 @@ def rotate_secret(page: ViewPage, noun: str, setting: Json, address: str, **show
 
 def _describe(page: ViewPage, noun: str, setting: Json, address: str) -> Json:
     listed = {"list_url": page.url(_LISTS[noun])}
-    return {"noun": noun, "address": address, "etag": read_etag(page, setting), **listed}
+    return {"noun": _WORDS.get(noun, noun), "address": address, "etag": read_etag(page, setting), **listed}

@@ -114,7 +114,7 @@ def test_a_member_adds_changes_tests_and_deletes_pagerduty(view, view_engine, br
     assert client.post(f"{channel}/edit", {"name": "On call"}).status_code < 400
     client.post(f"{channel}/test")
     html = wait_until(lambda: "is not public" in (text := text_of(client, alerts)) and text)
-    assert ("On call" in html, "Test resolved" in html) == (True, True)
+    assert ("On call (PagerDuty)" in html, "Test resolved" in html) == (True, True)
     assert not re.search(f"{key}|whsec_", refused + created.text + html + text_of(client, f"{channel}/edit"))
     assert "On call" not in client.post(f"{channel}/delete", follow=True).text
 
