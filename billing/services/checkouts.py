@@ -57,6 +57,7 @@ def start_checkout(*, actor: Actor, number: str, return_url: str) -> str:
 
 def _get_payable(actor: Actor, number: str) -> Any:
     unpaid = query_unpaid().filter(organization=actor.organization).order_by("month")
+    unpaid = unpaid.exclude(is_allocated=True, receivable=None)
     # Read first, because a charge that succeeds between two statements must show in one of them.
     charging = {it.pk for it in unpaid.prefetch_related("payments") if has_pending_charge(it)}
     invoice = next((it for it in unpaid if number in ("", it.number)), None)

@@ -112,7 +112,8 @@ def _collect(
         return now + LEASE
     due_times: list[datetime | None] = [now + (PENDING_INTERVAL if payer.checkout_id else CHECK_INTERVAL)]
     invoices = query_balances().filter(organization=payer.organization_id).order_by("month")
-    for invoice in invoices.prefetch_related("payments"):
+    # Their documents say that there is nothing to pay, even before the allocation is booked.
+    for invoice in invoices.exclude(is_allocated=True, receivable=None).prefetch_related("payments"):
         with _noting(errors, payer, f"{invoice.number}: "):
             own = [row for row in charges if row.month == invoice.month]
             due_times.append(InvoiceCollector(provider, payer, invoice, now).run(own))

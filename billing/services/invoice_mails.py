@@ -51,7 +51,7 @@ def _explain_settlement(invoice: Invoice) -> str:
     """Say how an invoice is paid, so that nobody transfers what a card or an allocation settles."""
     if invoice.credits_id or not invoice.total:
         return ""
-    if not has_provider():
+    if invoice.is_allocated or not has_provider():
         return "It is allocated to the organization's cost centre, so there is nothing to transfer."
     if not query_unpaid().filter(pk=invoice.pk).exists():
         return "It is already settled, so there is nothing to transfer."

@@ -57,7 +57,7 @@ def save_automatic_payments(payments: list[Payment]) -> None:
 
 def _build_receivable(document: Invoice) -> Receivable:
     row = Receivable(organization_id=document.organization_id, invoice=document)
-    if document.due_on and has_provider():
+    if document.due_on and has_provider() and not document.is_allocated:
         row.check_at = datetime.combine(document.due_on + timedelta(days=1), time.min, UTC)
     return row
 
@@ -69,7 +69,7 @@ def _find_minimums(currencies: set[str]) -> dict[str, int]:
 def _settle(invoice: Any, cost_centres: Mapping[UUID, str], minimums: Mapping[str, int]) -> Iterator[Payment]:
     if invoice.balance < 0:
         yield from build_reversals(invoice)
-    elif invoice.balance and not has_provider():
+    elif invoice.balance and (invoice.is_allocated or not has_provider()):
         cost_centre = cost_centres.get(invoice.organization_id, "")
         yield build_payment(invoice, PaymentMethod.ALLOCATION, invoice.balance, cost_centre)
     elif invoice.balance and invoice.balance < minimums[invoice.currency] and not has_pending_charge(invoice):

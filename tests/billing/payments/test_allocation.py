@@ -1,13 +1,15 @@
 """Without a provider, invoices are allocated to cost centres."""
 
 import pytest
+from django.test import override_settings
 
 from billing.models import BillingAccount, Payment
 from billing.selectors.payments import list_organizations_in_arrears, load_payment_states
 from billing.services import collection, receivables
+from common.errors import Conflict
 from tenants.db_time import database_now
 from tests.billing.invoice_rows import make_draft
-from tests.billing.payments.steps import APRIL, credit, issue, state_of, warn
+from tests.billing.payments.steps import APRIL, add_card, credit, issue, pay_now, run_clock, state_of, warn
 
 pytestmark = pytest.mark.django_db
 
@@ -47,3 +49,14 @@ def test_an_idle_clock_and_the_states_of_many_invoices_take_one_query_each(alice
     with django_assert_num_queries(2):
         assert receivables.take_in_invoices(now=now) == 0
         assert len(load_payment_states(invoices)) == 2
+
+
+def test_an_invoice_issued_before_stripe_was_enabled_is_not_charged(alice, stripe):
+    with override_settings(STRIPE=None):
+        invoice = issue(alice)
+    add_card(stripe, alice)
+    with pytest.raises(Conflict, match="nothing to pay"):
+        pay_now(alice, invoice)
+    collection.collect_due(now=database_now())
+    run_clock()
+    assert (Payment.objects.get().method, state_of(invoice), warn()) == ("allocation", ("Allocated", 0), 0)
