@@ -159,6 +159,15 @@ def _with_remains(rows: ClusterQuerySet) -> QuerySet[Cluster]:
     return rows.filter(pk__in=failing.values("cluster")).annotate(move_error=message)
 
 
+def _failed_restore_test(rows: QuerySet[Backup]) -> QuerySet[Backup]:
+    """Select backups whose last test failed, until a newer one of their cluster passes a test that is later too."""
+    copies = Cluster.objects.filter(drill_of=OuterRef(OuterRef("pk")), created_at__gt=OuterRef("verified_at"))
+    newer = Backup.objects.filter(cluster=OuterRef("cluster"), created_at__gt=OuterRef("created_at"))
+    passed = newer.filter(~Exists(copies), verified_at__isnull=False)
+    failed = rows.filter(state=BackupState.COMPLETED, cluster__deleted_at=None).exclude(error_message="")
+    return failed.filter(~Exists(passed))
+
+
 def _stuck(rows: QuerySet[Operation]) -> QuerySet[Operation]:
     has_error = Q(state=OperationState.FAILED) | ~Q(error_code="")
     oldest = unfinished(rows).exclude(has_error).order_by("created_at").values("pk")[:MAX_VERDICTS]
@@ -258,6 +267,7 @@ CONCERNS = {
         Backup,
         lambda rows: rows.filter(~is_cancelled(), state=BackupState.FAILED, created_at__gt=Now() - _DAY),
     ),
+    "restore_test": Concern("Restore tests failed", Backup, _failed_restore_test),
     "move_failed": Concern(
         "Moves failed in 24 h",
         Operation,

@@ -120,6 +120,7 @@ def break_rows(person):
     rows["move_remains"] = other
     rows["fleet_upgrade"] = make_fleet_upgrade(other, "stopped")
     rows["backup_failed"] = update(make_backup(other), state=BackupState.FAILED)
+    rows["restore_test"] = make_backup(other, error_message="The last restore test failed.")
     states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
     rows |= {name: update(make_orphan(person), state=state) for name, state in states.items()}
     region = update(other.region, unreachable_since=Now(), total_memory_gib=1)

@@ -29,6 +29,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.verdicts import Verdict
 from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Region, Release
+from provisioning.monitoring.concerns import CONCERNS
 from provisioning.services import orphans, schedules
 from tenants.paging import Page
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
@@ -45,6 +46,7 @@ from tests.provisioning.helpers import (
     reconcile_until_idle,
     reloaded,
 )
+from tests.provisioning.rows import make_backup
 
 pytestmark = pytest.mark.django_db
 PAGE = Page(limit=50)
@@ -684,6 +686,11 @@ def test_failed_drill_is_recorded_on_the_backup(alice: Person, healthy: Cluster,
     backup.refresh_from_db()
     assert backup.verified_at is None
     assert "The last restore test failed. The backup cannot be read." in backup.error_message
+    concerned = CONCERNS["restore_test"].select(Backup.objects.all())
+    make_backup(backup.cluster, verified_at=backup.created_at)
+    assert concerned.get() == backup
+    make_backup(backup.cluster, verified_at=Now())
+    assert not concerned.exists()
     assert reloaded(copy).deleted_at is not None
 
 

@@ -66,6 +66,13 @@ groups:
           concern: backup_failed
           summary: A backup has failed within the last hour.
           runbook: docs/runbook.md#a-backup-failed-or-is-overdue
+      - alert: FlowplaneRestoreTestFailed
+        expr: max without (instance, pod) (flowplane_concerns{concern="restore_test"}) > 0
+        labels: {severity: warning}
+        annotations:
+          concern: restore_test
+          summary: Backups in {{ $labels.region }} have failed their restore test.
+          runbook: docs/runbook.md#a-restore-test-failed
       - alert: FlowplaneOwnBackupOverdue
         expr: max without (instance, pod) (flowplane_installation_backup_seconds) > 2 * 86400
         labels: {severity: warning}
