@@ -172,8 +172,7 @@ class RestoreView(ClusterActionView):
 @describe_action(
     "revoke_access",
     "Revoke all tokens issued so far",
-    "The engine restarts. Clients regain access when they request a new token. Sender keys stay valid until you "
-    "revoke each of them.",
+    "The engine restarts. Clients regain access when they request a new token. All sender keys are revoked too.",
 )
 class RevokeAccessView(ClusterActionView):
     """Revokes all of a cluster's tokens."""

@@ -113,7 +113,7 @@ def connect_parts(
         versions,
         Services(resources, serve_manual_steps(handlers, commands), documents, events, erasures),
     )
-    view = ViewHost(node, keeper, events, has_view=settings.has_view)
+    view = ViewHost(node, keeper, events, has_view=settings.has_view, token_version=max(settings.token_versions))
     view_data = ViewData(node, documents, events, BackupSource(node, keeper))
     writer = BackupWriter(node, versions, settings, view_data, erasures)
     archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)

@@ -206,6 +206,7 @@ class ViewChild:
             key_sources=frozenset({backup, Source.parse(backup).prefix} if backup else {prefix}),
             own_sources=(backup or prefix, prefix),
             is_test=settings.is_test,
+            oldest_token_version=min(settings.token_versions),
         )
         process = self.start_process(msgspec.json.encode(own).decode(), connection)
         count_child("view", process.pid)

@@ -41,11 +41,12 @@ _read_counted = msgspec.msgpack.Decoder(Counted).decode
 class ViewHost:
     """The cluster's view, as this node's clients see it."""
 
-    def __init__(self, node: Node, keeper: ViewKeeper, events: EventLog, *, has_view: bool) -> None:
+    def __init__(self, node: Node, keeper: ViewKeeper, events: EventLog, *, has_view: bool, token_version: int) -> None:
         self.presence = WorkerPresence()
         self._node = node
         self._keeper = keeper
         self._has_view = has_view
+        self._token_version = token_version
         self._requests = 0
         self._searches = asyncio.Semaphore(_MAX_REQUESTS)
         self._intake = EventIntake(events.append, self._count_events)
@@ -69,6 +70,7 @@ class ViewHost:
         """Return the view's answer. Raises `HttpError`."""
         if not self._has_view:
             raise HttpError(HTTPStatus.NOT_IMPLEMENTED, protocol.NO_VIEW)
+        call.token_version = self._token_version
         try:
             return await self._answer(call)
         except _NO_RESPONSE:

@@ -82,6 +82,8 @@ class ViewSettings(msgspec.Struct, frozen=True):
     origin: str = ""
     is_test: bool = False
     console_url: str = ""
+    # Sender keys of an earlier one are revoked.
+    oldest_token_version: int = 0
 
     @property
     def max_lag_ms(self) -> int:
@@ -242,6 +244,8 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     event_headers: tuple[tuple[str, str], ...] | None = None
     if_match: tuple[str, ...] | None = None
     rest_route: str = ""
+    # That of the node that has checked the token. During a revocation, the view's node may have another.
+    token_version: int = 0
 
     def set_precondition(self, header: str | None) -> None:
         """Add `If-Match`. A view before 1.7.0 would ignore it, so the method gets a suffix that such a view refuses."""

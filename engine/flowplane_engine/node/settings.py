@@ -98,6 +98,12 @@ class Settings:
     is_test: bool = False
 
     @property
+    def token_versions(self) -> list[int]:
+        """The /VERSION of each accepted audience, or 0. A recovery adds one, and revoking access replaces them all."""
+        endings = (re.search("/([0-9]{1,18})$", it) for it in (self.audience, *self.earlier_audiences))
+        return [int(it[1]) if it else 0 for it in endings]
+
+    @property
     def may_move(self) -> bool:
         """Whether the cluster takes part in moves."""
         return self.prefetch is not None or self.placement is not None

@@ -85,6 +85,7 @@ class FeatureRequest(Request, Generic[_View_co]):
     view: _View_co
     now: int
     if_match: tuple[str, ...] | None = ()
+    token_version: int = 0
 
     @property
     def database(self) -> sqlite3.Connection:

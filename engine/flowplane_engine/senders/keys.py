@@ -28,12 +28,14 @@ class StoredKey(OutboundSetting, frozen=True, kw_only=True):
     digest: str
     created_at: int
     restored_at: int = 0
+    token_version: int = 0
 
 
 class SenderKeys:
     """A cluster's keys, by their ids."""
 
-    def __init__(self, store: SettingsStore) -> None:
+    def __init__(self, store: SettingsStore, oldest_token_version: int = 0) -> None:
+        self._oldest_token_version = oldest_token_version
         self._store = store
         self.reload()
 
@@ -41,10 +43,20 @@ class SenderKeys:
         """Read the keys again."""
         self.entries = self._store.open(Section.SENDER_KEYS, StoredKey)
 
+    @property
+    def valid(self) -> dict[str, StoredKey]:
+        """Those since access was last revoked. That needs no write, so neither a full disk nor a restore undoes it."""
+        return {it.id: it for it in self.entries.values() if it.token_version >= self._oldest_token_version}
+
+    def delete_revoked(self) -> None:
+        """Keep the files bounded. Raises `OSError`."""
+        for key_id in self.entries.keys() - self.valid.keys():
+            self.entries.delete(key_id)
+
     def list_digests(self) -> KeyDigests:
         """Return what a node needs to check a key."""
-        paused = frozenset(it.digest for it in self.entries.values() if it.is_paused)
-        return KeyDigests(frozenset(it.digest for it in self.entries.values()) - paused, paused)
+        paused = frozenset(it.digest for it in self.valid.values() if it.is_paused)
+        return KeyDigests(frozenset(it.digest for it in self.valid.values()) - paused, paused)
 
     def disable_restored(self, *, is_copy: bool) -> None:
         """Pause the keys from a backup. A copy gets none, as it gets no credential. Raises `OSError`."""
@@ -57,7 +69,7 @@ class SenderKeys:
 
     def find_stalls(self) -> list[Stall]:
         """Return a stall until a person has decided on each restored key."""
-        if not (times := [it.restored_at for it in self.entries.values() if it.restored_at]):
+        if not (times := [it.restored_at for it in self.valid.values() if it.restored_at]):
             return []
         summary = f"A restore has paused {count_of(len(times), 'sender key')}"
         return [Stall(Reason.RESTORED_KEY, summary, _RESTORED, _REVIEW, 0, min(times))]

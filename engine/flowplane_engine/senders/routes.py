@@ -31,7 +31,7 @@ route = Router[_Request](Since("1.7.0", "has no sender keys"))
 @route("GET", "sender-keys")
 def list_sender_keys(request: _Request) -> schemas.SenderKeys:
     """List sender keys."""
-    keys = sorted(request.view.sender_keys.entries.values(), key=lambda it: it.created_at)
+    keys = sorted(request.view.sender_keys.valid.values(), key=lambda it: it.created_at)
     return {"items": [_describe(it) for it in keys], "total": len(keys)}
 
 
@@ -39,10 +39,13 @@ def list_sender_keys(request: _Request) -> schemas.SenderKeys:
 def create_sender_key(request: _Request, body: schemas.NewSenderKey) -> schemas.CreatedSenderKey:
     """Create a key that only sends outside events.
 
-    A cluster has at most 100. A key outlasts its creator's access, and a revocation of the cluster's tokens.
+    A cluster has at most 100. A key outlasts its creator's access, but revoking access to the cluster ends it.
     """
-    if len(request.view.sender_keys.entries) >= MAX_SENDER_KEYS:
+    if len(request.view.sender_keys.valid) >= MAX_SENDER_KEYS:
         detail = f"A cluster has at most {MAX_SENDER_KEYS} sender keys. Revoke one first."
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+    if request.token_version < request.view.settings.oldest_token_version:
+        detail = "This cluster's nodes are restarting. Try again afterwards, with a new token."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     secret = KEY_PREFIX + secrets.token_hex(24)
     key = StoredKey(
@@ -51,6 +54,7 @@ def create_sender_key(request: _Request, body: schemas.NewSenderKey) -> schemas.
         prefix=secret[:_SHOWN_CHARACTERS],
         digest=digest_key(secret),
         created_at=request.view.follower.progress.now,
+        token_version=request.token_version,
     )
     return {**_store(request, key), "secret": secret}
 
@@ -85,7 +89,7 @@ def delete_sender_key(request: _Request) -> None:
 
 
 def _find(request: _Request) -> StoredKey:
-    if (key := request.view.sender_keys.entries.get(request.name)) is None:
+    if (key := request.view.sender_keys.valid.get(request.name)) is None:
         raise not_found("This cluster has no such sender key. A key's id begins with sk_.")
     return key
 
@@ -93,7 +97,7 @@ def _find(request: _Request) -> StoredKey:
 def _clean_name(request: _Request, given: str) -> str:
     if not (name := " ".join(given.split())):
         raise Refused("A sender key needs a name.")
-    if any(it.name == name and it.id != request.name for it in request.view.sender_keys.entries.values()):
+    if any(it.name == name and it.id != request.name for it in request.view.sender_keys.valid.values()):
         detail = "A sender key has this name already. Choose another name, or revoke that key."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     return name
@@ -101,6 +105,7 @@ def _clean_name(request: _Request, given: str) -> str:
 
 def _store(request: _Request, key: StoredKey) -> schemas.SenderKey:
     with writing("sender keys"):
+        request.view.sender_keys.delete_revoked()
         request.view.sender_keys.entries.put(key := key.revise(changed_by=request.actor_id))
     return _describe(key)
 

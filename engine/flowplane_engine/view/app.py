@@ -107,7 +107,7 @@ class View:
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
         self.drafts = DraftStore(store)
-        self.sender_keys = SenderKeys(store)
+        self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None

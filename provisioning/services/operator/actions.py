@@ -113,8 +113,8 @@ _TARGET = ActionArgument(
     "region", "Region", lambda _actor, row: [it.pk for it in list_targets() if not target_refusal(row, it)]
 )
 _NEW_TOKENS = (
-    "Each engine concerned restarts, and then rejects all earlier tokens. Sender keys can still send events, until a "
-    "member revokes them or the cluster is suspended."
+    "Each engine concerned restarts, and then rejects all earlier tokens and sender keys. Senders of events need new "
+    "keys from a member."
 )
 
 ACTIONS = (
@@ -318,7 +318,7 @@ ACTIONS = (
         revocations.revoke_one,
         title="Revoke credential",
         sentence="revoked the credential",
-        description="This is permanent. If it is a cluster’s, that engine restarts, and its clients need new tokens.",
+        description=f"This is permanent. A cluster’s credential also concerns its engine. {_NEW_TOKENS}",
         is_relevant=lambda row: not row.revoked_at or row.audience_id,
     ),
 )

@@ -9,9 +9,10 @@ import pytest
 from cloudevents.core.bindings import http
 from cloudevents.core.v1.event import CloudEvent
 from flowplane_engine.app import sender_access
-from flowplane_engine.contract.protocol import ViewSettings
+from flowplane_engine.contract.protocol import ClientRequest, ViewSettings
 from flowplane_engine.contract.sender_keys import KeyDigests, digest_key
 from flowplane_engine.rpc.http import HttpHead, HttpResponse
+from flowplane_engine.view.dispatch import respond
 from tests.cluster.client import wait_until
 from tests.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import NodeProcess
@@ -69,6 +70,27 @@ def test_a_sender_subscribes_and_sends_until_its_key_is_revoked(tmp_path):
         wait_until(lambda: client.request("GET", "events", token=token).json()["total"] == 2 * len(ways) + 1)
         changes = json.loads(node.request("/changes")[1])["items"]
         assert [f"sender-keys/{it['setting_id']}" for it in changes] == [path] * 4
+
+
+@pytest.mark.product
+def test_a_key_outlasts_a_recovery_but_not_a_revocation_of_access(tmp_path):
+    issuer, key = Issuer(tmp_path / "keys.json"), None
+    options = "--view", "yes", "--token-keys", str(issuer.path), "--audience"
+    for audiences, status in ((["c/9"], 200), (["c/10", "--earlier-audiences", "c/9"], 200), (["c/11"], 401)):
+        with NodeProcess(tmp_path / "data", *options, *audiences) as node, ViewClient(node.port) as client:
+            token = issuer.token(aud=audiences[0])
+            key = key or create_key(client, "shop", token=token)
+            wait_for_status(client, key[1], status)
+            assert client.request("PATCH", key[0], json={"is_paused": False}, token=token).is_success == (status == 200)
+            if status == 401:
+                wait_for_status(client, create_key(client, "shop", token=token)[1], 200)
+                assert digest_key(key[1]) not in (node.folder / "sender_keys.json").read_text()
+
+
+def test_a_node_that_still_takes_revoked_tokens_gets_no_key(tmp_path):
+    view = ViewScenario(settings=ViewSettings(str(tmp_path), oldest_token_version=2)).view
+    calls = [ClientRequest("POST", "sender-keys", b'{"name": "shop"}', None, token_version=it) for it in (1, 2)]
+    assert [respond(view, it).status for it in calls] == [409, 200]
 
 
 def test_keys_are_bounded_and_have_distinct_names(tmp_path):
