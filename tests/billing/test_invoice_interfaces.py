@@ -60,7 +60,7 @@ def test_a_mailed_link_switches_to_the_invoices_organization(acorn, charlie, bro
 
 def test_a_draft_shows_its_review_and_what_is_behind_each_line(alice, browser):
     text = text_of(browser(alice).get(f"/invoices/{make_draft(alice.organization).pk}"))
-    for expected in ("becomes final after", "small: 926 hours", "720 hours€50.40", "€0.07 per hour.", "Total€285.83"):
+    for expected in ("becomes final after", "Small: 926 hours", "720 hours€50.40", "€0.07 per hour.", "Total€285.83"):
         assert expected in text
     assert "Download XML" not in text
 

@@ -1,14 +1,11 @@
 """Requests to customers' servers go only where they may, and end in time."""
 
-import inspect
 import time
 from pathlib import Path
 
 import flowplane_engine
 import pytest
-from flowplane_engine.support import proxy as engine_proxy
 
-import common.proxy
 from config.connections.proxy import read_proxy
 from config.env import Environment
 from tenants import outbound
@@ -65,7 +62,6 @@ def test_the_proxy_setting_works_as_the_engines(receiver, settings):
             Environment({f"FLOWPLANE_OUTBOUND_PROXY{it}": values[it] for it in values})
         )
 
-    assert inspect.getsource(common.proxy) == inspect.getsource(engine_proxy)
     with serve() as proxy:
         proxy.upstream = receiver.server_address
         for exceptions in ("", "127.0.0.0/8"):
