@@ -45,7 +45,8 @@ def list_advice(now: datetime) -> list[str]:
 def _predict_reasons(seller: Party, period: Period) -> set[HoldReason]:
     is_covered = Q(checked_vat_id=F("vat_id"), vat_confirmed_through__gte=period.month)
     # The tax depends only on whether there is an ID, so few kinds of buyers remain.
-    kinds = BillingAccount.objects.values_list("country", Left("vat_id", 1), "currency", is_covered).distinct()
+    accounts = BillingAccount.objects.annotate(is_covered=is_covered)
+    kinds = accounts.values_list("country", Left("vat_id", 1), "currency", "is_covered").distinct()
     rates, reasons, taxed_in = load_vat_rates(period), set(), set()
     # The first is an organization without an account.
     for country, vat_id, currency, is_confirmed in [("", "", settings.BILLING_CURRENCY, False), *kinds]:

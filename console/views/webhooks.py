@@ -13,9 +13,9 @@ from django.shortcuts import redirect, render
 from django.urls import path
 from django.views.decorators.http import require_http_methods, require_POST
 
+from console.forms.headers import HeadersField
 from console.forms.names import name_field
 from console.views.common import call_and_redirect, call_service, no_store, organization_page, status_of
-from console.workflows.headers import HeadersField
 from tenants.actor import Actor
 from tenants.paging import Page, parse_page
 from tenants.roles import Permission

@@ -6,8 +6,8 @@ from typing import ClassVar
 
 from django import forms
 
+from console.forms.headers import HeadersField
 from console.workflows.editing import SettingForm
-from console.workflows.headers import HeadersField
 from console.workflows.page import Json
 from provisioning.workflows.contract import max_length, members_of
 from tenants.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL, SERVICES

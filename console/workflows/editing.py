@@ -10,8 +10,8 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 
 from common.errors import ControlPlaneError, StaleGeneration
+from console.forms.headers import SecretLines
 from console.views.common import status_of
-from console.workflows.headers import SecretLines
 from console.workflows.page import Json, ViewPage
 from console.workflows.probes import redirect_with_probe
 

@@ -10,8 +10,8 @@ from typing import Any, ClassVar, NamedTuple
 from django import forms
 from django.utils.html import format_html
 
+from console.forms.headers import HeadersField
 from console.workflows.editing import SettingForm
-from console.workflows.headers import HeadersField
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
 from provisioning.domain.releases import is_at_least

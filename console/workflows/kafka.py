@@ -7,8 +7,8 @@ from typing import Any, Self
 
 from django import forms
 
+from console.forms.headers import SecretLines
 from console.workflows.editing import SettingForm
-from console.workflows.headers import SecretLines
 from console.workflows.page import Json
 from provisioning.workflows.contract import max_length, members_of
 

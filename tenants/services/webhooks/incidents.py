@@ -57,7 +57,8 @@ def _find_open(webhook: Webhook) -> dict[str, WebhookDelivery]:
     found: dict[str, WebhookDelivery] = {}
     for delivery in webhook.deliveries.order_by("created_at") if webhook.kind == "pagerduty" else ():
         notice = describe_delivery(webhook, delivery)
-        if notice.state != "resolved" or (found.pop(notice.key, None) and delivery.state != "delivered"):
+        was_open = found.pop(notice.key, None) is not None
+        if notice.state != "resolved" or (was_open and delivery.state != "delivered"):
             found[notice.key] = delivery
     return found
 
