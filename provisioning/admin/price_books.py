@@ -27,13 +27,13 @@ from common.errors import ControlPlaneError
 from provisioning.admin.price_book_forms import PriceBookForm, PriceForm, PriceFormSet
 from provisioning.domain.placement import format_minute
 from tenants.admin.base import OperatorAdmin, TabularInline, operator_of
-from tenants.admin.display import page_of
+from tenants.admin.display import page_of, yes_or_no
 from tenants.admin.impact import Impact
 from tenants.db_time import database_now
 from tenants.models import Organization
 
 _OWNER = ("plan", "organization", "currency")
-_VALIDITY = ("valid_from", "valid_until", "is_agreed")
+_VALIDITY = ("valid_from", "valid_until")
 
 
 class PriceInline(TabularInline):
@@ -64,6 +64,7 @@ class PriceBookAdmin(OperatorAdmin):
     ordering = ("plan", "-organization", "currency", "-version")
     form = PriceBookForm
     may_add = may_change = may_delete = True
+    agreed = yes_or_no("is_agreed", "agreed with the organization")
 
     def has_change_permission(self, request: HttpRequest, obj: Any = None) -> bool:
         """Allow it for drafts."""
@@ -83,12 +84,12 @@ class PriceBookAdmin(OperatorAdmin):
     def get_fields(self, request: HttpRequest, obj: PriceBook | None = None) -> tuple[str, ...]:
         """Show a published book in words, and a draft as a form."""
         if obj and obj.published_at:
-            return (*_OWNER, "published_at", *_VALIDITY, "fee", "minimum", "discount_percent", "price_list")
-        return (*_OWNER, *_VALIDITY, "monthly_fee", "commitment", "discount_percent")
+            return (*_OWNER, "published_at", *_VALIDITY, "agreed", "fee", "minimum", "discount_percent", "price_list")
+        return (*_OWNER, *_VALIDITY, "is_agreed", "monthly_fee", "commitment", "discount_percent")
 
     def get_readonly_fields(self, request: HttpRequest, obj: PriceBook | None = None) -> tuple[str, ...]:
         """Fix the currency, in whose minor unit the amounts are stored."""
-        return ("currency", "published_at", "fee", "minimum", "price_list") if obj else ()
+        return ("currency", "published_at", "agreed", "fee", "minimum", "price_list") if obj else ()
 
     def get_inlines(self, request: HttpRequest, obj: PriceBook | None) -> Any:
         """Edit only a draft's prices."""
