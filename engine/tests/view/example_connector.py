@@ -19,7 +19,7 @@ RULES = HttpRules("log server")
 class Chat(Channel, frozen=True, kw_only=True):
     kind = "chat"
 
-    def encode(self, message_type, time, alert):
+    def encode(self, message_type, time, alert, reporter):
         return msgspec.json.encode({"text": alert["stall"]["summary"] if alert else "A test"})
 
 

@@ -38,7 +38,7 @@ def deliver(database, url, *kinds, networks=(NETWORK,)):
     """Queue a message of each kind, and return the webhook and its log once none is pending."""
     webhook, queue = Webhook(name="test", url=url, created_at=0), Deliveries(database, networks)
     for number, kind in enumerate(kinds):
-        queue.add(webhook, kind, 0, {"id": number})
+        queue.add(webhook, kind, 0, {"id": number, "closed_at": None, "stall": {"id": "stuck"}})
 
     async def work():
         task = asyncio.create_task(queue.run(webhook))
