@@ -18,6 +18,8 @@ from billing.pricing.tax import TaxRule, list_standard_rates
 from tenants.models import OwnedByOrganization
 
 MAX_REASON_LENGTH = 150
+# What a draft takes from the current billing details until it is final.
+PARTY_AND_TAX_FIELDS = ("seller", "buyer", "tax_category", "tax_percent", "tax")
 
 
 class Invoice(OwnedByOrganization):

@@ -13,6 +13,7 @@ from django.db import connection
 
 from billing.enums import ChargeKind, InvoiceKind
 from billing.models import DraftProgress, Invoice, InvoiceLine
+from billing.models.invoices import PARTY_AND_TAX_FIELDS
 from billing.pricing.periods import Period
 from billing.pricing.tax import Party, choose_tax_rule
 from billing.selectors.accounts import load_buyers, load_seller, load_vat_rates
@@ -81,7 +82,7 @@ def refresh_drafts() -> None:
         batch_size=1000,
         update_conflicts=True,
         unique_fields=["id"],
-        update_fields=["seller", "buyer", "tax_category", "tax_percent", "tax"],
+        update_fields=PARTY_AND_TAX_FIELDS,
     )
 
 

@@ -11,6 +11,7 @@ from django.conf import settings
 
 from billing.enums import TaxCategory, VatIdStatus
 from billing.models import BillingAccount, ExchangeRate, Invoice
+from billing.models.invoices import PARTY_AND_TAX_FIELDS
 from billing.pricing.exchange import ConvertedTax, choose_tax_currency
 from billing.pricing.holds import HoldReason, find_missing_addresses
 from billing.pricing.tax import Party
@@ -21,7 +22,7 @@ from tenants import audit
 from tenants.actor import SYSTEM
 
 HOLD_FIELDS = ("hold_reasons", "mailed_reasons", "details_due_at")
-_SAVED = (*HOLD_FIELDS, "seller", "buyer", "tax_category", "tax_percent", "tax")
+_SAVED = (*HOLD_FIELDS, *PARTY_AND_TAX_FIELDS)
 
 
 def hold_incomplete(drafts: Sequence[Invoice], *, now: datetime) -> list[Invoice]:

@@ -12,6 +12,7 @@ from django.db import connection, transaction
 from billing.enums import InvoiceKind
 from billing.errors import NumbersHeld
 from billing.models import Invoice, NumberSeries, PriceBook, UnannouncedInvoice
+from billing.models.invoices import PARTY_AND_TAX_FIELDS
 from billing.providers import has_provider
 from billing.services.webhook_events import announce_invoices
 from common.errors import Conflict, InvalidRequest
@@ -22,7 +23,7 @@ from tenants.services.webhooks.outbox import Event
 _LOCK = "hashtext('flowplane.invoices')"
 _PREFIXES = {InvoiceKind.INVOICE: "INV", InvoiceKind.CREDIT_NOTE: "CN"}
 _SET_WHEN_ISSUED = (
-    *("number", "issued_on", "due_on", "seller", "buyer", "tax_category", "tax_percent", "tax"),
+    *("number", "issued_on", "due_on", *PARTY_AND_TAX_FIELDS),
     *("conversion", "vat_evidence", "hold_reasons", "is_allocated"),
 )
 

@@ -5,7 +5,7 @@ Every writer of payments holds `lock_invoices`, so a balance that it has read st
 
 from __future__ import annotations
 
-from datetime import UTC, datetime, time, timedelta
+from datetime import UTC, date, datetime, time, timedelta
 from typing import Any
 from uuid import UUID
 
@@ -40,6 +40,11 @@ def describe_payment(payment: Payment) -> audit.Changes:
     return {"invoice": (None, invoice.number), "method": (None, payment.method), "amount": (None, amount)}
 
 
+def find_overdue_time(due_on: date) -> datetime:
+    """Return when an invoice with this due date becomes overdue."""
+    return datetime.combine(due_on + timedelta(days=1), time.min, UTC)
+
+
 def save_payment(payment: Payment, *, should_warn: bool = True) -> None:
     """Save a payment that may open its invoice again. That gets a new warning, so no old deadline applies."""
     invoices = query_balances().filter(pk=payment.invoice_id)
@@ -49,7 +54,7 @@ def save_payment(payment: Payment, *, should_warn: bool = True) -> None:
     has_gone_back = payment.amount < 0 and payment.outcome == PaymentOutcome.SUCCEEDED
     needs_deadline = was_settled or (has_gone_back and receivable.filter(check_at=None, warned_at=None).exists())
     if needs_deadline and (invoice := invoices.filter(balance__gt=0).first()):
-        overdue_at = datetime.combine(invoice.due_on + timedelta(days=1), time.min, UTC)
+        overdue_at = find_overdue_time(invoice.due_on)
         check_at = Greatest(Value(overdue_at), Now() + REOPENED_GRACE) if should_warn else None
         receivable.update(check_at=check_at, warned_at=None, restricted_from=None)
 

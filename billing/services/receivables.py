@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from datetime import UTC, datetime, time, timedelta
+from datetime import datetime
 from typing import Any
 from uuid import UUID
 
@@ -15,7 +15,7 @@ from billing.providers import has_provider, load_provider
 from billing.selectors.balances import query_balances
 from billing.selectors.charges import has_pending_charge
 from billing.services.numbers import try_lock_invoices
-from billing.services.payments import TOO_SMALL, build_payment, describe_payment
+from billing.services.payments import TOO_SMALL, build_payment, describe_payment, find_overdue_time
 from tenants import audit
 from tenants.actor import SYSTEM
 
@@ -58,7 +58,7 @@ def save_automatic_payments(payments: list[Payment]) -> None:
 def _build_receivable(document: Invoice) -> Receivable:
     row = Receivable(organization_id=document.organization_id, invoice=document)
     if document.due_on and has_provider() and not document.is_allocated:
-        row.check_at = datetime.combine(document.due_on + timedelta(days=1), time.min, UTC)
+        row.check_at = find_overdue_time(document.due_on)
     return row
 
 
