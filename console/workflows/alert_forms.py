@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import ClassVar
 
 from django import forms
 
 from console.forms.headers import HeadersField
-from console.workflows.editing import SettingForm
+from console.workflows.editing import SettingForm, url_field
 from console.workflows.page import Json
 from provisioning.workflows.contract import max_length, members_of
 from tenants.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL, SERVICES
@@ -15,14 +16,7 @@ from tenants.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL, SERVICES
 REASONS = members_of("NewWebhook")["reasons"]["labels"]
 
 
-def _url(help_text: str) -> forms.CharField:
-    return forms.CharField(
-        label="URL",
-        max_length=max_length("NewWebhook", "url"),
-        help_text=help_text,
-        widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
-        error_messages={"required": "Enter a URL."},
-    )
+_url = partial(url_field, "NewWebhook")
 
 
 class AlertChannelForm(SettingForm):

@@ -14,6 +14,7 @@ from console.forms.headers import SecretLines
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage
 from console.workflows.probes import redirect_with_probe
+from provisioning.workflows.contract import max_length
 
 _LISTS = {"webhook": "alerts", "export": "exports", "source": "sources", "sender_key": "sender_keys"}
 _WORDS = {"webhook": "channel", "sender_key": "sender key"}
@@ -22,6 +23,17 @@ _AWS_KEY = ("aws_access_key_id", "aws_secret_access_key", "aws_session_token")
 _UNSHOWN = (*_AWS_KEY, "url", "username", "password", "api_key", "routing_key", "headers", "ca_certificate")
 _FIXED = ("start", "includes_history")
 _STALE = "Somebody has changed this since you opened the form, so nothing was saved. Go back, and open the form again."
+
+
+def url_field(request: str, help_text: str) -> forms.CharField:
+    """Return the field for the `url` of a request in the view's contract."""
+    return forms.CharField(
+        label="URL",
+        max_length=max_length(request, "url"),
+        help_text=help_text,
+        widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
+        error_messages={"required": "Enter a URL."},
+    )
 
 
 class SettingForm(forms.Form):

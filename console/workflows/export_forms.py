@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from functools import partial
 from itertools import groupby
 from typing import Any, ClassVar, NamedTuple
 
@@ -11,7 +12,7 @@ from django import forms
 from django.utils.html import format_html
 
 from console.forms.headers import HeadersField
-from console.workflows.editing import SettingForm
+from console.workflows.editing import SettingForm, url_field
 from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
 from provisioning.domain.releases import is_at_least
@@ -33,14 +34,7 @@ EVENT_TYPES = {
 }
 
 
-def _url(help_text: str) -> forms.CharField:
-    return forms.CharField(
-        label="URL",
-        max_length=max_length("EventsDestination", "url"),
-        help_text=help_text,
-        widget=forms.TextInput(attrs={"autocomplete": "off", "inputmode": "url", "placeholder": "https://"}),
-        error_messages={"required": "Enter a URL."},
-    )
+_url = partial(url_field, "EventsDestination")
 
 
 def _certificate() -> forms.CharField:
