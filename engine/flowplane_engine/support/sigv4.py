@@ -12,6 +12,7 @@ from urllib.parse import parse_qsl, quote
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
 
+REGION_PATTERN: Final = "[a-z]+(?:-[a-z]+)+-[0-9]+"
 _ALGORITHM: Final = "AWS4-HMAC-SHA256"
 
 

@@ -15,6 +15,7 @@ from flowplane_engine.contract.changes import (
 from flowplane_engine.contract.types import Json, about
 from flowplane_engine.outbound.addresses import UNENCRYPTED, check_url, is_allowed, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate, find_pem
+from flowplane_engine.support.sigv4 import REGION_PATTERN
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
@@ -300,5 +301,5 @@ def _check_token_settings(settings: KafkaConnection, networks: Sequence[str]) ->
             check_url(settings.oauth_token_url, networks, allows_http=True)
         except ValueError as error:
             raise ValueError(f"The token URL cannot be used. {error}") from None
-    if settings.aws_access_key_id and not re.fullmatch(r"[a-z]+(-[a-z]+)+-[0-9]+", settings.find_region()):
+    if settings.aws_access_key_id and not re.fullmatch(REGION_PATTERN, settings.find_region()):
         raise ValueError("Give the AWS region of these servers, such as eu-central-1.")

@@ -17,13 +17,12 @@ from flowplane_engine.contract.types import Json, about
 from flowplane_engine.outbound.access import split_credentials
 from flowplane_engine.outbound.addresses import Target, parse_url
 from flowplane_engine.outbound.certificates import Certificate, clean_certificate
-from flowplane_engine.support.sigv4 import Signer
+from flowplane_engine.support.sigv4 import REGION_PATTERN, Signer
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 # Without a dot, which ends it. So no prefix's pattern matches the indices of another.
 _PREFIX: Final = re.compile("[a-z0-9][a-z0-9_-]{0,99}")
-_REGION: Final = "[a-z]+(?:-[a-z]+)+-[0-9]+"
-_AMAZON_HOST: Final = re.compile(rf"\.({_REGION})\.(es\.amazonaws\.com|on\.aws)\b")
+_AMAZON_HOST: Final = re.compile(rf"\.({REGION_PATTERN})\.(es\.amazonaws\.com|on\.aws)\b")
 # The members of each way to sign in, by its secret.
 _WAYS: Final = {
     "api_key": ("api_key",),
@@ -172,5 +171,5 @@ def _check_aws_key(settings: SearchDestination) -> None:
         raise ValueError("The AWS secret access key and session token must be ASCII without spaces.")
     if ".aoss." in parse_url(settings.url).host:
         raise ValueError("Amazon OpenSearch Serverless lacks APIs that the export needs. Use a domain instead.")
-    if not re.fullmatch(_REGION, settings.find_region()):
+    if not re.fullmatch(REGION_PATTERN, settings.find_region()):
         raise ValueError("Give the domain's AWS region, such as eu-central-1.")
