@@ -88,6 +88,11 @@ def finish(record_id: UUID, response: StoredResponse) -> None:
     )
 
 
+def release(record_id: UUID) -> None:
+    """Free a reserved key, for a refusal that does not roll its transaction back."""
+    IdempotencyRecord.objects.filter(pk=record_id).delete()
+
+
 def delete_expired() -> int:
     """Delete expired keys and return their number. The clock process runs this as the system role."""
     return IdempotencyRecord.objects.filter(created_at__lt=Now() - KEEP_FOR).delete()[0]

@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import wraps
 from typing import Any, TypeVar, cast
+from uuid import uuid4
 
 from django.contrib.admin import AdminSite
 from django.contrib.auth.views import redirect_to_login
@@ -80,7 +81,8 @@ class OperatorSite(AdminSite):
         """Link to the console only for members: it would ask any other operator to create an organization."""
         is_member = request.user.is_authenticated and request.user.memberships.exists()
         tabs = build_tabs(self, request) if self.has_permission(request) else {}
-        return super().each_context(request) | tabs | {"site_url": self.site_url if is_member else None}
+        own = {"site_url": self.site_url if is_member else None, "submission": uuid4()}
+        return super().each_context(request) | tabs | own
 
     def get_app_list(self, request: HttpRequest, app_label: str | None = None) -> list[Any]:
         """List models only on an app's own page. Django would build the list for every page."""
@@ -105,13 +107,14 @@ class OperatorSite(AdminSite):
         The page is rendered here because a lazy query of its template would otherwise run after the transaction,
         under a role that sees nothing.
         """
+        from tenants.admin.repeats import respond_once  # noqa: PLC0415 - as above
 
         @wraps(view)
         def as_operator(request: HttpRequest, *args: Any, **kwargs: Any) -> HttpResponseBase:
             if request.method not in ("GET", "HEAD"):
                 require_writer(request)
             as_system()
-            response = view(request, *args, **kwargs)
+            response = respond_once(request, lambda: view(request, *args, **kwargs))
             return response.render() if isinstance(response, SimpleTemplateResponse) else response
 
         return super().admin_view(cast(View, as_operator), cacheable)

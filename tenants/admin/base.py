@@ -19,6 +19,7 @@ from tenants import audit
 from tenants.admin.display import page_of
 from tenants.admin.impact import CONFIRMATION_FIELD, Impact, differences_of, on_everyone, on_one
 from tenants.admin.lists import LookaheadPaginator
+from tenants.admin.repeats import SUBMISSION_FIELD
 from tenants.auth.operators import may_write, require_writer
 from tenants.auth.operators import operator_of as operator_of
 
@@ -128,7 +129,7 @@ class OperatorAdmin(ModelAdmin):
 
     def show_impact(self, request: HttpRequest, impact: Impact, *, title: str, row: Model | None) -> HttpResponse:
         """Return the page that shows an impact, and repeats the request with its confirmation."""
-        own = (CONFIRMATION_FIELD, "csrfmiddlewaretoken")
+        own = (CONFIRMATION_FIELD, SUBMISSION_FIELD, "csrfmiddlewaretoken")
         repeated = [(name, value) for name, values in request.POST.lists() if name not in own for value in values]
         context = {
             "title": title,

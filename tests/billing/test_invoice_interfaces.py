@@ -1,5 +1,7 @@
 """Invoices in the REST API, in the console and on the operator site."""
 
+import re
+
 import pytest
 from django.template.loader import render_to_string
 from django.urls import reverse
@@ -98,6 +100,25 @@ def test_an_operator_reviews_adjusts_finalizes_and_credits(site, operator, acorn
         "invoice.finalized",
         "operator.invoice.credited",
     ]
+
+
+def hidden_fields(page):
+    return dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', page.text))
+
+
+def test_a_form_that_is_sent_twice_moves_money_once(site, acorn):
+    invoice = make_invoice(acorn)
+    url = reverse("admin:billing_invoice_credit", args=[invoice.pk])
+    for expected in (1, 2):
+        form = hidden_fields(site.get(url)) | {"amount": "5", "reason": "Outage"}
+        assert ["at most" in site.post(url, form | {"amount": "9000"}).text for _ in range(2)] == [True, True]
+        assert ["sent twice" in site.post(url, form, follow=True).text for _ in range(2)] == [False, True]
+        assert Invoice.objects.filter(credits=invoice).count() == expected
+
+    url = reverse("admin:billing_adjustment_add")
+    form = hidden_fields(site.post(url, {"organization": acorn.pk, "sign": -1, "typed_amount": 5, "reason": "Outage"}))
+    assert [site.post(url, form).status_code for _ in range(2)] == [302, 302]
+    assert Adjustment.objects.get().amount == -500
 
 
 def test_a_draft_with_nothing_due_any_longer_is_removed(site, acorn):
