@@ -68,7 +68,9 @@ def check_out(commit, folder):
     """Return the program that runs the engine of a commit."""
     archive = subprocess.run(["git", "archive", commit, "flowplane_engine"], cwd=ROOT, capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    return "-c", f"import sys; sys.path.insert(0, {str(folder)!r}); from flowplane_engine.__main__ import main; main()"
+    # The node's view and backups are further processes, which must run that commit too.
+    prepare = f"import os, sys; sys.path.insert(0, {str(folder)!r}); os.environ['PYTHONPATH'] = sys.path[0]"
+    return "-P", "-c", f"{prepare}; from flowplane_engine.__main__ import main; main()"
 
 
 def publish(node, name, number):
