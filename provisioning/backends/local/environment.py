@@ -68,7 +68,8 @@ def build_environment(
     prefixed = {f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}
     has_proxy = settings.proxy.host and supports(desired.release.version, Feature.OUTBOUND_PROXY)
     prefixed |= settings.proxy.as_variables() if has_proxy else {}
-    return {"LANG": "C.UTF-8", **prefixed, **_key_variables(desired, cluster, settings.store)}
+    trust = {"SSL_CERT_FILE": str(cluster.authorities)} if cluster.authorities.exists() else {}
+    return {"LANG": "C.UTF-8", **trust, **prefixed, **_key_variables(desired, cluster, settings.store)}
 
 
 def _key_variables(desired: DesiredCluster, cluster: ClusterFolder, store: BackupStore | None) -> dict[str, str]:

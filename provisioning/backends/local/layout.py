@@ -108,6 +108,11 @@ class ClusterFolder:
         return self.path / "tls"
 
     @property
+    def authorities(self) -> Path:
+        """The certificate authorities that the nodes trust, if the operator has added any."""
+        return self.tls / "authorities.pem"
+
+    @property
     def manifest(self) -> Path:
         """The cluster manifest, used if the database row is lost."""
         return self.path / "card.json"

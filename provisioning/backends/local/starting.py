@@ -28,7 +28,7 @@ from provisioning.backends.local.secret import ensure_secret, read_secret
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.stopping import kill_node
 from provisioning.backends.local.store_access import LocalStoreAccess, read_key_file, write_key_file
-from provisioning.backends.local.tls import KeyPairFiles, ensure_certificate, names_in_certificate
+from provisioning.backends.local.tls import KeyPairFiles, copy_authorities, ensure_certificate, names_in_certificate
 from provisioning.domain import layouts
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DEFAULT_CPU_MILLIS, DesiredCluster
@@ -156,6 +156,7 @@ class EngineStarter:
         _make_folder(self.cluster.path, 0o750, shared_owner)
         write_manifest(self.desired, self.cluster)
         self.renew_certificate(authority)
+        copy_authorities(self.cluster.authorities)
         reservation = {**ports.to_record(), "disk_mib": self.desired.size.disk_mib}
         if read_json(self.cluster.ports) != reservation:
             write_json(self.cluster.ports, reservation, is_durable=True)

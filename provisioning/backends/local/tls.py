@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ssl
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -10,6 +11,7 @@ from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
 from provisioning.backends.local.files import write_atomically
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.domain.spec import DesiredCluster
+from provisioning.trust import read_certificates
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,6 +59,20 @@ def ensure_certificate(
     if pair != current:
         write_atomically(files.key, pair.key, mode=0o400, owner=owner)
         write_atomically(files.chain, pair.chain, mode=0o444)
+
+
+def copy_authorities(target: Path) -> None:
+    """Write the authorities of this process's `SSL_CERT_FILE` and the system's, or remove the file if it adds none.
+
+    The engine user may have no right to read the original, which may also hold a key.
+    """
+    paths = ssl.get_default_verify_paths()
+    system = read_certificates(Path(paths.openssl_cafile))
+    own = read_certificates(Path(paths.cafile)) if paths.cafile else ""
+    if own in system:
+        target.unlink(missing_ok=True)
+    elif (content := (own + system).encode()) != _read(target):
+        write_atomically(target, content, mode=0o444)
 
 
 def _read(path: Path) -> bytes:

@@ -153,6 +153,20 @@ def test_only_a_release_that_can_use_the_proxy_gets_it(harness, running):
         assert values.get("FLOWPLANE_ENGINE_OUTBOUND_PROXY") == url
 
 
+def test_nodes_trust_the_operators_authorities_until_these_are_removed(harness, cluster, tmp_path, monkeypatch):
+    authority = harness.settings.ca_cert.read_text()
+    (tmp_path / "own.pem").write_text(authority + harness.settings.ca_key.read_text(), newline="\r\n")
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "own.pem"))
+    harness.start(cluster)
+    trusted = Path(settings_of(harness, cluster, 1)["SSL_CERT_FILE"]).read_text()
+    assert (authority in trusted, "PRIVATE KEY" in trusted) == (True, False)
+
+    monkeypatch.delenv("SSL_CERT_FILE")
+    kill(harness, cluster, 1)
+    harness.start(cluster)
+    assert "SSL_CERT_FILE" not in settings_of(harness, cluster, 1)
+
+
 def test_the_secret_is_in_one_private_file_and_in_no_command_line(harness, running):
     secret, path = settings_of(harness, running, 1)["CLUSTER_SECRET"], harness.folder(running).secret
     files = [file for file in harness.region.path.rglob("*") if file.is_file()]
