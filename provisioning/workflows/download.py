@@ -19,6 +19,7 @@ from billing.documents.exports import Cell
 from common.errors import ControlPlaneError, NotFound
 from common.zip_stream import stream_zip
 from provisioning.domain.releases import is_at_least
+from provisioning.errors import SearchTooBroad
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.contract import Json, find_read_route, members_of
 from provisioning.workflows.reads import query
@@ -111,25 +112,47 @@ class _Reader:
         yield from ((path, self._read_list(path)) for path in _LISTS if self._has(path))
         yield from ((path, [self._ask(path)]) for path in _SETTINGS if self._has(path))
         if self._has("monitors/any/model"):
-            keys = (it["id"] for it in self._read_list("monitors"))
-            yield "monitor-models", ({"monitor_id": key} | self._ask(f"monitors/{key}/model") for key in keys)
+            yield "monitor-models", self._read_monitor_models()
+        if self._has("resources"):
+            yield "models", self._read_details("resources", "resource_key", {"versions": "all"})
+        if self._has("decision-results"):
+            yield "decision-results", self._read_details("decision-results", "key")
+        may_open = Permission.WORKFLOWS_WRITE in self.actor.permissions
         if self._has("drafts"):
-            yield "drafts", self._read_drafts()
+            yield "drafts", self._read_details("drafts", "id") if may_open else self._read_list("drafts")
+        if self._has("documents/content") and may_open:
+            yield "document-parts", self._read_document_parts()
         left_out = processes["total"] - len(processes["items"])
         summary = {"cut_off_values": self.cut_off_values, "processes_left_out": left_out, "view": processes["view"]}
         yield "summary", [summary]
 
     def _read_definitions(self, processes: list[Json]) -> Iterator[Json]:
         for process_id in (it["process_id"] for it in processes):
-            for version in self._read_versions(f"processes/{quote(process_id, safe='')}"):
-                diagram = self._ask(f"definitions/{version['definition_key']}/diagram")
-                yield {"process_id": process_id, **version, "diagram": diagram}
-
-    def _read_drafts(self) -> Iterator[Json]:
-        may_open = Permission.WORKFLOWS_WRITE in self.actor.permissions
-        for draft in self._read_list("drafts"):
             with suppress(NotFound):
-                yield self._ask(f"drafts/{draft['id']}") if may_open else draft
+                for version in self._read_versions(f"processes/{quote(process_id, safe='')}"):
+                    diagram = None
+                    with suppress(NotFound, SearchTooBroad):  # a very large model has no diagram
+                        diagram = self._ask(f"definitions/{version['definition_key']}/diagram")
+                    yield {"process_id": process_id, **version, "diagram": diagram}
+
+    def _read_details(self, path: str, key: str, wanted: Json | None = None) -> Iterator[Json]:
+        for item in self._read_list(path, wanted):
+            with suppress(NotFound):  # deleted meanwhile
+                yield self._ask(f"{path}/{item[key]}")
+
+    def _read_monitor_models(self) -> Iterator[Json]:
+        for monitor in self._read_list("monitors"):
+            with suppress(NotFound):  # a model is optional
+                yield {"monitor_id": monitor["id"]} | self._ask(f"monitors/{monitor['id']}/model")
+
+    def _read_document_parts(self) -> Iterator[Json]:
+        for document in self._read_list("documents"):
+            wanted, part, part_count = {name: document[name] for name in ("id", "content_hash")}, 0, 1
+            with suppress(NotFound):  # expired, or its upload is incomplete
+                while part < part_count:
+                    content = self._ask("documents/content", wanted | {"part": str(part)})
+                    yield {"id": document["id"], "part": part} | content
+                    part, part_count = part + 1, content["part_count"]
 
     def _read_versions(self, path: str) -> Iterator[Json]:
         """The view lists only the latest versions, and the one that is asked for."""

@@ -1,5 +1,6 @@
 """The download of a cluster's workflow data, from a real engine."""
 
+from base64 import b64decode
 from unittest.mock import Mock
 
 import pytest
@@ -8,7 +9,7 @@ from common.errors import Conflict
 from provisioning.workflows import download
 from tests.closing.steps import columns_with, read_download
 from tests.factories import unique
-from tests.views import view_engine
+from tests.views import MODEL, view_engine
 
 __all__ = ["view_engine"]
 
@@ -42,3 +43,28 @@ def test_it_has_every_page_and_an_error_breaks_it_off(cluster, view_engine, api,
     monkeypatch.setattr(download, "query", Mock(side_effect=Conflict(process)))
     with pytest.raises(ConnectionAbortedError, match=r"early: conflict$"):
         response.getvalue()
+
+
+def test_it_has_every_file_and_passes_what_has_no_diagram_or_model(cluster, view_engine, api, bob):
+    view_engine.serve(cluster)
+    process, scan = unique("large"), bytes(range(256)) * 20_000
+    steps = "".join(
+        f'<task id="t{it}"/><sequenceFlow id="f{it}" sourceRef="check" targetRef="t{it}"/>' for it in range(1010)
+    )
+    model = MODEL.format(process_id=process, revision=1).replace("</process>", f"{steps}</process>")
+    view_engine.command("deployments", files={"resources": ("large.bpmn", model)})
+    view_engine.deploy(process)
+    result = view_engine.add_decision()["result_key"]
+    view_engine.command("documents", files={"file": (process, scan)})
+    view_engine.request("POST", "/view/v1/monitors", json={"name": "Bare", "event_types": ["a"]}).raise_for_status()
+
+    files = read_download(api(bob).get(f"/api/v1/clusters/{cluster.pk}/view/download"))
+
+    assert [bool(it["diagram"]) for it in files["definitions"] if it["process_id"] == process] == [True, False]
+    models = {it["file_name"]: b64decode(it["content_base64"]) for it in files["models"]}
+    assert (models["large.bpmn"], "price.dmn" in models) == (model.encode(), True)
+    assert result in {it["key"] for it in files["decision-results"]}
+    parts = [b64decode(it["content_base64"]) for it in files["document-parts"] if it["file_name"] == process]
+    assert (len(parts), b"".join(parts)) == (2, scan)
+    assert len(files["monitors"]) == len(files["monitor-models"]) + 1
+    assert columns_with(process) == set()
