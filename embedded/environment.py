@@ -65,6 +65,14 @@ OVERRIDABLE_SETTINGS = tuple(
         "METRICS_TOKEN_FILE",
     )
 )
+# These are for flowctl and Terraform, which often run in the same shell.
+_CLIENT_SETTINGS = frozenset(
+    f"FLOWPLANE_{name}"
+    for name in (
+        *("URL", "CA_BUNDLE", "TOKEN", "CLIENT_ID", "CLIENT_SECRET", "IDENTITY_TOKEN_FILE", "AUDIENCE"),
+        *("CONTEXT", "CONTEXTS_FILE"),
+    )
+)
 # libpq's variables could redirect processes to another server, and Django's to other settings. Processes find
 # Flowplane's packages in their working directory, which PYTHONSAFEPATH would prevent.
 DROPPED_PREFIXES = ("FLOWPLANE_", "PG", "DJANGO_SETTINGS_MODULE", "PYTHONSAFEPATH")
@@ -122,7 +130,7 @@ def refuse_unsupported_settings(environ: Mapping[str, str] | None = None, *, als
     """
     environ = os.environ if environ is None else environ
     known = {*EMBEDDED_SETTINGS, *OVERRIDABLE_SETTINGS, *also}
-    if unknown := sorted(name for name in environ if name.startswith("FLOWPLANE_") and name not in known):
+    if unknown := sorted(name for name in environ.keys() - known - _CLIENT_SETTINGS if name.startswith("FLOWPLANE_")):
         raise SetupError(
             f"{', '.join(unknown)}: embedded mode sets this variable itself, or does not know it. Remove it from the "
             f"environment. Supported: {', '.join(sorted(known))}."

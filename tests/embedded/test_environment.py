@@ -22,6 +22,7 @@ from embedded.errors import SetupError
 from embedded.home import Home
 from embedded.keyring import SECRETS, secret_file
 from embedded.setup import CHECKOUT
+from flowplane_client.environment import VARIABLES
 from tools.testbench import Testbench
 
 
@@ -77,6 +78,11 @@ def test_chosen_settings_reproduce_the_state_directory_and_ports(home: Home) -> 
 def test_a_setting_that_the_demo_would_ignore_is_refused_by_name() -> None:
     with pytest.raises(SetupError, match=r"^FLOWPLANE_DATABASE_URL: embedded mode sets this variable itself"):
         refuse_unsupported_settings({"FLOWPLANE_DATABASE_URL": "postgresql://prod", "FLOWPLANE_HOME": "/srv"})
+
+
+def test_the_variables_of_flowctl_are_left_alone() -> None:
+    with pytest.raises(SetupError, match=r"^FLOWPLANE_OTHER: "):
+        refuse_unsupported_settings(dict.fromkeys([*VARIABLES, "FLOWPLANE_OTHER"], "set"))
 
 
 def test_kubeconfig_for_tests_is_accepted_only_in_tests() -> None:
