@@ -152,3 +152,8 @@ class Invitation(OwnedByOrganization):
 
     def __str__(self) -> str:
         return f"Invitation for {self.email}"
+
+    @property
+    def role_name(self) -> str:
+        """The role, as a sentence has it."""
+        return self.role.replace("_", " ")
