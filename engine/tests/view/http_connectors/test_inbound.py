@@ -82,6 +82,10 @@ def test_only_the_right_secret_opens_a_webhook(client, inbound, prove):
     assert [it.status_code for it in responses] == [401, 401, 200]
     assert responses[-1].json()["headers"].get("authorization", "Basic ***") == "Basic ***"
 
+    client.store_secret("PASTED", f"{SECRET}\r\n")
+    client.deploy(echo({name: it.replace(KEY, "{{secrets.PASTED}}") for name, it in inbound.items()}))
+    assert client.hook("echo", content="text", **prove(SECRET)).status_code == 200
+
 
 def test_a_signature_can_cover_the_url(client, node):
     def send(context):
