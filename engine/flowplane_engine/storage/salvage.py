@@ -39,6 +39,8 @@ async def salvage(folder: DataFolder) -> str:
         CannotRun: it could not be done. The damaged files are still there.
     """
     try:
+        if not (folder.path / "format").exists():
+            raise CannotRun(Problem.INVALID_SETTING, f"{folder.path} has no file `format`. Is it a node's --data?")
         # The node could not use files that another user creates, root included.
         if (folder.path / "format").stat().st_uid != os.geteuid():
             raise CannotRun(Problem.FOLDER_NOT_WRITABLE, f"Run this as the user who owns {folder.path}.")
