@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 
 from django.contrib import admin, messages
 from django.contrib.admin.utils import unquote
+from django.contrib.postgres.fields import ArrayField
 from django.db.models import PROTECT, DateField, DateTimeField, Field, ManyToOneRel, Model, QuerySet
 from django.forms import DateInput, Form, ModelForm, SplitDateTimeWidget
 from django.http import HttpRequest, HttpResponse
@@ -17,6 +18,7 @@ from django.template.response import TemplateResponse
 from common.errors import ControlPlaneError
 from tenants import audit
 from tenants.admin.display import page_of
+from tenants.admin.forms import CommaListField
 from tenants.admin.impact import CONFIRMATION_FIELD, Impact, differences_of, on_everyone, on_one
 from tenants.admin.lists import LookaheadPaginator
 from tenants.admin.repeats import SUBMISSION_FIELD
@@ -51,8 +53,9 @@ class OperatorAdmin(ModelAdmin):
     actions = None
 
     delete_confirmation_template = "admin/confirm_deletion.html"
-    # The browser's own pickers replace Django's scripts.
     formfield_overrides: ClassVar = {
+        ArrayField: {"form_class": CommaListField},
+        # The browser's own pickers replace Django's scripts.
         DateField: {"widget": DateInput({"type": "date"})},
         DateTimeField: {
             "widget": SplitDateTimeWidget(

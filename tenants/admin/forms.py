@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from typing import Any
+
 from django import forms
+from django.contrib.postgres.forms import SimpleArrayField
 
 from tenants.models import all_operator_roles
 from tenants.naming import MAX_REASON_LENGTH
@@ -29,3 +33,11 @@ class RolesField(forms.MultipleChoiceField):
             help_text=help_text,
             show_hidden_initial=show_hidden_initial,
         )
+
+
+class CommaListField(SimpleArrayField):
+    """A list in which a spare comma does no harm."""
+
+    def to_python(self, value: Any) -> Sequence[Any]:
+        """Leave out the empty items."""
+        return super().to_python([it for it in value.split(",") if it.strip()] if isinstance(value, str) else value)

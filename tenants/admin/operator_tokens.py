@@ -56,4 +56,7 @@ class OperatorTokenAdmin(OperatorAdmin):
                 context |= {"token": token, "api_url": settings.API_URL}
             except ControlPlaneError as error:
                 form.add_error(None, error.message)
-        return TemplateResponse(request, "admin/operator_token.html", self.admin_site.each_context(request) | context)
+        # A reload of the page with the token leads there, and creates no second one.
+        headers = {"Location": list_of(OperatorToken)} if "token" in context else {}
+        context = self.admin_site.each_context(request) | context
+        return TemplateResponse(request, "admin/operator_token.html", context, headers=headers)

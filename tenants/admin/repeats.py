@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from http import HTTPStatus
 
 from django.contrib import messages
 from django.http import HttpRequest, HttpResponseBase
@@ -17,7 +16,7 @@ SUBMISSION_FIELD = "_submission"
 
 
 def respond_once(request: HttpRequest, respond: Callable[[], HttpResponseBase]) -> HttpResponseBase:
-    """Respond, unless this form has already succeeded with the same values. A success is a redirect."""
+    """Respond, unless this form has already succeeded with the same values. A success has a `Location`."""
     if SUBMISSION_FIELD not in request.POST:
         return respond()
     key = idempotency.fingerprint("POST", request.path, dict(request.POST.lists()))
@@ -26,7 +25,7 @@ def respond_once(request: HttpRequest, respond: Callable[[], HttpResponseBase]) 
         messages.info(request, "This form was sent twice. Only the first time counts.")
         return redirect(reservation.headers["Location"])
     response = respond()
-    if response.status_code == HTTPStatus.FOUND:
+    if response.has_header("Location"):
         location = {"Location": response["Location"]}
         idempotency.finish(reservation, idempotency.StoredResponse(response.status_code, "", location))
     else:

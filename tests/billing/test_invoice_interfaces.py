@@ -1,7 +1,5 @@
 """Invoices in the REST API, in the console and on the operator site."""
 
-import re
-
 import pytest
 from django.template.loader import render_to_string
 from django.urls import reverse
@@ -18,7 +16,7 @@ from tests.billing.invoice_rows import FINAL_AT, make_draft, make_invoice
 from tests.billing.rows import NOVEMBER
 from tests.factories import make_membership
 from tests.operator_site.conftest import operator, site
-from tests.operator_site.pages import submit
+from tests.operator_site.pages import hidden_fields, submit
 
 __all__ = ["operator", "site"]
 
@@ -100,10 +98,6 @@ def test_an_operator_reviews_adjusts_finalizes_and_credits(site, operator, acorn
         "invoice.finalized",
         "operator.invoice.credited",
     ]
-
-
-def hidden_fields(page):
-    return dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', page.text))
 
 
 def test_a_form_that_is_sent_twice_moves_money_once(site, acorn):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 from urllib.parse import urlencode
 from uuid import uuid4
@@ -73,3 +74,7 @@ def _send(client: WebClient, url: str, fields: dict[str, Any]) -> dict[str, list
     errors = response.context["adminform"].form.errors
     assert errors
     return {name: list(messages) for name, messages in errors.items()}
+
+
+def hidden_fields(page):
+    return dict(re.findall(r'type="hidden" name="(\w+)" value="([^"]*)"', page.text))

@@ -28,6 +28,7 @@ from tests.billing.invoice_rows import make_invoice
 from tests.config.schemas import to_strict_schema
 from tests.factories import make_credential, sign_in_with_factor
 from tests.operator_site.operators import ALL_ROLES, ask_for_token, sign_in, token_client
+from tests.operator_site.pages import hidden_fields
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import OPERATOR
 from tests.provisioning.rows import make_fleet_upgrade
@@ -204,3 +205,10 @@ def test_tokens_are_bounded_and_revoked_by_their_owner(site, robot):
     for client, status in ((viewer, 200), (site, 401)):
         client.post(reverse("admin:tenants_operatortoken_delete", args=[token.pk]), {"post": "yes"})
         assert robot.get(f"{API}regions").status_code == status
+
+
+def test_a_reload_creates_no_second_token(site):
+    url = reverse("admin:tenants_operatortoken_add")
+    form = hidden_fields(site.get(url)) | {"name": "script", "days": 1}
+    assert [site.post(url, form).status_code for _ in range(2)] == [200, 302]
+    assert OperatorToken.objects.count() == 1

@@ -233,7 +233,7 @@ def test_a_mistyped_release_is_refused(site: WebClient) -> None:
     assert "There is no release 1.0." in refused
     assert (
         submit(
-            site, url, {"version": patch_release(7), "upgrades_from": f"{CURRENT_RELEASE}, {LATER_RELEASE}"}
+            site, url, {"version": patch_release(7), "upgrades_from": f"{CURRENT_RELEASE}, {LATER_RELEASE}, "}
         ).status_code
         == 302
     )
