@@ -104,4 +104,6 @@ class ApiClient:
                 for entry in version.get("resources", ()):
                     kind, plural = entry["responseKind"]["kind"], entry["resource"]
                     resource = Resource(api_version, kind, plural, entry["scope"] == "Namespaced")
-                    yield from ((alias, resource) for alias in (kind.lower(), plural, *entry.get("shortNames", ())))
+                    # `kubectl --output name` adds the group, as in job.batch.
+                    names = kind.lower(), f"{kind.lower()}.{group['metadata'].get('name', '')}", plural
+                    yield from ((alias, resource) for alias in (*names, *entry.get("shortNames", ())))

@@ -23,7 +23,7 @@ def check_pod(namespace: Namespace, pod: str, recipe: Recipe) -> None:
         return namespace.in_pod(pod, *command).split()
 
     assert f"VERSION_CODENAME={recipe.suite}" in run("cat", "/etc/os-release")
-    assert set(recipe.packages) <= set(run("dpkg-query", "--show"))
+    assert set(recipe.packages) <= set(run("dpkg-query", "--show", "--showformat=${Package} "))
     ((folder, lock),) = recipe.locks.items()
     required, locked = (set(re.findall(line, lock.read_text(), re.MULTILINE)) for line in (UNCONDITIONAL, r"^\S+==\S+"))
     assert required <= set(run("python3", "-c", LIST_WHEELS, str(folder))) <= locked

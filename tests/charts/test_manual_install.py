@@ -109,17 +109,27 @@ def test_missing_backup_fails_startup_with_a_reason(installation: Installation, 
 
 @pytest.mark.chaos
 def test_a_full_engine_refuses_work_and_its_pod_is_not_killed(installation: Installation) -> None:
+    def start(size: int) -> int:
+        variables = json.dumps({"load": "x" * size})
+        return client.call(
+            "CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables
+        ).processInstanceKey
+
     def fill() -> None:
-        with installation.client() as client:
-            client.deploy()
-            for number in range(4000):
-                variables = json.dumps({"number": number, "load": "x" * 100_000})
-                client.call("CreateProcessInstance", bpmnProcessId="waiting", version=-1, variables=variables)
+        """Instances of over 4 MB stay in memory."""
+        for _ in range(100):
+            more = json.dumps({"more": "x" * 2_500_000})
+            client.call("SetVariables", elementInstanceKey=start(2_500_000), variables=more)
 
     installation.apply(size={"memoryMiB": 384})
     installation.wait()
-    with pytest.raises(grpc.RpcError, match="memory is nearly full"):
-        fill()
+    with installation.client() as client:
+        client.deploy()
+        # These alone exceed the node's memory, and are paged to disk.
+        for _ in range(1500):
+            start(100_000)
+        with pytest.raises(grpc.RpcError, match=r"(?i)memory is (nearly )?full"):
+            fill()
     assert installation.manage("/snapshot", post=True)["position"]
     assert installation.container_status()["restartCount"] == 0
 
