@@ -33,8 +33,8 @@ Step = planner.Action | None
 
 
 def step_of(action: Step) -> Step:
-    """Normalize an action. Which of several concurrently starting nodes still need a start depends on timing."""
-    return replace(action, node_ids=()) if isinstance(action, planner.StartEngine) else action
+    """Normalize an action. Which of several nodes are still to start or to retire depends on timing."""
+    return replace(action, node_ids=()) if isinstance(action, planner.StartEngine | planner.RetireNodes) else action
 
 
 class KillPoint(StrEnum):

@@ -16,6 +16,8 @@ from tools.testbed.recipe import VERSION_LABEL, Recipe, read_recipe
 REPOSITORY = "localhost/flowplane-engine"
 # The same code under two numbers, for tests of upgrades.
 RELEASES = (CURRENT_RELEASE, re.sub(r"\d+$", lambda patch: str(int(patch[0]) + 1), CURRENT_RELEASE))
+# This image can be pulled, but its program fails, for tests of rollbacks.
+FAILING_TAG = "failing"
 CONTAINERFILE = CHECKOUT / "engine" / "Containerfile"
 
 
@@ -40,6 +42,7 @@ def provide(cache: Path) -> list[Path]:
                 )
                 for release in RELEASES
             ]
+            images.append(replace(images[-1], name=f"{REPOSITORY}:{FAILING_TAG}", entrypoint=["false"]))
             oci.write_archive(folder / oci.ARCHIVE, images, without=base_layers)
 
     inputs = [bytes(base), Path(__file__).read_bytes(), *assembly.read_inputs(recipe)]

@@ -42,6 +42,7 @@ from tests.provisioning.kills import (
     restore_scenario,
 )
 from tests.provisioning.rows import make_healthy, put_on_former_engine
+from tools.testbed.engine_image import FAILING_TAG
 
 pytestmark = [pytest.mark.kubernetes, pytest.mark.chaos, pytest.mark.timeout(3600)]
 
@@ -102,9 +103,9 @@ def customers(region: DirectRegion, django_db_setup: None, django_db_blocker: Dj
 
 @pytest.fixture
 def broken_release(customers: Customers, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Make the next release fail to start."""
+    """Make the next release fail to start. A missing image would be refused before any node stops."""
     monkeypatch.setattr(recording, "ROLLOUT_TIMEOUT", SHORT_ROLLOUT_TIMEOUT)
-    customers.add_region(SLUG, replace(customers.region.direct, tags={LATER_RELEASE: "missing"}))
+    customers.add_region(SLUG, replace(customers.region.direct, tags={LATER_RELEASE: FAILING_TAG}))
 
 
 @pytest.mark.parametrize("name", SCENARIOS)
