@@ -47,7 +47,7 @@ class Checkpoints:
     """A node keeps one checkpoint at a time for its peers, because each takes as much disk as the view."""
 
     def __init__(self, node: Node, data: Path, versions: DataVersions, child: ViewChild) -> None:
-        # As the last checkpoint of this node's own files has found.
+        # As the last checkpoint or scrub of this node's own files has found.
         self.has_damage = False
         self._node = node
         self._data = data
@@ -94,6 +94,11 @@ class Checkpoints:
                 return protocol.encode(checkpoint)
         return b""
 
+    async def scrub(self) -> None:
+        """Look for damage without making a copy. Raises `Unavailable` and `OSError`."""
+        async with self._serving:
+            self.has_damage = (await self._run()).has_damage
+
     def fits_into(self, free_bytes: int) -> bool:
         """Return whether a disk has room for a checkpoint of this node's files."""
         return _fits(self._measure(), free_bytes)
@@ -114,15 +119,7 @@ class Checkpoints:
         if not (size := self._measure()):
             return Checkpoint()
         stack.enter_context(self._borrowing(size))
-        with self._start(folder) as process:
-            try:
-                while process.poll() is None:
-                    await asyncio.sleep(_POLL_SECONDS)
-            finally:
-                process.kill()
-            if process.returncode or process.stdout is None:
-                raise Unavailable("The view's files were not copied.")
-            checkpoint = msgspec.json.decode(process.stdout.read(), type=Checkpoint)
+        checkpoint = await self._run(self._origin, folder)
         self.has_damage = checkpoint.has_damage
         if self.has_damage:
             self._report_damage()
@@ -141,9 +138,20 @@ class Checkpoints:
                 size += file.stat().st_size
         return size
 
-    def _start(self, folder: Path) -> subprocess.Popen[bytes]:
+    async def _run(self, *arguments: str | Path) -> Checkpoint:
+        with self._start(*arguments) as process:
+            try:
+                while process.poll() is None:
+                    await asyncio.sleep(_POLL_SECONDS)
+            finally:
+                process.kill()
+            if process.returncode or process.stdout is None:
+                raise Unavailable("The view's files were not copied.")
+            return msgspec.json.decode(process.stdout.read(), type=Checkpoint)
+
+    def _start(self, *arguments: str | Path) -> subprocess.Popen[bytes]:
         return subprocess.Popen(
-            [*python_command(CHECKPOINT_MODULE), self._data, self._origin, folder],
+            [*python_command(CHECKPOINT_MODULE), self._data, *arguments],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             process_group=0,

@@ -40,6 +40,9 @@ _UNFIT_TICKS: Final = 32
 _ROOM_BYTES: Final = 128 * 1024 * 1024
 _TRUNCATION_SECONDS: Final = 5.0
 _MAX_RESTART_SECONDS: Final = 60.0
+# A node that has just started has more urgent work.
+FIRST_SCRUB_SECONDS: Final = 30.0
+_SCRUB_SECONDS: Final = 86_400.0
 # With settings or one of these, the view may have work, even if nothing is deployed.
 _FILES_WITH_WORK: Final = (protocol.EVENTS_FILE, protocol.DAMAGED_FILES, RESTORED_SETTINGS, RESTORED_HISTORY)
 _DAMAGED_DATA: Final = ("*.damaged-*/*.db*", f"{RESTORED_SETTINGS}.damaged-*")
@@ -97,7 +100,7 @@ class ViewKeeper:
 
     async def run(self) -> None:
         """Run until this is cancelled."""
-        work = [self._keep_running(), self._watch_event_log()] if self.is_here else []
+        work = [self._keep_running(), self._watch_event_log(), self._scrub()] if self.is_here else []
         try:
             await asyncio.gather(*work, *([self._take_part()] if self._node.layout.is_cluster else []))
         finally:
@@ -280,8 +283,18 @@ class ViewKeeper:
                     file.parent.mkdir(mode=0o700)
                     rename_durably(folder / name, file)
         self._store(replace(self._own, number=peer.generation, folder=peer.folder, rebuilt_at=peer.rebuilt_at))
-        self._needs_copy = False
+        self._needs_copy = self.checkpoints.has_damage = False
         logger.info("view_copied node=%d", node_id)
+
+    async def _scrub(self) -> None:
+        """Find damage in pages that nothing reads, while another node still has whole files to copy."""
+        while self._node.layout.is_cluster:
+            await asyncio.sleep(FIRST_SCRUB_SECONDS)
+            if self.state == "current":
+                with suppress(Unavailable, OSError):
+                    await self.checkpoints.scrub()
+                    logger.info("view_scrubbed has_damage=%s", self.checkpoints.has_damage)
+                    await asyncio.sleep(_SCRUB_SECONDS)
 
     async def _watch_event_log(self) -> None:
         events, is_cluster, checked_at = self._services.events, self._node.layout.is_cluster, time.monotonic()

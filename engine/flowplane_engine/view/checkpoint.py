@@ -1,6 +1,7 @@
 """Copies the view's files into a folder while the view runs, and prints a `Checkpoint`.
 
-The arguments are the data folder, the origin of its data, and the target folder.
+The arguments are the data folder, the origin of its data, and the target folder. Without the last two, it only looks
+for damage.
 """
 
 from __future__ import annotations
@@ -29,6 +30,25 @@ def take_checkpoint(data: Path, origin: str, target: Path) -> Checkpoint:
     return checkpoint
 
 
+def has_damage(data: Path) -> bool:
+    """Read each page of the files."""
+    try:
+        for file in filter(Path.exists, (data.resolve() / it for it in ORIGINALS.values())):
+            # Read-only, because a copy from another node may replace the file meanwhile.
+            with closing(sqlite3.connect(f"{file.as_uri()}?mode=ro", uri=True)) as database:
+                if not _is_whole(database):
+                    return True
+    except sqlite3.DatabaseError as error:
+        if not is_damage(error):
+            raise
+        return True
+    return False
+
+
+def _is_whole(database: sqlite3.Connection) -> bool:
+    return bool(database.execute("PRAGMA quick_check(1)").fetchone() == ("ok",))
+
+
 def _copy(original: Path, target: Path, origin: str, checkpoint: Checkpoint) -> bool:
     try:
         with closing(sqlite3.connect(original)) as source, closing(sqlite3.connect(target)) as copy:
@@ -36,7 +56,7 @@ def _copy(original: Path, target: Path, origin: str, checkpoint: Checkpoint) -> 
             # In one step, because each change of the original would make it begin again.
             source.backup(copy)
             # Pages are copied unread, so damage that no query has met yet would spread to other nodes and to backups.
-            if copy.execute("PRAGMA quick_check(1)").fetchone() != ("ok",):
+            if not _is_whole(copy):
                 checkpoint.has_damage = True
                 return False
             if target.name != HISTORY_COPY:
@@ -57,5 +77,13 @@ def _read_positions(database: sqlite3.Connection, table: str) -> dict[Any, int]:
     return dict(database.execute(f"SELECT id, position FROM {table}")) if exists else {}
 
 
+def _main(data: str, origin: str = "", target: str = "") -> None:
+    if target:
+        checkpoint = take_checkpoint(Path(data), origin, Path(target))
+    else:
+        checkpoint = Checkpoint(has_damage=has_damage(Path(data)))
+    sys.stdout.buffer.write(msgspec.json.encode(checkpoint))
+
+
 if __name__ == "__main__":
-    sys.stdout.buffer.write(msgspec.json.encode(take_checkpoint(Path(sys.argv[1]), sys.argv[2], Path(sys.argv[3]))))
+    _main(*sys.argv[1:])

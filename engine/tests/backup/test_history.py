@@ -10,6 +10,7 @@ from tests.cluster.client import wait_until
 from tests.node.process import ROOT, NodeProcess
 from tests.node.small_disk import mounted
 from tests.view.client import ViewClient
+from tests.view.damage import damage_unread_page
 from tests.view.events.sending import event, send
 from tests.view.receiver import Receiver
 from tests.view.settings import OPTIONS, change, finish_order, list_exported, read_past
@@ -94,13 +95,7 @@ def test_a_damaged_file_that_a_backup_leaves_out_is_a_stall_and_then_a_gap(tmp_p
     with NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, ViewClient(node.port) as client:
         send(client, event("lost"))
         node.stop()
-        with closing(sqlite3.connect(file := node.folder / "events/events.db")) as database:
-            database.execute("CREATE TABLE unread AS SELECT 'a row'")
-            query = "SELECT (rootpage - 1) * page_size FROM sqlite_master, pragma_page_size WHERE name = 'unread'"
-            (offset,) = database.execute(query).fetchone()
-        with file.open("r+b") as opened:
-            opened.seek(offset)
-            opened.write(b"damage" * 100)
+        damage_unread_page(node.folder / "events/events.db")
         node.start()
         assert back_up(node) == "done"
         assert "A damaged file was not backed up" in [it["summary"] for it in client.ask("stalls")["items"]]

@@ -234,6 +234,20 @@ class ViewFaults(Faults):
         with suppress(psutil.NoSuchProcess):
             self._pause(self._find_views([self._find_active(node_id)]))
 
+    def fill_disk(self, node_id):
+        """This costs a view its history, which survives only if the others have theirs."""
+        self._wait_for_recovery()
+        super().fill_disk(node_id)
+
+    def damage_block(self, node_id):
+        """The damage has ended only when the node has found it."""
+        self._wait_for_recovery()
+        super().damage_block(node_id)
+        node = self._cluster.nodes[node_id]
+        self._cluster.wait_until(lambda: "view_scrubbed" in node.errors.rpartition(" listening ")[2])
+        time.sleep(_SHORT_SECONDS)
+        self._wait_for_recovery()
+
     def nearly_fill_disk(self, node_id):
         """The active view goes on, with so little room that a single node would delete its history."""
         self._wait_for_recovery()

@@ -4,12 +4,14 @@ import shutil
 from contextlib import ExitStack
 
 import pytest
+from flowplane_engine.view.checkpoint import has_damage
 from tests.backup.store import with_limit
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK
 from tests.rest.client import SCAN
 from tests.view.client import ViewClient
+from tests.view.damage import damage_unread_page
 from tests.view.events.sending import create_key, event, send, wait_for_status
 from tests.view.manual_work import assert_task_is_kept, hand_over_task
 from tests.view.receiver import Receiver
@@ -142,3 +144,16 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     wait_until(lambda: standby.errors.count("view_copied") > copies)
     assert old not in client.keys(state="completed")
     assert client.ask("documents")["total"] == 2
+
+
+def test_a_standby_finds_damage_that_nothing_reads_and_copies_whole_files(cluster):
+    node = cluster.nodes[standby := (wait_for_views(cluster) + 1) % 3]
+    node.stop()
+    damage_unread_page(node.folder / "view/view.db")
+    assert has_damage(node.folder)
+
+    cluster.start(standby, program=with_limit("app.view_keeper", "FIRST_SCRUB_SECONDS", 0.5))
+
+    wait_until(lambda: "view_copied" in node.errors.partition("view_scrubbed has_damage=True")[2])
+    wait_for_views(cluster)
+    assert not has_damage(node.folder)
