@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.cluster.identity import is_ip_address
 from flowplane_engine.log.client import LogClient, RequestFailed
-from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.log.errors import LogUnavailable, StorageDisabled
 from flowplane_engine.log.server import SYSTEM_USER, LogServer, check_durability
 from flowplane_engine.log.stream import stream_name
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -70,7 +70,7 @@ class ClusterLogServer(LogServer):
         self.is_current = False
         self._identity = identity
         self.holes: dict[int, int] = {}
-        self._searched_at = 0.0
+        self._next_check = 0.0
         self._exits = 0
         self._had_full_disk = False
         self._bound = _to_bind(own), _to_bind(settings.log_routes[node_id])
@@ -115,7 +115,7 @@ class ClusterLogServer(LogServer):
     def watch_disk(self, *, is_full: bool) -> None:
         """Restart a lagging server when its disk has space again: after a failed write, it never writes again."""
         if is_full:
-            self._had_full_disk = True
+            self._had_full_disk, self._next_check = True, 0.0
         elif self._had_full_disk and not self.is_current:
             logger.warning("log_server_restarted reason=disk_was_full")
             self._had_full_disk = False
@@ -126,31 +126,34 @@ class ClusterLogServer(LogServer):
         if self.is_current and any(self.name in log.missing_servers for log in logs):
             logger.warning("log_server_lags details=%s", self.folder / "server.log")
             self.is_current = False
-        if self.is_current:
-            is_due = time.monotonic() - self._searched_at > _SEARCH_SECONDS
-        else:
-            is_due = all(self.name in log.current_servers for log in logs)
-        if not is_due or not self.is_running:
+        has_caught_up = not self.is_current and all(self.name in log.current_servers for log in logs)
+        # Also without the leaders' word: if a majority has stopped storing, there are none.
+        if not (has_caught_up or time.monotonic() >= self._next_check) or not self.is_running:
             return
+        self._next_check = time.monotonic() + _SEARCH_SECONDS
         try:
             async with LogClient() as observer:
                 await observer.connect(
                     f"tls://{self.address}", SYSTEM_USER, self._identity.password, self._identity.tls
                 )
                 await check_durability(observer, self.name)
+                if not (has_caught_up or self.is_current):
+                    return
                 await self._find_holes(observer, logs)
                 health = await observer.request("$SYS.REQ.SERVER.PING.HEALTHZ", {"server_name": self.name})
         except RequestFailed:
             return
+        except StorageDisabled:
+            self.is_current, self._had_full_disk = False, True
+            return
         except LogUnavailable as error:
             logger.error("log_server_unusable reason=%s", error)
             return
-        if health["data"]["status"] == "ok":
+        if has_caught_up and health["data"]["status"] == "ok":
             self.is_current, self._exits = True, 0
 
     async def _find_holes(self, observer: LogClient, logs: Sequence[ReplicatedLog]) -> None:
         """A server drops damaged records and stays current. While it leads, a replay may find them nowhere."""
-        self._searched_at = time.monotonic()
         wanted = {"server_name": self.name, "accounts": True, "streams": True}
         accounts = (await observer.request("$SYS.REQ.SERVER.PING.JSZ", wanted))["data"].get("account_details", ())
         states = {it["name"]: it["state"] for account in accounts for it in account.get("stream_detail", ())}

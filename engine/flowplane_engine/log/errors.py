@@ -7,6 +7,10 @@ class LogUnavailable(Exception):
     """The log server does not respond or cannot write. The request may have been applied."""
 
 
+class StorageDisabled(LogUnavailable):
+    """A write has found no space. The log server still responds, but stores nothing until it is started again."""
+
+
 class LogDamaged(Exception):
     """Records are missing. Nothing was deleted."""
 

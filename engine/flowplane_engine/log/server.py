@@ -12,7 +12,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.log.errors import LogUnavailable, StorageDisabled
 from flowplane_engine.log.program import find_program
 from flowplane_engine.log.safety_copy import SafetyCopy
 from flowplane_engine.support.children import exit_with_parent
@@ -167,5 +167,7 @@ async def check_durability(observer: LogClient, name: str) -> None:
         RequestFailed: it does not respond.
     """
     response = await observer.request("$SYS.REQ.SERVER.PING.JSZ", {"server_name": name})
+    if response["data"].get("disabled"):
+        raise StorageDisabled("the log server has stopped storing")
     if response["data"].get("config", {}).get("sync_always") is not True:
         raise LogUnavailable("the log server would acknowledge records before they are on disk")
