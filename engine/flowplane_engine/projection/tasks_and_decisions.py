@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 
 _RESTORED_AT_ONCE: Final = 2000
 _BEGINNINGS: Final[frozenset[type]] = frozenset(
-    {e.JobCreated, e.SignalBroadcast, e.ResourceDeployed, e.ResourceDeleted}
+    {e.JobCreated, e.SignalBroadcast, e.ResourceDeployed, e.ResourceDeleted, e.ElementMigrated}
 )
 
 
@@ -64,6 +64,8 @@ class TasksAndDecisions:
                 self._decisions.add_resource(event.resource, None if position < 0 else now)
             elif isinstance(event, e.ResourceDeleted):
                 self._decisions.delete_resource(event.key)
+            elif isinstance(event, e.ElementMigrated):
+                self._tasks.migrate_ended(event.key)
         self._tasks.apply(batches, creates_tasks=creates_tasks)
         self._database.execute("REPLACE INTO task_positions VALUES (?, ?)", (self._partition, position))
         self.position = position

@@ -28,6 +28,12 @@ FROM elements e CROSS JOIN steps s ON s.id = e.step CROSS JOIN step_details sd O
 _FIND_OPEN: Final = """
 SELECT j.value, t.key FROM json_each(?1) j CROSS JOIN user_tasks t ON t.key = j.value WHERE ended IS NULL
 UNION ALL SELECT j.value, t.key FROM json_each(?1) j CROSS JOIN user_tasks t ON t.owner = j.value WHERE ended IS NULL"""
+# Only open tasks have an index by owner, so the conditions keep the search through an instance's tasks rare.
+_FIND_ENDED: Final = """
+SELECT t.key FROM elements e CROSS JOIN steps s ON s.id = e.step
+    CROSS JOIN user_tasks t ON t.instance = e.instance AND t.owner = e.key
+WHERE e.key = ? AND s.role = 'user_task' AND NOT EXISTS (SELECT 1 FROM user_tasks WHERE owner = e.key AND ended IS NULL)
+"""
 _ADD: Final = """
 INSERT INTO user_tasks (key, owner, instance, step, is_native, state, created, form_id, form_tag)
 VALUES (?, ?, ?, ?, ?, 'CREATED', ?, ?, ?) ON CONFLICT (key) DO UPDATE
@@ -75,6 +81,11 @@ class UserTasks:
                 changes[type(event)](tasks[event.key], event, now)
             elif type(event) is e.JobCreated and event.type in TASK_TYPES and self._add(event):
                 tasks[event.key] = tasks[event.owner_key] = event.key
+
+    def migrate_ended(self, owner: int) -> None:
+        """Let a task follow its element, which outlives it while an end listener runs."""
+        for (key,) in self._execute(_FIND_ENDED, (owner,)).fetchall():
+            self._migrate(key, owner)
 
     def end_others(self, partition: int, open_keys: set[int]) -> None:
         """End the tasks that a snapshot lacks as their elements have ended, or delete them if that is not known."""

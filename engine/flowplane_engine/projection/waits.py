@@ -105,7 +105,9 @@ class Waits:
         else:
             owner, job_type = self._execute("SELECT owner, name FROM waits WHERE key = ?", (event.key,)).fetchone()
         if self._jobs.is_listener(event.key):
-            self._execute("UPDATE jobs SET attempts = attempts + 1 WHERE key = ?", (event.key,))
+            self._execute(
+                "UPDATE jobs SET worker = ?, attempts = attempts + 1 WHERE key = ?", (event.worker, event.key)
+            )
         elif (element := self._buffer.elements.get(owner)) is not None:
             element.worker, element.attempts = event.worker, element.attempts + 1
         else:

@@ -14,7 +14,7 @@ from flowplane_engine.storage.records import StoredBatch
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
-from tests.seeds import seeds
+from tests.seeds import sample
 
 
 def record(seed):
@@ -53,7 +53,8 @@ def project(batches, size, journals=()):
     return tables, notes, [read(database, journal.entries) for journal in journals]
 
 
-@pytest.mark.parametrize("seed", seeds(12))
+# Seed 7 migrates an element whose task has ended, and in seed 9 a listener's job fails.
+@pytest.mark.parametrize("seed", sample(range(12), in_ci=[0, 7, 9]))
 def test_large_transactions_store_the_same_as_a_write_for_each_event(seed):
     batches, journals = record(seed), (RowJournal, TransitionJournal)
     tables, notes, entries = project(batches, 1, journals)
