@@ -91,6 +91,12 @@ class Namespace:
         """Return the objects that `kubectl get` would print."""
         return self.cluster.get("-n", self.name, *arguments)
 
+    def delete_pod(self, name: str) -> None:
+        """Delete a pod and wait for its end. kubectl's own wait can hang if a StatefulSet replaces it at once."""
+        uid = self.get(f"pod/{name}")["metadata"]["uid"]
+        self.kubectl("delete", "pod", name, "--wait=false")
+        assert eventually(lambda: uid not in {pod["metadata"]["uid"] for pod in self.get("pods")["items"]})
+
     def edit(self, name: str, change: Callable[[Any], object]) -> None:
         """Change an object like `kubectl edit`, retrying on a write conflict."""
         path = f"{self.cluster.api.path_of(self.name, name)}?fieldManager=kubectl-edit&fieldValidation=Strict"

@@ -68,7 +68,7 @@ def test_restarted_engine_keeps_its_data_and_accepts_existing_tokens(tenant: Ins
     tenant.namespace.can(POD, "bash", "-c", "kill -KILL $(grep -l 'flowplane_engin[e]' /proc/*/cmdline | cut -d/ -f3)")
     assert eventually(lambda: tenant.container_status()["restartCount"] > restarts)
     start_instance(tenant, 2)
-    tenant.namespace.kubectl("delete", "pod", POD)
+    tenant.namespace.delete_pod(POD)
     assert eventually(lambda: tenant.call_status(token) == "OK")
     assert_waiting(tenant, {1, 2})
     for name, bad in tenant.issuer.bad_tokens(tenant.values["cluster"]["audience"]).items():

@@ -98,6 +98,6 @@ def test_a_kafka_record_starts_an_instance_whose_event_and_trace_come_back(kuber
             assert asyncio.run(await_event(address, key))["type"] == "flowplane.instance.completed"
 
         check_payment("a" * 32)
-        installation.namespace.kubectl("delete", "pod", POD)
+        installation.namespace.delete_pod(POD)
         installation.wait()
         check_payment("b" * 32)

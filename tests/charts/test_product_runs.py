@@ -278,7 +278,7 @@ def test_a_monitor_joins_outside_events_with_an_instance_and_survives_its_pod(
         return {"event", "serviceTask"} <= {step["activity"]["kind"] for step in steps}
 
     assert eventually(has_both_sides, seconds=120)
-    namespace_of(kubernetes, cluster).kubectl("delete", "pod/engine-0")
+    namespace_of(kubernetes, cluster).delete_pod("engine-0")
     assert eventually(has_both_sides, seconds=300)
     customer.wait_for_phase(cluster["id"], "healthy")
 

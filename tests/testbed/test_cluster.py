@@ -80,7 +80,7 @@ def test_pods_have_no_route_to_the_outside(site: Namespace) -> None:
 @pytest.mark.chaos
 def test_a_volume_is_kept_when_its_pod_is_replaced(site: Namespace) -> None:
     before = site.get("pod/web-0")["metadata"]["uid"]
-    site.kubectl("delete", "pod", "web-0", "--wait=true")
+    site.delete_pod("web-0")
     assert eventually(lambda: site.can("web-0", "true"), seconds=90)
     site.kubectl("wait", "--for=condition=Ready", "pod/web-0", "--timeout=240s")
     assert site.get("pod/web-0")["metadata"]["uid"] != before

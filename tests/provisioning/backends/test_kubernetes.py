@@ -56,7 +56,7 @@ def test_deleted_pod_is_replaced_without_flowplane(harness: KubernetesHarness, c
     namespace = harness.namespace(cluster)
     harness.start(cluster)
     before, requests = harness.pod_uids(cluster), harness.backend.requests
-    namespace.kubectl("delete", "pod/engine-0", "--wait=true")
+    namespace.delete_pod("engine-0")
     namespace.kubectl("wait", "--for=create", "pod/engine-0", "--timeout=120s")
     namespace.kubectl("wait", "--for=condition=Ready", "pod/engine-0", "--timeout=120s")
 

@@ -116,7 +116,7 @@ def test_a_shortage_is_described_and_workers_still_reach_the_engine(
 ) -> None:
     namespace = harness.namespace(cluster)
     namespace.kubectl("set", "env", "statefulset/engine", f"FLOWPLANE_ENGINE_{setting}")
-    namespace.kubectl("delete", "pod/engine-0")
+    namespace.delete_pod("engine-0")
     observed = await_observed(harness.backend, cluster, lambda observed: observed.waits_for == status.message)
     repair(harness, cluster)
 

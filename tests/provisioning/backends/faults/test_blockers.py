@@ -368,7 +368,7 @@ def test_exceeded_quota_is_reported_and_the_cluster_recovers_when_it_is_lifted(r
     desired = region.healthy()
     namespace = region.namespace(desired)
     namespace.kubectl("create", "quota", "owners", "--hard=pods=0")
-    namespace.kubectl("delete", "pod/engine-0", "--wait=true")
+    namespace.delete_pod("engine-0")
     try:
         observed = await_observed(
             region.backend, desired, lambda observed: "quota does not allow" in observed.waits_for

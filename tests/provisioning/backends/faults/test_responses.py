@@ -254,7 +254,7 @@ def test_stale_pod_list_does_not_stop_the_replacement_pod(region: ProxiedRegion)
     assert eventually(lambda: ready(region, desired) == 1)
     with region.proxy.inject(record(responses), reads_pods):
         region.backend.repair(desired, fencing_token=region.next_token())
-    region.namespace(desired).kubectl("delete", "pod/engine-0", "--wait=true")
+    region.namespace(desired).delete_pod("engine-0")
     assert eventually(lambda: ready(region, desired) == 1)
     # `stop` only deletes the pod directly if there is no StatefulSet.
     region.namespace(desired).kubectl("delete", "statefulset/engine", "--cascade=orphan")
