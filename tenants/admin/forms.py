@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from typing import Any
 
 from django import forms
@@ -38,6 +37,6 @@ class RolesField(forms.MultipleChoiceField):
 class CommaListField(SimpleArrayField):
     """A list in which a spare comma does no harm."""
 
-    def to_python(self, value: Any) -> Sequence[Any]:
+    def to_python(self, value: Any) -> Any:
         """Leave out the empty items."""
         return super().to_python([it for it in value.split(",") if it.strip()] if isinstance(value, str) else value)
