@@ -157,7 +157,8 @@ class Pods(ObservedCluster):
         (container,) = _get(self._namespace, "statefulset/engine")["spec"]["template"]["spec"]["containers"]
         (prefix,) = (it["value"] for it in container["env"] if it["name"] == "FLOWPLANE_ENGINE_BACKUP_PREFIX")
         settings = "FLOWPLANE_ENGINE_DATA_EPOCH=1", f"FLOWPLANE_ENGINE_RESTORE_FROM={prefix}/{backup}"
-        _kubectl(self._namespace, "set", "env", "statefulset/engine", *settings, "FLOWPLANE_ENGINE_REQUIRE_DATA=no")
+        settings += "FLOWPLANE_ENGINE_REQUIRE_DATA=no", "FLOWPLANE_ENGINE_FROM_SINGLE_NODE-"
+        _kubectl(self._namespace, "set", "env", "statefulset/engine", *settings)
 
         def is_observed():
             found = _get(self._namespace, "statefulset/engine")
