@@ -51,7 +51,7 @@ class Alerts:
         self.evaluator = Evaluator(database, settings.alert_delay_seconds, list_unevaluated)
         self.deliveries = Deliveries(database, settings.networks, Reporter(settings.cluster, settings.console_url))
         self._unreplicated = UnreplicatedAlerts(database, store, self.evaluator, self.deliveries)
-        self.deliveries.on_unreplicated = self._unreplicated.note
+        self.deliveries.admit_unreplicated = self._unreplicated.admit
         self._store = store
         self._is_running = False
         self._database = database

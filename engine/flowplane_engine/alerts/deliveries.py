@@ -33,7 +33,7 @@ _PATIENCE_MS: Final = DAY
 _MAX_REJECTIONS: Final = 5
 _KEPT_MS: Final = 30 * DAY
 _PAUSE_SECONDS: Final = 0.1
-# After this a message goes out anyway, because it may be about the log servers.
+# After this a message that may be about the log servers goes out anyway, ahead of those about instances.
 _REPLICATION_SECONDS: Final = 30.0
 
 # The log does not have these, so a rebuild keeps them. A delivery is pending, succeeded or failed. Its times are the
@@ -53,8 +53,9 @@ _FORGET: Final = """
 DELETE FROM deliveries
 WHERE id IN (SELECT id FROM deliveries WHERE webhook = ? AND state != 'pending' ORDER BY id DESC LIMIT -1 OFFSET ?)"""
 # Somebody waits for a test, so it goes first. Its end is retried, and waits in line.
-_NEXT: Final = f"""
-SELECT id, due_at FROM deliveries WHERE webhook = ? AND state = 'pending' ORDER BY type != '{TEST}', id LIMIT 1"""
+_PENDING: Final = f"""
+SELECT id, due_at, alert FROM deliveries WHERE webhook = ? AND state = 'pending' ORDER BY type != '{TEST}', id"""
+_NEXT: Final = f"{_PENDING} LIMIT 1"
 
 
 class Attempt(NamedTuple):
@@ -71,7 +72,7 @@ class Deliveries:
 
     Attributes:
         replicate: returns when the log servers have the queues, so that a successor repeats a message with its id.
-        on_unreplicated: gets the ids of the webhook and the alert before a message goes out without that.
+        admit_unreplicated: gets the ids of a webhook and an alert, and returns whether its message goes without that.
     """
 
     def __init__(self, database: sqlite3.Connection, networks: Sequence[str], reporter: Reporter | None = None) -> None:
@@ -81,7 +82,7 @@ class Deliveries:
         self._networks = networks
         self.reporter = reporter or Reporter()
         self.replicate: Callable[[], Awaitable[None]] | None = None
-        self.on_unreplicated: Callable[[str, int], None] = lambda *_: None
+        self.admit_unreplicated: Callable[[str, int], bool] = lambda *_: True
         self._senders: dict[str, Sender] = {}
         self._has_work: dict[str, asyncio.Event] = {}
 
@@ -149,7 +150,8 @@ class Deliveries:
                     async with asyncio.timeout(wait_ms / SECOND):
                         await has_work.wait()
             else:
-                self._record(webhook, found[0], await self._send(webhook, found[0]))
+                if (delivery := await self._choose(webhook.id, found[0])) is not None:
+                    await self._send(webhook, delivery)
                 await asyncio.sleep(_PAUSE_SECONDS)
 
     def _queue(self, webhook_id: str, *message: object) -> int:
@@ -165,16 +167,21 @@ class Deliveries:
         if webhook_id in self._has_work:
             self._has_work[webhook_id].set()
 
-    async def _send(self, webhook: Channel, delivery: int) -> Attempt:
-        query = "SELECT message_id, body, alert FROM deliveries WHERE id = ?"
-        message_id, body, alert = self._database.execute(query, (delivery,)).fetchone()
-        if self.replicate is not None:
-            try:
+    async def _choose(self, webhook_id: str, first: int) -> int | None:
+        """Return the first delivery once it is replicated, or else the first that may go out without that, if due."""
+        with suppress(TimeoutError):
+            if self.replicate is not None:
                 await asyncio.wait_for(self.replicate(), _REPLICATION_SECONDS)
-            except TimeoutError:
-                if alert is not None:
-                    self.on_unreplicated(webhook.id, alert)
-        return await self.post(webhook, message_id, body)
+            return first
+        for delivery, due_at, alert in self._database.execute(_PENDING, (webhook_id,)).fetchall():
+            if alert is None or self.admit_unreplicated(webhook_id, alert):
+                return int(delivery) if delivery == first or due_at <= read_wall_ms() else None
+        return None
+
+    async def _send(self, webhook: Channel, delivery: int) -> None:
+        query = "SELECT message_id, body FROM deliveries WHERE id = ?"
+        if message := self._database.execute(query, (delivery,)).fetchone():
+            self._record(webhook, delivery, await self.post(webhook, *message))
 
     async def post(self, webhook: Channel, message_id: str, message: bytes) -> Attempt:
         """Send a message once."""

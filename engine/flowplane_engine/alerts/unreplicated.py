@@ -40,7 +40,7 @@ class _Announcement(msgspec.Struct):
 
 
 class UnreplicatedAlerts:
-    """A view without the log servers opens no alert about instances, so the file has nothing to erase."""
+    """A view without the log servers sends no alert about instances, so the file has nothing to erase."""
 
     def __init__(
         self, database: sqlite3.Connection, store: SettingsStore, evaluator: Evaluator, deliveries: Deliveries
@@ -51,15 +51,18 @@ class UnreplicatedAlerts:
         self._file = store.open_unreplicated(_FILE, _Announcement)
         self._announcements = list(self._file.entries)
 
-    def note(self, webhook_id: str, alert_id: int) -> None:
-        """Remember that a webhook hears of an alert that the log servers may lack."""
+    def admit(self, webhook_id: str, alert_id: int) -> bool:
+        """Return whether a webhook may hear of an alert that the log servers may lack, and remember it if so."""
         is_known = any((it.webhook, it.alert) == (webhook_id, alert_id) for it in self._announcements)
         if is_known or not self._database.execute(_IS_OVER, (alert_id,)).fetchone():
-            return
-        if (alert := self._evaluator.describe(alert_id))["stall"]["reason"] in WITHOUT_INSTANCES:
-            message_id, opened_at = f"msg_{secrets.token_hex(16)}", to_ms(alert["opened_at"])
-            self._announcements.append(_Announcement(message_id, webhook_id, alert_id, opened_at, alert["stall"]))
-            self._store()
+            return True
+        # A successor finds the same problem, and announces it under another id.
+        if (alert := self._evaluator.describe(alert_id))["stall"]["reason"] not in WITHOUT_INSTANCES:
+            return False
+        message_id, opened_at = f"msg_{secrets.token_hex(16)}", to_ms(alert["opened_at"])
+        self._announcements.append(_Announcement(message_id, webhook_id, alert_id, opened_at, alert["stall"]))
+        self._store()
+        return True
 
     async def close_lost(self, webhooks: Mapping[str, Channel], now: int) -> None:
         """Close the alerts that the cluster's have replaced. A receiver that fails is tried again for a day."""

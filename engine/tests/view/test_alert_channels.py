@@ -143,6 +143,18 @@ def test_a_new_key_and_a_deletion_resolve_incidents_through_a_failure_and_a_rest
     assert (len(opened), len(channels.alerts.retired.entries)) == (2, 0)
 
 
+def test_a_view_that_is_cut_off_pages_about_nodes_and_holds_back_what_its_successor_finds(channels, monkeypatch):
+    monkeypatch.setattr(deliveries, "_REPLICATION_SECONDS", 0)
+    channels.alerts.deliveries.replicate = asyncio.Event().wait
+    channels.add("slack")
+    channels.observe(STALL)
+    channels.observe(STALL, Stall(Reason.NODE_DOWN, "Node 1 is down", "", "", 0, 1))
+    assert [it["text"] for it in channels.deliver("id = 2 AND state = 'pending'")] == ["Problem: Node 1 is down"]
+
+    channels.alerts.deliveries.replicate = None
+    assert LINK in str(channels.deliver()[1])
+
+
 def test_a_routing_key_is_checked_hidden_and_follows_no_new_url(channels):
     channels.add("pagerduty", routing_key=f' "{KEY}"\n')
     channels.observe(STALL)
