@@ -224,7 +224,7 @@ def test_a_salvage_that_is_killed_can_be_repeated(node, tmp_path, point):
 
 
 def test_salvage_fails_on_a_missing_folder(tmp_path):
-    assert "No such file" in run_command("--data", tmp_path / "dta", "--salvage").stderr
+    assert "Is it a node's --data?" in run_command("--data", tmp_path / "dta", "--salvage").stderr
     assert list(tmp_path.iterdir()) == []
 
 
@@ -278,7 +278,3 @@ def test_a_snapshot_of_a_later_release_is_not_treated_as_damaged(node):
 
     assert node.fail_to_start()[0] == NEWER
     assert snapshots(node) == [file]
-
-
-def test_salvage_does_not_call_a_misspelt_folder_damaged(tmp_path):
-    assert "Is it a node's --data?" in run_command("--data", tmp_path / "typo", "--salvage").stderr
