@@ -176,7 +176,7 @@ def _read_list(value: Any) -> list[str]:
 
 def _require(call: HookCall, name: str) -> str:
     # A pasted secret often ends in a line break, which no caller sends and no page shows.
-    if not (text := to_text(call.read(name)).strip()):
+    if not (text := to_text(call.read(name)).rstrip("\r\n")):
         raise Unusable(f"The value of {name} is empty.")
     return text
 
