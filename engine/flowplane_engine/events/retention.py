@@ -6,7 +6,7 @@ import math
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.projection.database import measure_bytes, transaction
+from flowplane_engine.projection.database import measure_bytes, shrink_file, transaction
 from flowplane_engine.projection.retention import EVENTS_MS
 
 if TYPE_CHECKING:
@@ -61,9 +61,8 @@ def delete_events(
         _delete_oldest(store, oldest + 1 + max(now - oldest, 0) // _SLICES, excess_bytes)
         yield
         yield from delete_cases(max_bytes)
-    while measure_bytes(store.database)[1] > _MAX_UNUSED_BYTES:
-        # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
-        store.database.executescript("PRAGMA incremental_vacuum(4000); PRAGMA wal_checkpoint(TRUNCATE);")
+    # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
+    while measure_bytes(store.database)[1] > _MAX_UNUSED_BYTES and shrink_file(store.database, 4000):
         yield
 
 

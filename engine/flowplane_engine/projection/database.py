@@ -178,9 +178,18 @@ def is_damage(error: Exception) -> bool:
     return str(getattr(error, "sqlite_errorname", "")).startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB"))
 
 
-def shrink_file(database: sqlite3.Connection) -> None:
-    """Give unused pages back to the file system."""
-    database.executescript("PRAGMA incremental_vacuum; PRAGMA wal_checkpoint(TRUNCATE);")
+def shrink_file(database: sqlite3.Connection, pages: int = 0) -> bool:
+    """Give all unused pages back to the file system, or so many. Return False if a reader still holds them.
+
+    A backup or a scrub may read for minutes, and the view answers nobody while it waits.
+    """
+    (patience_ms,) = database.execute("PRAGMA busy_timeout").fetchone()
+    database.executescript(f"PRAGMA incremental_vacuum({pages}); PRAGMA busy_timeout = 0;")
+    try:
+        ((is_busy, *_),) = database.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchall()
+    finally:
+        database.executescript(f"PRAGMA busy_timeout = {patience_ms}")
+    return not is_busy
 
 
 def measure_bytes(database: sqlite3.Connection) -> tuple[int, int]:
