@@ -63,8 +63,8 @@ class BackupSource:
         if source is None or not generation:
             return 0, Checkpoint()
         checkpoint = await self._checkpoints.take(source, folder, stack)
-        if checkpoint.has_damage and self._look_around().has_other_current(source):
+        if checkpoint.damaged_files and self._look_around().has_other_current(source):
             raise Unavailable("The files are damaged. The next attempt gets another node's.")
-        if checkpoint.has_damage:
+        if checkpoint.damaged_files:
             logger.error("backup_lacks_view_data reason=file_damaged")
         return generation, checkpoint

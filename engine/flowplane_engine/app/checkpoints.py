@@ -97,7 +97,16 @@ class Checkpoints:
     async def scrub(self) -> None:
         """Look for damage without making a copy. Raises `Unavailable` and `OSError`."""
         async with self._serving:
-            self.has_damage = (await self._run()).has_damage
+            self._note_damage((await self._run()).damaged_files)
+
+    async def forget_damage(self) -> None:
+        """Call this when the files have been replaced. It waits for a scrub of the old ones. Raises `OSError`."""
+        async with self._serving:
+            self._note_damage([])
+
+    def list_reports(self) -> list[Path]:
+        """Return the files that report damage."""
+        return list(self._data.glob(f"{DAMAGED_CHECKPOINT}*"))
 
     def fits_into(self, free_bytes: int) -> bool:
         """Return whether a disk has room for a checkpoint of this node's files."""
@@ -120,16 +129,16 @@ class Checkpoints:
             return Checkpoint()
         stack.enter_context(self._borrowing(size))
         checkpoint = await self._run(self._origin, folder)
-        self.has_damage = checkpoint.has_damage
-        if self.has_damage:
-            self._report_damage()
+        self._note_damage(checkpoint.damaged_files)
         return checkpoint
 
-    def _report_damage(self) -> None:
-        """The view may never read the damaged page itself, so this file gives it a stall."""
-        for earlier in self._data.glob(f"{DAMAGED_CHECKPOINT}*"):
+    def _note_damage(self, files: list[str]) -> None:
+        """The view may never read a damaged page itself, so a file gives it a stall until a check finds none."""
+        self.has_damage = bool(files)
+        for earlier in self.list_reports():
             earlier.unlink()
-        write_durably(self._data / f"{DAMAGED_CHECKPOINT}{read_wall_ms()}", b"")
+        if files:
+            write_durably(self._data / f"{DAMAGED_CHECKPOINT}{read_wall_ms()}", " and ".join(files).encode())
 
     def _measure(self) -> int:
         size = 0

@@ -43,6 +43,7 @@ _MAX_RESTART_SECONDS: Final = 60.0
 # A node that has just started has more urgent work.
 FIRST_SCRUB_SECONDS: Final = 30.0
 _SCRUB_SECONDS: Final = 86_400.0
+_RECHECK_SECONDS: Final = 2.0
 # With settings or one of these, the view may have work, even if nothing is deployed.
 _FILES_WITH_WORK: Final = (protocol.EVENTS_FILE, protocol.DAMAGED_FILES, RESTORED_SETTINGS, RESTORED_HISTORY)
 _DAMAGED_DATA: Final = ("*.damaged-*/*.db*", f"{RESTORED_SETTINGS}.damaged-*")
@@ -271,7 +272,8 @@ class ViewKeeper:
 
     async def _copy_files(self, node_id: int, peer: ViewReport) -> None:
         with ExitStack() as stack:
-            if (await self.checkpoints.take(node_id, folder := self.checkpoints.make_folder(stack), stack)).has_damage:
+            folder = self.checkpoints.make_folder(stack)
+            if (await self.checkpoints.take(node_id, folder, stack)).damaged_files:
                 raise Unavailable("The other node's files are damaged.")
             await asyncio.to_thread(sync_tree, folder)
             self._store(replace(self._own, number=0))
@@ -283,13 +285,17 @@ class ViewKeeper:
                     file.parent.mkdir(mode=0o700)
                     rename_durably(folder / name, file)
         self._store(replace(self._own, number=peer.generation, folder=peer.folder, rebuilt_at=peer.rebuilt_at))
-        self._needs_copy = self.checkpoints.has_damage = False
+        await self.checkpoints.forget_damage()
+        self._needs_copy = False
         logger.info("view_copied node=%d", node_id)
 
     async def _scrub(self) -> None:
-        """Find damage in pages that nothing reads, while another node still has whole files to copy."""
-        while self._node.layout.is_cluster:
-            await asyncio.sleep(FIRST_SCRUB_SECONDS)
+        """Find damage in pages that nothing reads, while another node still has whole files to copy.
+
+        Damage that was reported before the start is checked at once, because the file may have been replaced.
+        """
+        while (is_reported := bool(self.checkpoints.list_reports())) or self._node.layout.is_cluster:
+            await asyncio.sleep(_RECHECK_SECONDS if is_reported else FIRST_SCRUB_SECONDS)
             if self.state == "current":
                 with suppress(Unavailable, OSError):
                     await self.checkpoints.scrub()

@@ -14,7 +14,7 @@ EVENT_RECORDS: Final = "event-log"
 # A record at this position of that file holds the time, in digits, up to which the backup lacks events.
 GAP_POSITION: Final = 0
 REPLAY_PLAN: Final = "plan.json"
-# An empty file in the data folder, followed by the time, says that a checkpoint has left out a damaged file.
+# A file of this name in the data folder, followed by the time, names what a checkpoint or scrub has found damaged.
 DAMAGED_CHECKPOINT: Final = "checkpoint.damaged-"
 # Where each copy comes from in the data folder. Events go first, so that no monitor is ahead of the history.
 ORIGINALS: Final = {EVENTS_COPY: "events/events.db", HISTORY_COPY: "view/view.db"}
@@ -24,14 +24,14 @@ class Checkpoint(msgspec.Struct):
     """The sizes of the copied files, and the last record that they have of each partition and event log.
 
     Attributes:
-        has_damage: a damaged file was left out.
+        damaged_files: the paths, in the data folder, of the files that were left out for their damage.
         lacks_events: the file of events was left out.
     """
 
     sizes: dict[str, int] = {}
     positions: dict[int, int] = {}
     event_positions: dict[str, int] = {}
-    has_damage: bool = False
+    damaged_files: list[str] = []
     lacks_events: bool = False
 
 

@@ -30,9 +30,11 @@ _NOT_OPENED: Final = (
     "Create them again, or ask an operator to add the earlier sealing key, and restore into a new cluster.",
 )
 _NOT_COPIED: Final = (
-    "A damaged file was not backed up",
-    "The file view.db or events.db is damaged. Unless another node had a copy, new backups have a gap in its place.",
-    "Keep the earlier backups, and ask an operator to check the disk. Running instances are still backed up.",
+    "A damaged file cannot be backed up",
+    "A check has found damage in {files}. Until the file is replaced, other nodes cannot copy it, and new backups "
+    "have a gap in its place. Running instances are still backed up.",
+    "Restore an earlier backup. Or ask an operator to check the disk, and to move the file's folder away while the "
+    "node is stopped: the older history or outside events in it are then lost.",
 )
 _EFFECTS: Final = {
     FOLDER: (
@@ -85,14 +87,24 @@ def find_damaged_files(data: Path) -> list[Stall]:
             name, (effect, advice) = folder + found[1], _EFFECTS.get(found[1], _SETTINGS_LOST)
             summary = f"The file {name}{'.db' if name in _EFFECTS else ''} was damaged"
             explanation = f"It was set aside as {folder}{found[0]} in the node's data folder. {effect}"
+            variant = found[2]
             if name == RESTORED_SETTINGS:
                 summary, explanation, advice = _NOT_OPENED
             elif found[0].startswith(DAMAGED_CHECKPOINT):
                 summary, explanation, advice = _NOT_COPIED
+                # Each check renews the time, and must not alert again.
+                explanation = explanation.format(files=(variant := _read_damaged_names(data / found[0])))
             stalls[name] = Stall(
-                Reason.UNREADABLE_DATA, summary, explanation, advice, 0, int(found[2]), name, variant=found[2]
+                Reason.UNREADABLE_DATA, summary, explanation, advice, 0, int(found[2]), name, variant=variant
             )
     return list(stalls.values())
+
+
+def _read_damaged_names(report: Path) -> str:
+    try:
+        return report.read_text(encoding="ascii")
+    except (OSError, UnicodeError):
+        return "view/view.db or events/events.db"
 
 
 def _list_recent(folder: Path) -> list[re.Match[str]]:

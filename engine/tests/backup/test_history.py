@@ -90,7 +90,6 @@ def test_a_time_gets_the_history_and_the_events_up_to_it(tmp_path, prefix):
         assert read_past(client) == past
 
 
-@pytest.mark.chaos
 def test_a_damaged_file_that_a_backup_leaves_out_is_a_stall_and_then_a_gap(tmp_path, prefix):
     with NodeProcess(tmp_path / "data", *OPTIONS, *prefix.options) as node, ViewClient(node.port) as client:
         send(client, event("lost"))
@@ -98,7 +97,12 @@ def test_a_damaged_file_that_a_backup_leaves_out_is_a_stall_and_then_a_gap(tmp_p
         damage_unread_page(node.folder / "events/events.db")
         node.start()
         assert back_up(node) == "done"
-        assert "A damaged file was not backed up" in [it["summary"] for it in client.ask("stalls")["items"]]
+        (stall,) = client.ask("stalls")["items"]
+        assert "damage in events/events.db" in stall["explanation"]
+        node.stop()
+        (node.folder / "events").rename(tmp_path / "moved")
+        node.start()
+        wait_until(lambda: not client.ask("stalls")["items"])
     with NodeProcess(tmp_path / "empty", *OPTIONS, *prefix.restoring(1)) as node, ViewClient(node.port) as client:
         client.ask("events")
         with closing(sqlite3.connect(node.folder / "view/view.db")) as database:

@@ -4,12 +4,13 @@ import shutil
 from contextlib import ExitStack
 
 import pytest
-from flowplane_engine.view.checkpoint import has_damage
+from flowplane_engine.view.checkpoint import scrub
 from tests.backup.store import with_limit
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK
 from tests.rest.client import SCAN
+from tests.seeds import sample
 from tests.view.client import ViewClient
 from tests.view.damage import damage_unread_page
 from tests.view.events.sending import create_key, event, send, wait_for_status
@@ -150,10 +151,37 @@ def test_a_standby_finds_damage_that_nothing_reads_and_copies_whole_files(cluste
     node = cluster.nodes[standby := (wait_for_views(cluster) + 1) % 3]
     node.stop()
     damage_unread_page(node.folder / "view/view.db")
-    assert has_damage(node.folder)
+    assert scrub(node.folder).damaged_files == ["view/view.db"]
 
     cluster.start(standby, program=with_limit("app.view_keeper", "FIRST_SCRUB_SECONDS", 0.5))
 
     wait_until(lambda: "view_copied" in node.errors.partition("view_scrubbed has_damage=True")[2])
     wait_for_views(cluster)
-    assert not has_damage(node.folder)
+    assert not scrub(node.folder).damaged_files
+    assert not list(node.folder.glob("*.damaged-*"))
+
+
+@pytest.mark.parametrize("file", sample(["view/view.db", "events/events.db"], in_ci=["view/view.db"]))
+def test_damage_in_the_last_copy_is_a_stall_whose_advice_ends_it(cluster, connect, file):
+    def list_damage():
+        return [it["explanation"] for it in client.ask("stalls")["items"] if it["reason"] == "unreadable_data"]
+
+    node = cluster.nodes[last := wait_for_views(cluster)]
+    send(client := connect(last), event("old"))
+    waiting = str(node.create())
+    for other in cluster.nodes.values():
+        other.stop()
+        if other is not node:
+            (other.folder / "view-generation").unlink()
+            shutil.rmtree(other.folder / "view")
+    damage_unread_page(node.folder / file)
+    cluster.start(*cluster.nodes)
+    assert f"damage in {file}." in wait_until(list_damage)[0]
+
+    node.stop()
+    (node.folder / file).parent.rename(node.folder.parent / "moved")
+    cluster.start(last)
+
+    wait_for_views(cluster)
+    wait_until(lambda: not list_damage() and not list(node.folder.glob("*.damaged-*")))
+    assert client.keys(state="active") == [waiting]
