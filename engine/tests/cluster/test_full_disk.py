@@ -40,3 +40,4 @@ def test_a_majority_whose_disks_were_full_serves_again(tmp_path):
 
         assert cluster.create() > before
         cluster.wait_until_healthy()
+        assert any("log_server_restarted" in cluster.nodes[it].errors for it in (1, 2))
