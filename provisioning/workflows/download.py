@@ -16,7 +16,7 @@ from django.http import HttpResponse
 
 from billing.documents.download import csv_response
 from billing.documents.exports import Cell
-from common.errors import ControlPlaneError, NotFound
+from common.errors import ControlPlaneError, NotFound, NotPermitted
 from common.zip_stream import stream_zip
 from provisioning.domain.releases import is_at_least
 from provisioning.errors import SearchTooBroad
@@ -89,6 +89,7 @@ class _Reader:
     actor: Actor
     cluster: ClusterDetail
     cut_off_values: int = 0
+    forbidden_items: int = 0
 
     def stream(self, processes: Json) -> Iterator[bytes]:
         with _aborting_quietly():
@@ -123,8 +124,8 @@ class _Reader:
         if self._has("documents/content") and may_open:
             yield "document-parts", self._read_document_parts()
         left_out = processes["total"] - len(processes["items"])
-        summary = {"cut_off_values": self.cut_off_values, "processes_left_out": left_out, "view": processes["view"]}
-        yield "summary", [summary]
+        counts = {"cut_off_values": self.cut_off_values, "forbidden_items": self.forbidden_items}
+        yield "summary", [counts | {"processes_left_out": left_out, "view": processes["view"]}]
 
     def _read_definitions(self, processes: list[Json]) -> Iterator[Json]:
         for process_id in (it["process_id"] for it in processes):
@@ -137,8 +138,11 @@ class _Reader:
 
     def _read_details(self, path: str, key: str, wanted: Json | None = None) -> Iterator[Json]:
         for item in self._read_list(path, wanted):
-            with suppress(NotFound):  # deleted meanwhile
-                yield self._ask(f"{path}/{item[key]}")
+            try:
+                with suppress(NotFound):  # deleted meanwhile
+                    yield self._ask(f"{path}/{item[key]}")
+            except NotPermitted:  # a model with connectors needs `workflows:write`
+                self.forbidden_items += 1
 
     def _read_monitor_models(self) -> Iterator[Json]:
         for monitor in self._read_list("monitors"):
@@ -163,10 +167,9 @@ class _Reader:
                 yield self._ask(path, {"version": str(number)})["versions"][-1]
 
     def _read_instances(self) -> Iterator[Json]:
-        for listed in self._read_list("instances"):
-            path = f"instances/{listed['key']}"
+        for instance in self._read_details("instances", "key"):
+            path = f"instances/{instance['key']}"
             with suppress(NotFound):  # erased or expired meanwhile
-                instance = self._ask(path)
                 for part in ("timeline", "variables"):
                     page = instance[part]
                     instance[part] = list(self._read_list(f"{path}/{part}")) if page["next_cursor"] else page["items"]

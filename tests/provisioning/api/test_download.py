@@ -68,3 +68,17 @@ def test_it_has_every_file_and_passes_what_has_no_diagram_or_model(cluster, view
     assert (len(parts), b"".join(parts)) == (2, scan)
     assert len(files["monitors"]) == len(files["monitor-models"]) + 1
     assert columns_with(process) == set()
+
+
+def test_a_reader_gets_all_but_the_models_with_connectors(cluster, view_engine, bearer, alice):
+    view_engine.serve(cluster)
+    view_engine.deploy(plain := unique("plain"))
+    model = MODEL.format(process_id=unique("calls"), revision=1).replace(' type="', ' type="io.camunda:')
+    view_engine.command("deployments", files={"resources": ("calls.bpmn", model)})
+    reader = bearer(alice, "clusters:read", "workflows:read", "variables:read")
+
+    files = read_download(reader.get(f"/api/v1/clusters/{cluster.pk}/view/download"))
+
+    assert any(plain.encode() in b64decode(it["content_base64"]) for it in files["models"])
+    assert "calls.bpmn" not in {it["file_name"] for it in files["models"]}
+    assert files["summary"][0]["forbidden_items"] == 1
