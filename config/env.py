@@ -17,6 +17,7 @@ from cryptography.fernet import Fernet
 from django.core.exceptions import ImproperlyConfigured
 
 from billing.pricing.money import is_currency
+from common.client_variables import CLIENT_VARIABLES
 
 PREFIX = "FLOWPLANE_"
 # Stored sessions and credentials depend on every character of these.
@@ -154,7 +155,7 @@ class Environment:
 
     def refuse_unknown(self) -> None:
         """Raise if a FLOWPLANE_ variable is set but was never read. It is most likely misspelt."""
-        if unknown := sorted(self._variables.keys() - self._known):
+        if unknown := sorted(self._variables.keys() - self._known - CLIENT_VARIABLES):
             raise ImproperlyConfigured(
                 f"{', '.join(unknown)}: no such setting. Correct the name or remove it from the environment."
             )

@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 from urllib.parse import quote
 
+from common.client_variables import CLIENT_VARIABLES
 from embedded import certificates, store
 from embedded.engine import find_earlier_releases
 from embedded.errors import SetupError
@@ -63,14 +64,6 @@ OVERRIDABLE_SETTINGS = tuple(
         *("TRACES_URL", "TRACES_PERCENT"),
         "METRICS_TOKEN",
         "METRICS_TOKEN_FILE",
-    )
-)
-# These are for flowctl and Terraform, which often run in the same shell.
-_CLIENT_SETTINGS = frozenset(
-    f"FLOWPLANE_{name}"
-    for name in (
-        *("URL", "CA_BUNDLE", "TOKEN", "CLIENT_ID", "CLIENT_SECRET", "IDENTITY_TOKEN_FILE", "AUDIENCE"),
-        *("CONTEXT", "CONTEXTS_FILE"),
     )
 )
 # libpq's variables could redirect processes to another server, and Django's to other settings. Processes find
@@ -130,7 +123,7 @@ def refuse_unsupported_settings(environ: Mapping[str, str] | None = None, *, als
     """
     environ = os.environ if environ is None else environ
     known = {*EMBEDDED_SETTINGS, *OVERRIDABLE_SETTINGS, *also}
-    if unknown := sorted(name for name in environ.keys() - known - _CLIENT_SETTINGS if name.startswith("FLOWPLANE_")):
+    if unknown := sorted(name for name in environ.keys() - known - CLIENT_VARIABLES if name.startswith("FLOWPLANE_")):
         raise SetupError(
             f"{', '.join(unknown)}: embedded mode sets this variable itself, or does not know it. Remove it from the "
             f"environment. Supported: {', '.join(sorted(known))}."

@@ -12,6 +12,7 @@ from cryptography.fernet import Fernet
 from django.core.exceptions import ImproperlyConfigured
 
 from config.env import Environment
+from flowplane_client.environment import VARIABLES
 
 
 def environment(**variables: str) -> Environment:
@@ -87,6 +88,11 @@ def test_unknown_variable_is_reported() -> None:
     env.text("NAME")
     with pytest.raises(ImproperlyConfigured, match="FLOWPLANE_NAEM"):
         env.refuse_unknown()
+
+
+def test_the_variables_of_flowctl_are_ignored() -> None:
+    with pytest.raises(ImproperlyConfigured, match=r"^FLOWPLANE_OTHER: "):
+        Environment(dict.fromkeys([*VARIABLES, "FLOWPLANE_OTHER"], "set")).refuse_unknown()
 
 
 def test_variables_without_the_prefix_are_ignored() -> None:

@@ -1,0 +1,9 @@
+"""The variables of flowctl and Terraform. The servers' commands often run in the same shell, and ignore them."""
+
+CLIENT_VARIABLES = frozenset(
+    f"FLOWPLANE_{name}"
+    for name in (
+        *("URL", "CA_BUNDLE", "TOKEN", "CLIENT_ID", "CLIENT_SECRET", "IDENTITY_TOKEN_FILE", "AUDIENCE"),
+        *("CONTEXT", "CONTEXTS_FILE"),
+    )
+)
