@@ -7,7 +7,7 @@ product's sign-in page, and their session must have shown a second factor.
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import wraps
+from functools import partial, wraps
 from typing import Any, TypeVar, cast
 from uuid import uuid4
 
@@ -21,7 +21,7 @@ from django.urls import URLPattern, URLResolver, path, reverse
 
 from config.web.operator_tabs import build_tabs
 from tenants.auth import second_factor
-from tenants.auth.operators import require_writer
+from tenants.auth.operators import operator_of, require_writer
 from tenants.scoping import as_system
 
 View = TypeVar("View", bound=Callable[..., HttpResponseBase])
@@ -107,14 +107,15 @@ class OperatorSite(AdminSite):
         The page is rendered here because a lazy query of its template would otherwise run after the transaction,
         under a role that sees nothing.
         """
-        from tenants.admin.repeats import respond_once  # noqa: PLC0415 - as above
+        from tenants.repeats import respond_once  # noqa: PLC0415 - as above
 
         @wraps(view)
         def as_operator(request: HttpRequest, *args: Any, **kwargs: Any) -> HttpResponseBase:
             if request.method not in ("GET", "HEAD"):
                 require_writer(request)
             as_system()
-            response = respond_once(request, lambda: view(request, *args, **kwargs))
+            respond = partial(view, request, *args, **kwargs)
+            response = respond_once(request, operator_of(request), respond) if request.POST else respond()
             return response.render() if isinstance(response, SimpleTemplateResponse) else response
 
         return super().admin_view(cast(View, as_operator), cacheable)

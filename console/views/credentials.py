@@ -29,10 +29,11 @@ from provisioning import selectors as clusters
 from provisioning.domain import envfile
 from provisioning.errors import NoEndpointYet
 from provisioning.services import access
-from tenants import idempotency, selectors
+from tenants import selectors
 from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.cluster_scopes import CLUSTER_SCOPES, find_narrowing, list_grantable
+from tenants.repeats import respond_once
 from tenants.roles import API_SCOPES, Permission
 from tenants.services import NewSecret
 from tenants.services.trust_rules import rules_of
@@ -254,21 +255,17 @@ def show_secret_once(
     show: Callable[[NewSecret], HttpResponse],
 ) -> HttpResponse:
     """Create a secret and show it. A reload resubmits the form, and redirects to the credential instead."""
-    fields = {name: values for name, values in request.POST.lists() if name != "csrfmiddlewaretoken"}
-    key = idempotency.fingerprint("POST", request.path, {"submission": str(uuid4())} | fields)
-    reservation = idempotency.begin(actor=scope.actor, key=key, fingerprint=key)
-    if isinstance(reservation, idempotency.StoredResponse):
-        messages.info(
-            request,
-            "The secret was shown once and cannot be shown again. Nothing was changed. "
-            "If you did not save it, revoke it here and create a new one.",
-        )
-        return redirect(reservation.headers["Location"])
-    created = create()
-    idempotency.finish(
-        reservation, idempotency.StoredResponse(302, "", {"Location": f"{scope.url}/{created.credential.pk}"})
+
+    def respond() -> HttpResponse:
+        response = show(created := create())
+        response.setdefault("Location", f"{scope.url}/{created.credential.pk}")
+        return response
+
+    notice = (
+        "The secret was shown once and cannot be shown again. Nothing was changed. "
+        "If you did not save it, revoke it here and create a new one."
     )
-    return show(created)
+    return respond_once(request, scope.actor, respond, notice=notice)
 
 
 def _secret_page(

@@ -21,9 +21,9 @@ from tenants.admin.display import page_of
 from tenants.admin.forms import CommaListField
 from tenants.admin.impact import CONFIRMATION_FIELD, Impact, differences_of, on_everyone, on_one
 from tenants.admin.lists import LookaheadPaginator
-from tenants.admin.repeats import SUBMISSION_FIELD
 from tenants.auth.operators import may_write, require_writer
 from tenants.auth.operators import operator_of as operator_of
+from tenants.repeats import SUBMISSION_FIELD
 
 if TYPE_CHECKING:
     ModelAdmin = admin.ModelAdmin[Any]

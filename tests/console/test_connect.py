@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from urllib.parse import unquote
 
@@ -32,14 +33,14 @@ def test_a_new_cluster_offers_its_first_credential_and_shows_the_secret_once(bro
     session, url = browser(alice), page("cluster_connect", ready)
     assert OFFER in text_of(session, page("cluster_live", ready))
     assert OFFER in text_of(session, url)
-    response = session.post(url, {"submission": "1"})
+    response = session.post(url, {"_submission": "1"})
     assert response.headers["Cache-Control"] == "no-store"
     env_file = unquote(re.search(r'id="first-env-file"[^>]*octet-stream,([^"]*)', response.content.decode())[1])
     (secret,) = re.findall(r"ZEEBE_CLIENT_SECRET='(fps_\w+)'", env_file)
 
-    reloaded = session.post(url, {"submission": "1"}, follow=True).content.decode()
+    reloaded = session.post(url, {"_submission": "1"}, follow=True).content.decode()
     assert "cannot be shown again" in reloaded
-    assert "already exists" in session.post(url, {"submission": "2"}, follow=True).content.decode()
+    assert "already exists" in session.post(url, {"_submission": "2"}, follow=True).content.decode()
     assert Credential.objects.count() == 1
     later = [reloaded, *(text_of(session, page(name, ready)) for name in ("cluster", "cluster_connect"))]
     assert not any(secret in text or OFFER in text for text in later)
@@ -53,7 +54,9 @@ def test_only_the_creators_page_asks_for_the_first_credential_by_itself(browser,
     assert ("Start the engine" in waiting, asking in waiting) == (True, False)
     Cluster.objects.update(endpoint_grpc="payments.nowhere.example:26500")
     assert (asking in text_of(session, url), asking in text_of(browser(bob), url)) == (True, False)
-    assert "fps_" in session.post(url, {"submission": "1"}).text
+    values = json.loads(re.search(f"{asking}[^>]*hx-vals='(.*?)'", text_of(session, url))[1])
+    assert "fps_" in session.post(url, values).text
+    assert "cannot be shown again" in session.post(url, values, follow=True).text
     access.revoke_credential(
         actor=alice.actor, cluster_id=Cluster.objects.get().pk, credential_id=Credential.objects.get().pk
     )
@@ -64,7 +67,7 @@ def test_the_page_waits_for_the_endpoint(browser, alice, orders) -> None:
     session, url = browser(alice), page("cluster_connect", orders.row.pk)
     live = page("cluster_connect_live", orders.row.pk) + "?starting"
     assert OFFER not in text_of(session, page("cluster", orders.row.pk))
-    assert "has no address yet" in session.post(url, {"submission": "1"}, follow=True).content.decode()
+    assert "has no address yet" in session.post(url, {"_submission": "1"}, follow=True).content.decode()
     assert not Credential.objects.exists()
     assert live in text_of(session, url)
     assert "HX-Refresh" not in session.get(live).headers
@@ -95,7 +98,7 @@ def test_a_reader_gets_the_samples_but_no_credential(browser, acorn, ready, role
     assert "greet.py" in text
     assert ("No connection yet" in text) == (role is Role.VIEWER)
     assert OFFER not in text + text_of(session, page("cluster", ready))
-    assert session.post(url, {"submission": "1"}).status_code == 403
+    assert session.post(url, {"_submission": "1"}).status_code == 403
 
 
 def test_the_curl_sample_needs_a_rest_endpoint(browser, alice, ready) -> None:

@@ -177,7 +177,7 @@ def test_reloading_the_secret_page_creates_no_second_secret(browser, alice, orde
     session, url = browser(alice), page("credentials", orders.row.pk)
 
     def submit_twice(form_url, action, **fields):
-        fields["submission"] = re.search(r'name="submission" value="(.+?)"', session.get(form_url).text)[1]
+        fields["_submission"] = re.search(r'name="_submission" value="(.+?)"', session.get(form_url).text)[1]
         secret = session.post(action, fields).context["secret"]
         again = session.post(action, fields, follow=True)
         assert "The secret was shown once" in again.text
