@@ -35,16 +35,17 @@ def accept(person: Person, token: str, limit: int = 5) -> Any:
 
 def test_an_invitation_is_mailed_and_makes_its_addressee_a_member(alice: Person) -> None:
     guest = make_person()
-    invitation = invite(alice, guest.user.email.upper())
+    invitation = invite(alice, guest.user.email.upper(), "task_worker")
     (message,) = deliver_all()
     assert message.to == [guest.user.email]
+    assert "with the task worker role" in message.body
     token = link_in(message, "invitations/").rpartition("/")[2]
     assert token not in str(list(Invitation.objects.values())), "the row keeps a digest"
     assert token not in str(list(OutgoingMail.objects.values()))
 
     joined = accept(guest, token)
     assert joined.pk == alice.organization.pk
-    assert Membership.objects.get(organization=joined, user=guest.user).role == "developer"
+    assert Membership.objects.get(organization=joined, user=guest.user).role == "task_worker"
     invitation.refresh_from_db()
     assert invitation.accepted_at is not None
     (event,) = AuditEvent.objects.filter(action="invitation.accepted", organization=joined)
