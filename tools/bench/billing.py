@@ -7,15 +7,15 @@ import sys
 
 from embedded.setup import CHECKOUT
 from tools.bench.billing_run import RunResult, compare_runs
-from tools.bench.formatting import describe_machine
+from tools.bench.formatting import MET, describe_machine, judge
 from tools.testbench import Testbench
 
 INVOICES = 10_000
 MAX_SECONDS = 30
 MAX_CLUSTER_YEAR_BYTES = 40_000
 
-# What, measured, goal, whether it is met, and method.
-Row = tuple[str, str, str, bool, str]
+# What, measured, goal, verdict, and method.
+Row = tuple[str, str, str, str, str]
 
 
 def main() -> int:
@@ -24,9 +24,9 @@ def main() -> int:
     print(describe_machine(), end="\n\n", flush=True)
     rows = _measure(count)
     print("| what | measured | goal | | method |\n|---|---|---|---|---|")
-    for what, measured, goal, is_met, method in rows:
-        print(f"| {what} | {measured} | {goal} | {'met' if is_met else 'missed'} | {method} |")
-    print(f"\ngoals met: {sum(row[3] for row in rows)} of {len(rows)}")
+    for row in rows:
+        print(f"| {' | '.join(row)} |")
+    print(f"\ngoals met: {sum(row[3] == MET for row in rows)} of {len(rows)}")
     return 0
 
 
@@ -58,22 +58,28 @@ def _judge_runs(count: int, alone: RunResult, killed: RunResult) -> list[Row]:
         f"PostgreSQL. One run alone: {alone.seconds:.1f} s, and {alone.cpu_seconds:.1f} s of CPU"
     )
     return [
-        ("invoices", f"{killed.invoices:,}", f"{count:,}", killed.invoices == count, method),
-        ("numbers missing or out of sequence", str(misplaced), "0", not misplaced, "the same"),
+        ("invoices", f"{killed.invoices:,}", f"{count:,}", judge(abs(count - killed.invoices)), method),
+        ("numbers missing or out of sequence", str(misplaced), "0", judge(misplaced), "the same"),
         (
             "bytes, against an undisturbed run",
             "the same" if is_same else "different",
             "the same",
-            is_same,
+            MET if is_same else "missed",
             "a digest of every column of invoices and lines, but for the times of drafting and the lines' keys",
         ),
-        ("time", f"{killed.seconds:.1f} s", f"at most {MAX_SECONDS} s", killed.seconds <= MAX_SECONDS, timing),
+        (
+            "time",
+            f"{killed.seconds:.1f} s",
+            f"at most {MAX_SECONDS} s",
+            judge(killed.seconds - MAX_SECONDS, " s"),
+            timing,
+        ),
     ]
 
 
 def _judge_storage(size: int) -> Row:
     goal, method = f"at most {MAX_CLUSTER_YEAR_BYTES / 1000:.0f} kB", "tables and indexes, once its periods are final"
-    return "a cluster-year of usage", f"{size / 1000:.1f} kB", goal, size <= MAX_CLUSTER_YEAR_BYTES, method
+    return "a cluster-year of usage", f"{size / 1000:.1f} kB", goal, judge(size - MAX_CLUSTER_YEAR_BYTES, " B"), method
 
 
 if __name__ == "__main__":

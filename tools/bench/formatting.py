@@ -10,6 +10,8 @@ from pathlib import Path
 
 from tools.bench.pairs import percentile
 
+MET = "met"
+
 
 def format_median(values: Sequence[float], unit: str = "", digits: int = 0) -> str:
     """Format the median, range and sample count."""
@@ -22,6 +24,21 @@ def format_percentiles(values: Sequence[float], unit: str, digits: int = 1) -> s
     points = (percentile(values, 0.5), percentile(values, 0.99), max(values))
     p50, p99, maximum = (f"{value:.{digits}f}" for value in points)
     return f"p50 {p50}, p99 {p99}, max {maximum} {unit} (n={len(values)})"
+
+
+def judge_at_most(value: float, goal: float, unit: str = "") -> str:
+    """Format an upper bound, and whether the value meets it."""
+    return f"≤ {goal:g}{unit}: {judge(value - goal, unit)}"
+
+
+def judge_at_least(value: float, goal: float, unit: str = "") -> str:
+    """Format a lower bound, and whether the value meets it."""
+    return f"≥ {goal:g}{unit}: {judge(goal - value, unit)}"
+
+
+def judge(excess: float, unit: str = "") -> str:
+    """Return the verdict on a goal that a value has passed by this much."""
+    return f"missed by {excess:,.{0 if excess >= 10 else 2}f}{unit}" if excess > 0 else MET
 
 
 def describe_machine() -> str:

@@ -16,6 +16,8 @@ from tools.bench import k8s_product
 from tools.bench.formatting import (
     format_median,
     format_percentiles,
+    judge_at_least,
+    judge_at_most,
 )
 from tools.bench.k8s_inside.context import BenchContext, run_when_idle
 from tools.bench.k8s_inside.tables import format_counts, print_heading, print_row, print_separator
@@ -36,6 +38,7 @@ from tools.bench.k8s_product import (
 )
 from tools.bench.pairs import (
     interleaved,
+    percentile,
     ratio_of,
 )
 
@@ -90,9 +93,9 @@ def burst(context: BenchContext) -> None:
 def _show_sides(results: Mapping[str, Sequence[ProvisionResult]], options: argparse.Namespace) -> None:
     flowplane = [result.per_second for result in results["Flowplane"]]
     goals = {
-        "bare client, 8 threads": "≥ 0.55x",
-        "operator on kopf": "≥ 1.5x",
-        "`helm install`, one after the other": "≥ 5x",
+        "bare client, 8 threads": 0.55,
+        "operator on kopf": 1.5,
+        "`helm install`, one after the other": 5,
     }
     print_heading(
         "Bursts, side by side",
@@ -104,7 +107,7 @@ def _show_sides(results: Mapping[str, Sequence[ProvisionResult]], options: argpa
     for name, runs in results.items():
         rates = [result.per_second for result in runs]
         cpu = [result.cpu_seconds / len(result.tenants) * 1000 for result in runs]
-        ratio = ratio_of(flowplane, rates) if name != "Flowplane" else ""
+        ratio = ratio_of(flowplane, rates)
         peak = f"{max(result.peak_mb for result in runs):.0f} MB"
         requests = [result.details["requests"] / len(result.tenants) for result in runs]
         print_row(
@@ -113,8 +116,8 @@ def _show_sides(results: Mapping[str, Sequence[ProvisionResult]], options: argpa
             format_median(requests, digits=1),
             format_median(cpu, " ms"),
             peak,
-            ratio,
-            goals.get(name, ""),
+            "" if name == "Flowplane" else ratio,
+            judge_at_least(ratio.median, goals[name], "x") if name in goals else "",
         )
 
 
@@ -132,7 +135,8 @@ def _show_burst(context: BenchContext, outcome: ProvisionResult) -> None:
     print_heading(f"A burst of {count} tenants", _describe_workers(context.options))
     print_row("figure", "measured", "goal")
     print_separator(3)
-    print_row("tenants/s, from the first change to the last object", f"{outcome.per_second:.1f}", "≥ 10")
+    rate = outcome.per_second
+    print_row("tenants/s, from the first change to the last object", f"{rate:.1f}", judge_at_least(rate, 10))
     print_row("all changes accepted after", f"{outcome.details['accepted']:.1f} s of {outcome.seconds:.1f} s", "")
     print_row("requests per tenant until all were applied", f"{outcome.details['requests'] / count:.1f}", "")
     print_row("requests per tenant until idle", f"{len(after) / count:.1f}", "")
@@ -140,7 +144,9 @@ def _show_burst(context: BenchContext, outcome: ProvisionResult) -> None:
         if name.startswith("CPU of "):
             print_row(f"{name}, per tenant", f"{value / count * 1000:.0f} ms", "")
         elif name.startswith("peak of "):
-            print_row(f"peak RSS of {name.removeprefix('peak of ')}", f"{value:.0f} MB", "≤ 250 MiB")
+            print_row(
+                f"peak RSS of {name.removeprefix('peak of ')}", f"{value:.0f} MB", judge_at_most(value, 262, " MB")
+            )
     print(f"\nUntil idle: {format_counts(Counter(f'{request.verb} {request.kind}' for request in after))}.", flush=True)
 
 
@@ -167,7 +173,8 @@ def fair(context: BenchContext) -> None:
         durations.append(first - started)
     waiting = options.tenants - sum(1 for request in context.audit.since(0, FLOWPLANE) if request.completes_tenant)
     print_heading(f"While {options.tenants} tenants of one organization wait", f"{waiting} were left at the end")
+    goal = f"p99 {judge_at_most(percentile(durations, 0.99), 2, ' s')}"
     print(
-        f"Another organization's change → its first request: {format_percentiles(durations, 's', 2)} (goal: p99 ≤ 2).",
+        f"Another organization's change → its first request: {format_percentiles(durations, 's', 2)} ({goal}).",
         flush=True,
     )

@@ -29,6 +29,7 @@ from provisioning.services.stale_database import LONGEST_TRANSACTION
 from tools.bench.formatting import (
     format_median,
     format_percentiles,
+    judge_at_most,
 )
 from tools.bench.k8s_inside.context import BenchContext, list_namespaces, run_when_idle
 from tools.bench.k8s_inside.tables import format_counts, print_heading, print_row, print_separator
@@ -46,6 +47,7 @@ from tools.bench.k8s_product import (
     delete,
     new_person,
 )
+from tools.bench.pairs import percentile
 
 VOLUME = Kind("PersistentVolume", "persistentvolumes", "v1", is_namespaced=False)
 # A fleet grows in blocks of this size, so that each block converges within the timeout.
@@ -142,14 +144,14 @@ def _show_idle(
     print_row("figure", *(f"{size} tenants" for size in sizes), "b", "goal")
     print_separator(len(sizes) + 3)
     rates = [len(sample.requests) / sample.seconds for sample in results]
-    print_row("API requests/s", *(f"{rate:.2f}" for rate in rates), exponent(rates), "≤ 2")
+    print_row("API requests/s", *(f"{rate:.2f}" for rate in rates), exponent(rates), judge_at_most(max(rates), 2))
     writes = [sum(1 for request in sample.requests if request.is_write) for sample in results]
-    print_row("writes", *writes, "", "0")
+    print_row("writes", *writes, "", judge_at_most(max(writes), 0))
     of_tenants = [
         sum(1 for request in sample.requests if request.is_write and request.namespace.startswith("fp-"))
         for sample in results
     ]
-    print_row("of them in tenants' namespaces", *of_tenants, "", "0")
+    print_row("of them in tenants' namespaces", *of_tenants, "", judge_at_most(max(of_tenants), 0))
     statements = [sample.statements / sample.seconds for sample in results]
     print_row("SQL statements/s", *(f"{rate:.1f}" for rate in statements), exponent(statements), "")
     for name in results[0].cpu:
@@ -160,7 +162,8 @@ def _show_idle(
         print_row(f"PSS of {name}", *(f"{size:.0f} MB" for size in memory), exponent(memory), "")
     waits = [statistics.median(runs) for runs in creations]
     about = f"one more tenant, accepted → last object (n={EXTRA_TENANTS})"
-    print_row(about, *(format_median(runs, " s", 2) for runs in creations), exponent(waits), "b ≤ 0.15")
+    goal = f"b {judge_at_most(_exponent(sizes, waits), 0.15)}" if exponent(waits) else ""
+    print_row(about, *(format_median(runs, " s", 2) for runs in creations), exponent(waits), goal)
 
 
 def _exponent(sizes: Sequence[int], values: Sequence[float]) -> float:
@@ -192,7 +195,8 @@ def _show_drift(context: BenchContext) -> None:
         durations["edited" if number // 2 % 2 else "deleted"].append(time.time() - started)
     print_heading(f"Drift at {len(product.tenants)} tenants", f"{DRIFTS} objects changed in sequence")
     for change, runs in durations.items():
-        print(f"- {change}, until repaired: {format_percentiles(runs, 's', 2)} (goal: p50 ≤ 2, p99 ≤ 10)", flush=True)
+        p50, p99 = (judge_at_most(percentile(runs, share), goal, " s") for share, goal in ((0.5, 2), (0.99, 10)))
+        print(f"- {change}, until repaired: {format_percentiles(runs, 's', 2)} (p50 {p50}; p99 {p99})", flush=True)
 
 
 def _show_cold_start(context: BenchContext) -> None:
@@ -220,9 +224,14 @@ def _show_cold_start(context: BenchContext) -> None:
     print_heading(f"A cold start at {len(product.tenants)} tenants")
     print_row("figure", "measured", "goal")
     print_separator(3)
-    print_row("a new tenant's last object", f"{max(served.values()) - started:.1f} s after the start", "≤ 5 s")
-    print_row("all tenants observed", f"{last:.0f} s after the start, {len(observations)} requests", "≤ 90 s")
-    print_row("other requests", f"{sum(others.values())} ({format_counts(others)})", "< 50")
+    first = max(served.values()) - started
+    print_row("a new tenant's last object", f"{first:.1f} s after the start", judge_at_most(first, 5, " s"))
+    print_row(
+        "all tenants observed",
+        f"{last:.0f} s after the start, {len(observations)} requests",
+        judge_at_most(last, 90, " s"),
+    )
+    print_row("other requests", f"{others.total()} ({format_counts(others)})", judge_at_most(others.total(), 49))
 
 
 class NamespaceDeletions:
@@ -294,16 +303,16 @@ def _show_deletion(context: BenchContext) -> None:
     )
     print_row("… requests per tenant", f"{len(requests) / count:.1f} ({format_counts(counted)})", "")
     print_row("`kubectl delete namespace`", f"{kubectl:.1f} s", "")
-    print_row("Flowplane : kubectl", f"{gone / kubectl:.2f}x", "≤ 1.1x")
+    print_row("Flowplane : kubectl", f"{gone / kubectl:.2f}x", judge_at_most(gone / kubectl, 1.1, "x"))
     print_row("bare client", f"{client:.1f} s (requested after {client_requested:.1f})", "")
     print_row("Flowplane : bare client", f"{gone / client:.2f}x", "")
     print_row("all deletions finished", f"{finished:.1f} s", "")
-    print_row("left: namespaces, claims, volumes", left, "0")
+    print_row("left: namespaces, claims, volumes", ", ".join(map(str, left)), judge_at_most(sum(left), 0))
 
 
-def _count_remaining(product: Product, namespaces: set[str]) -> str:
+def _count_remaining(product: Product, namespaces: set[str]) -> tuple[int, int, int]:
     claims = [
         item for item in product.api.find(CLAIM, is_metadata_only=True).items if meta(item)["namespace"] in namespaces
     ]
     volumes = [item for item in product.api.find(VOLUME).items if item["spec"]["claimRef"]["namespace"] in namespaces]
-    return f"{len(namespaces & list_namespaces(product))}, {len(claims)}, {len(volumes)}"
+    return len(namespaces & list_namespaces(product)), len(claims), len(volumes)

@@ -12,6 +12,7 @@ from provisioning.backends.kubernetes.names import namespace_of
 from tools.bench import k8s_product
 from tools.bench.formatting import (
     format_median,
+    judge_at_most,
 )
 from tools.bench.k8s_inside.context import BenchContext, list_namespaces
 from tools.bench.k8s_inside.tables import format_counts, print_heading, print_row, print_separator
@@ -93,11 +94,12 @@ def _show_single_tenant(
             name,
             format_median(measured, unit, digits),
             format_median(other, unit, digits),
-            ratio_of(measured, other),
-            goal,
+            ratio := ratio_of(measured, other),
+            judge_at_most(ratio.median, goal, "x") if goal else "",
         )
     per_object = request_count / len(written)
-    print_row("requests per object", f"{request_count:.0f} : {len(written)} = {per_object:.2f}", "", "", "≤ 1.5")
+    division = f"{request_count:.0f} : {len(written)} = {per_object:.2f}"
+    print_row("requests per object", division, "", "", judge_at_most(per_object, 1.5))
     print_row("total Flowplane CPU until idle", format_median([cpu for cpu, _ in totals], " s", 3), "", "", "")
     print_row(
         "requests until idle, including the clock process", format_median([count for _, count in totals]), "", "", ""
@@ -106,11 +108,11 @@ def _show_single_tenant(
     print(f"\nRequests until applied: {format_counts(counted)}.", flush=True)
 
 
-_SINGLE_TENANT_ROWS: tuple[tuple[str, str, str, int, Callable[[ProvisionResult], float]], ...] = (
-    ("wall", "≤ 0.3x", " s", 3, lambda result: result.seconds),
-    ("CPU (for Flowplane including PostgreSQL and Redis)", "≤ 0.2x", " s", 3, lambda result: result.cpu_seconds),
-    ("CPU of Kubernetes meanwhile", "", " s", 3, lambda result: result.details["kubernetes"]),
-    ("requests (exact)", "", "", 0, lambda result: result.details["requests"]),
+_SINGLE_TENANT_ROWS: tuple[tuple[str, float | None, str, int, Callable[[ProvisionResult], float]], ...] = (
+    ("wall", 0.3, " s", 3, lambda result: result.seconds),
+    ("CPU (for Flowplane including PostgreSQL and Redis)", 0.2, " s", 3, lambda result: result.cpu_seconds),
+    ("CPU of Kubernetes meanwhile", None, " s", 3, lambda result: result.details["kubernetes"]),
+    ("requests (exact)", None, "", 0, lambda result: result.details["requests"]),
 )
 
 
@@ -145,5 +147,5 @@ def healthy(context: BenchContext) -> None:
         format_median(measured, " s", 1),
         format_median(other, " s", 1),
         format_median(overhead, " s", 1),
-        "≤ 2 s",
+        judge_at_most(statistics.median(overhead), 2, " s"),
     )

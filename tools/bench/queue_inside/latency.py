@@ -17,6 +17,7 @@ from tools.bench import queue_peers
 from tools.bench.formatting import (
     format_median,
     format_percentiles,
+    judge_at_most,
 )
 from tools.bench.pairs import (
     percentile,
@@ -80,7 +81,9 @@ def latency(probes: int) -> None:
             probe()
     print("### Enqueue to start, idle\n")
     print("| from … to the reconciliation's (task's) first line | |\n|---|---|")
-    print(f"| the change's commit (goal: p50 ≤ 20, p99 ≤ 100) | {format_percentiles(latencies.from_commit, 'ms')} |")
+    p50, p99 = (percentile(latencies.from_commit, share) for share in (0.5, 0.99))
+    goals = f"p50 {judge_at_most(p50, 20, ' ms')}; p99 {judge_at_most(p99, 100, ' ms')}"
+    print(f"| the change's commit ({goals}) | {format_percentiles(latencies.from_commit, 'ms')} |")
     print(
         f"| the call that writes the change, with its transaction | {format_percentiles(latencies.from_call, 'ms')} |"
     )
@@ -121,8 +124,8 @@ def fairness(workers: Workers, backlog: int, probes: int) -> None:
     print(f"| at least {min(waiting):,} operations of one organization wait, {DELAY_SECONDS * 1000:.0f} ms each | |")
     print("|---|---|")
     print(
-        f"| call → the reconciliation's first line (goal: p99 ≤ 2 s) | p50 {percentile(latencies, 0.5):.3f}, "
-        f"p99 {p99:.3f}, max {max(latencies):.3f} s (n={len(latencies)}) |"
+        f"| call → the reconciliation's first line (p99 {judge_at_most(p99, 2, ' s')}) | "
+        f"p50 {percentile(latencies, 0.5):.3f}, p99 {p99:.3f}, max {max(latencies):.3f} s (n={len(latencies)}) |"
     )
     print(
         f"| bare Celery, the same backlog in one queue | {format_median(first_in_first_out, ' s', 1)} |\n", flush=True

@@ -18,6 +18,7 @@ from tests.factories import Person
 from tools.bench import queue_peers
 from tools.bench.formatting import (
     format_median,
+    judge_at_least,
 )
 from tools.bench.pairs import (
     ratio_of,
@@ -217,13 +218,14 @@ def _show_throughput(figures: dict[str, Figures]) -> None:
         rates = " | ".join(map(format_median, (result.concurrent, result.submitted, result.drained)))
         print(f"| {name} | {rates} | {cpu} |")
     operation, reconciliation, bare, job = figures.values()
-    print("\n| ratio | concurrent | drain only |\n|---|---|---|")
-    for title, measured, other in (
-        ("reconciliation : bare Celery (goal ≥ 0.6x)", reconciliation, bare),
-        ("reconciliation : procrastinate (goal ≥ 1x)", reconciliation, job),
-        ("operation : bare Celery", operation, bare),
-        ("operation : procrastinate", operation, job),
+    print("\n| ratio | concurrent | drain only | goal, concurrent |\n|---|---|---|---|")
+    for title, measured, other, goal in (
+        ("reconciliation : bare Celery", reconciliation, bare, 0.6),
+        ("reconciliation : procrastinate", reconciliation, job, 1),
+        ("operation : bare Celery", operation, bare, None),
+        ("operation : procrastinate", operation, job, None),
     ):
         concurrent = ratio_of(measured.concurrent, other.concurrent)
-        print(f"| {title} | {concurrent} | {ratio_of(measured.drained, other.drained)} |")
+        verdict = judge_at_least(concurrent.median, goal, "x") if goal else ""
+        print(f"| {title} | {concurrent} | {ratio_of(measured.drained, other.drained)} | {verdict} |")
     print(flush=True)
