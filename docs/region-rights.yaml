@@ -1,5 +1,5 @@
 # The permissions that Flowplane needs in a Kubernetes region. There are no wildcards, and Flowplane cannot impersonate,
-# grant permissions, exec into pods or read logs. The tests run with exactly this role. If the cluster is shared, also
+# grant permissions or exec into pods. The tests run with exactly this role. If the cluster is shared, also
 # restrict where Flowplane can write: see docs/admin/kubernetes.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
