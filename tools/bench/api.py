@@ -42,7 +42,7 @@ CONNECTIONS = 4
 MAX_RATIO = 1.1
 COMPARED = ("clusters/{id}", "clusters", "operations", "members", "api-credentials", "audit-events")
 # Requests on each connection in each round.
-CREATIONS, READS, PAGES = 25, 60, 25
+CREATIONS, READS, PAGES, NUMBERED_PAGES = 25, 60, 25, 2
 PRODUCT, BARE = "/api/v1/clusters", "/bare/clusters"
 _SETTINGS = {
     "DJANGO_SETTINGS_MODULE": "tools.bench.bare_settings",
@@ -276,8 +276,7 @@ class _Figures:
 
     def _numbered(self) -> dict[str, _Load]:
         def load(position: Mapping[str, Any]) -> list[list[_HttpCall]]:
-            times = PAGES if position["number"] == 1 else 2
-            return [[_HttpCall("GET", f"{BARE}?page={position['number']}", self._large["token"])] * times]
+            return [[_HttpCall("GET", f"{BARE}?page={position['number']}", self._large["token"])] * NUMBERED_PAGES]
 
         return {f"{BARE}, {page} page": partial(load, position) for page, position in self._positions.items()}
 

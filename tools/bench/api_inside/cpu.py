@@ -184,14 +184,10 @@ def read(inputs: BenchInputs) -> None:
     numbered = {
         f"bare, {page} page": list_request(BARE, inputs.large, position) for page, position in inputs.positions.items()
     }
-    shallow = interleaved(
-        {
-            name: block(product, request, "list" if "first" in name else "numbered")
-            for name, request in {**numbered, "Flowplane, last page": lists["Flowplane, last page"]}.items()
-        },
-        inputs.pairs,
-        stalls,
-    )
+    # Each numbered page counts all rows, for seconds and in parallel workers. Every round would count as disturbed.
+    sides = {name: block(product, request, "numbered") for name, request in numbered.items()}
+    sides["Flowplane, last page"] = block(product, lists["Flowplane, last page"], "list")
+    shallow = interleaved(sides, inputs.pairs)
     _print_costs("list", shallow, list(numbered), subject="Flowplane, last page")
     for title, request in (("get", get(PRODUCT)), ("list, middle page", lists["Flowplane, middle page"])):
         roles = {
