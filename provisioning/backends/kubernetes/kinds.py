@@ -10,7 +10,7 @@ from urllib.parse import quote
 
 from provisioning.backends.kubernetes.values import value_at
 
-# An object as raw JSON. Decoding into classes takes 19 times as long (see performance.md).
+# An object as raw JSON. Decoding into classes takes 19 times as long.
 Object = Mapping[str, Any]
 
 
