@@ -20,9 +20,9 @@ def python_command(module: str) -> list[str]:
     return [sys.executable, *(flag for flag, is_set in flags.items() if is_set), "-m", module]
 
 
-def exit_with_parent(by_signal: signal.Signals = signal.SIGTERM) -> Callable[[], None]:
-    """Return a `preexec_fn` that makes the child exit whenever this process exits."""
-    parent, prctl = os.getpid(), ctypes.CDLL(None).prctl
+def exit_with_parent(by_signal: signal.Signals = signal.SIGTERM, *, parent: int = 0) -> Callable[[], None]:
+    """Return a `preexec_fn` that makes the child exit whenever this process exits. A child can name its `parent`."""
+    parent, prctl = parent or os.getpid(), ctypes.CDLL(None).prctl
 
     def prepare() -> None:
         prctl(_PR_SET_PDEATHSIG, by_signal)
