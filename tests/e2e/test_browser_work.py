@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from playwright.sync_api import expect
 
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
@@ -52,7 +53,8 @@ def test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task(ad
     """It comes first, because it needs a new cluster."""
     finish_first_order(ada)
     ada.page.get_by_role("link", name="Run again").click()
-    assert ada.page.get_by_label("Variables").input_value().count(" = ") == 3
+    # The field is on the page before its text is.
+    expect(ada.page.get_by_label("Variables")).to_have_value('orderId = "B-1"\namount = 1200\ncustomer = "Grace"\n')
     checker.check()
 
 
