@@ -83,7 +83,10 @@ def work_due() -> None:
 
 
 def _fill_home(folder: StoredFolder, store: BackupStore) -> timedelta | None:
-    """Copy, restart the engine, and copy what it wrote until then. The engine continues the copied chain."""
+    """Copy, restart the engine, and copy what it wrote until then.
+
+    An idle engine continues the copied chain. A busy one may begin another, because the rest arrives after its start.
+    """
     row, previous = folder.cluster, executor.all_stores().get(folder.source)
     access = executor.backend_of(row.region_id, row.region.backend).store_access
     has_engine = row.deleted_at is None and is_managed(row.release_id)

@@ -58,7 +58,10 @@ class Archive:
                 self._read_chain(newest.archive, None)
             else:
                 self._trace(newest.archive)
-        except TransferFailed:
+        except TransferFailed as error:
+            # The chain may be intact. A new one would leave the time since its last restore point uncovered.
+            if error.reason not in (Reason.BACKUP_DAMAGED, Reason.NEWER_FORMAT):
+                raise
             return
         newest.write(self._folder)
 

@@ -8,6 +8,7 @@ from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
+from flowplane_engine.backup.archive import Archive
 from flowplane_engine.backup.bucket import Bucket
 from flowplane_engine.backup.contents import TransferFailed
 from flowplane_engine.backup.owner import OwnerLookup
@@ -84,6 +85,23 @@ def test_a_lasting_error_has_its_own_reason(front, error, pauses, reason):
     with pytest.raises((TransferFailed, MinioException), match=reason):
         Bucket(front.settings).read("any", 1)
     assert len(front.pauses) == pauses
+
+
+@pytest.mark.parametrize(("error", "reason"), [((429, "", ""), "store_busy"), ((502, "", ""), "store_unreachable")])
+def test_a_store_that_does_not_answer_is_not_taken_for_an_empty_one(front, prefix, tmp_path, error, reason):
+    """A new chain would upload everything again, and leave the time since the last restore point uncovered."""
+    front.planned = [error] * 10
+    with pytest.raises(TransferFailed, match=reason):
+        Archive(Bucket(front.settings), prefix.name, tmp_path).find_newest(reads_content=False)
+
+
+def test_nor_is_a_store_whose_key_file_is_being_replaced(front, prefix, tmp_path, monkeypatch):
+    for name in IDENTITY_VARIABLES:
+        monkeypatch.delenv(name, raising=False)
+    monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", str(tmp_path / "missing"))
+    bucket = Bucket(replace(front.settings, access_key="", secret_key=""))
+    with pytest.raises(TransferFailed, match="store_refused"):
+        Archive(bucket, prefix.name, tmp_path).find_newest(reads_content=False)
 
 
 def test_the_owner_lookup_waits_only_briefly(front, prefix):

@@ -214,7 +214,8 @@ def test_a_region_gets_its_own_store_and_loses_nothing(alice, harness, minio, ba
     file.write_text(outdated)
     run_clock()
     second = back_up(2)
-    assert (engines.record(desired).process, len(new.folders(f"{prefix}archive/"))) == (process, 1)
+    logs = [it.read_text() for it in engines.folder(desired).path.glob("log/*.log")]
+    assert (engines.record(desired).process, len(new.folders(f"{prefix}archive/"))) == (process, 1), logs
 
     clone = services.create_cluster(actor=alice.actor, request=cluster_request(name="b", from_backup=first.pk)).cluster
     finish(clone)
