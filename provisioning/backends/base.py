@@ -168,7 +168,7 @@ class ClusterBackend(Protocol):
         """Return the region record, or {} if none has been written."""
 
     def inventory(self) -> Iterator[FoundCluster]:
-        """Yield every cluster that has resources in the region. May be slow."""
+        """Yield every cluster that has resources in the region, apart from its store. May be slow."""
 
     def changes(self, report_age: Callable[[float], None]) -> Iterator[UUID]:
         """Yield the id of every existing cluster, then of each cluster that changes. Never returns.

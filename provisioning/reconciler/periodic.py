@@ -19,9 +19,9 @@ from kombu.exceptions import OperationalError
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import executor, reconciler, workqueue
 from provisioning import selectors as read
-from provisioning.backends.base import ClusterBackend
+from provisioning.backends.base import ClusterBackend, FoundCluster
 from provisioning.backends.engine.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
-from provisioning.backends.engine.store import StoreClient
+from provisioning.backends.engine.store import NoBackupStore, StoreClient
 from provisioning.domain.enums import OrphanKind
 from provisioning.domain.spec import BackupRef
 from provisioning.errors import RegionUnreachable
@@ -265,18 +265,29 @@ def _clean_up_folder(row: Cluster) -> None:
 
 def take_inventories() -> None:
     """Record orphans and missing clusters in the orphan list. This changes nothing in the regions."""
-    for region, response in call_regions(
-        _reachable_regions(), lambda backend: list(backend.inventory()), INVENTORY_TIMEOUT_SECONDS
-    ):
+    for region, response in call_regions(_reachable_regions(), _take_inventory, INVENTORY_TIMEOUT_SECONDS):
         if isinstance(response, Exception):
             _log_if_error(region, response, "could not take the inventory of region %s: %s")
             continue
         with _error_boundary(region, "could not record the inventory of region %s"):
+            found = orphans.add_stored(region, *response)
             # A region that is being rebuilt may respond before all of its state is back.
-            if region.maintenance_since is None and (missing := orphans.record_missing(region, response)):
+            if region.maintenance_since is None and (missing := orphans.record_missing(region, found)):
                 logger.error("%s clusters are missing from region %s", missing, region.slug)
-            if new_orphans := orphans.record_found(region, response):
+            if new_orphans := orphans.record_found(region, found):
                 logger.warning("found %s new orphans in region %s", new_orphans, region.slug)
+
+
+def _take_inventory(backend: ClusterBackend) -> tuple[list[FoundCluster], set[UUID] | None]:
+    """Return what is in a region, and whose backups are in its store. The latter is None while that does not answer."""
+    found = list(backend.inventory())
+    try:
+        return found, backend.bucket().cluster_ids()
+    except NoBackupStore:
+        return found, set()
+    except Temporary as error:
+        logger.warning("cannot list backups for the inventory: %s (%s)", error.message, error.internal)
+        return found, None
 
 
 def publish_keys() -> None:

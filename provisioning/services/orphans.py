@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping
+from dataclasses import replace
 from datetime import timedelta
 from typing import Any
 from uuid import UUID
@@ -110,6 +111,14 @@ def _create_entry(region_id: str, kind: OrphanKind, cluster_id: UUID, reference:
         defaults=content,
     )
     return is_new
+
+
+def add_stored(region: Region, inventory: Iterable[FoundCluster], stored: set[UUID] | None) -> list[FoundCluster]:
+    """Add the clusters in the region's store to its inventory. Without a listing, orphans keep their backups."""
+    if stored is None:
+        stored = {entry.cluster_id for entry in _open_entries(region, OrphanKind.CLUSTER) if IN_STORE in entry.found}
+    found = {cluster_id: FoundCluster(cluster_id) for cluster_id in stored} | {it.cluster_id: it for it in inventory}
+    return [replace(it, parts=(*it.parts, IN_STORE)) if key in stored else it for key, it in sorted(found.items())]
 
 
 def record_missing(region: Region, inventory: Iterable[FoundCluster]) -> int:

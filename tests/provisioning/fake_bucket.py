@@ -48,6 +48,9 @@ class FakeBucket:
         rests = (key.removeprefix(prefix) for key in self.objects if key.startswith(prefix))
         return sorted({rest.partition("/")[0] for rest in rests if "/" in rest})
 
+    def cluster_ids(self) -> set[UUID]:
+        return {UUID(name) for name in self.folders("")}
+
     def find_tag(self, key: str) -> str:
         self._request()
         return str(hash(self.objects[key])) if key in self.objects else ""

@@ -8,20 +8,16 @@ from collections.abc import Iterator
 from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
-from pathlib import Path
-from typing import Any, cast
+from typing import Any
 from uuid import UUID, uuid4
 
 import pytest
 from django.db import transaction
 from django.db.models.functions import Now
 
-from common.errors import Conflict, Permanent
+from common.errors import Conflict, Permanent, Temporary
 from provisioning import executor, selectors, services
 from provisioning.backends.base import FoundCluster
-from provisioning.backends.engine.store import StoreClient
-from provisioning.backends.local.inventory import take_inventory
-from provisioning.backends.local.layout import RegionFolder
 from provisioning.domain.enums import BackupReason, BackupState, OrphanKind, OrphanState, PauseReason
 from provisioning.domain.spec import BackupRef, Lifecycle
 from provisioning.errors import RegionUnreachable
@@ -207,16 +203,18 @@ def in_store(cluster_id: UUID) -> FoundCluster:
     return FoundCluster(cluster_id, parts=(orphans.IN_STORE,))
 
 
-def test_local_inventory_reports_backups_with_the_expected_text(tmp_path: Path) -> None:
-    class FakeStore:
-        def cluster_ids(self) -> set[UUID]:
-            return {cluster_id}
-
-    cluster_id, folder = uuid4(), RegionFolder(tmp_path)
-    for needed in (folder.engines, folder.locks, folder.trash):
-        needed.mkdir(parents=True)
-    (found,) = take_inventory(folder, cast(StoreClient, FakeStore()))
-    assert found == in_store(cluster_id)
+@database
+def test_an_orphan_keeps_its_backups_while_the_store_does_not_answer(region: FakeRegion, elsewhere: FakeRegion) -> None:
+    region.add_point(unknown := uuid4(), datetime.now(UTC))
+    periodic.take_inventories()
+    region.faults["store"] = [Temporary("The store does not answer.")]
+    region.orphans.append(FoundCluster(running := uuid4(), parts=("an engine",)))
+    periodic.take_inventories()
+    entries = Orphan.objects.filter(state=OrphanState.FOUND).values_list("cluster_id", "found")
+    assert dict(entries) == {unknown: [orphans.IN_STORE], running: ["an engine"]}
+    region.store.objects.clear()
+    periodic.take_inventories()
+    assert dict(entries.all()) == {running: ["an engine"]}
 
 
 @database

@@ -381,12 +381,6 @@ def test_a_region_without_a_store_confirms_only_clusters_that_never_used_one(
 # --- orphans ----------------------------------------------------------------------------------------------------------
 
 
-def take_inventories(region: FakeRegion, other_region: FakeRegion) -> None:
-    found = [FoundCluster(UUID(name), parts=(orphans.IN_STORE,)) for name in region.store.folders("")]
-    region.orphans, other_region.orphans = found, []
-    periodic.take_inventories()
-
-
 def test_a_deleted_clusters_archive_is_no_orphan_but_a_backup_without_a_row_is(
     alice: Person, cluster: Cluster, region: FakeRegion, other_region: FakeRegion
 ) -> None:
@@ -394,15 +388,15 @@ def test_a_deleted_clusters_archive_is_no_orphan_but_a_backup_without_a_row_is(
     region.store.write(f"{cluster.pk}/1/1790000000/manifest.json", b'{"format": 2}')
     delete(alice, cluster)
     run_clock()
-    take_inventories(region, other_region)
+    periodic.take_inventories()
     assert not Orphan.objects.filter(cluster_id=cluster.pk).exists()
 
     Cluster.objects.filter(pk=cluster.pk).update(archive_days=2)
     run_clock(hours=1)
-    take_inventories(region, other_region)
+    periodic.take_inventories()
     assert (stored(region, cluster.pk), report_of(cluster)["store_emptied_at"]) == (["1"], None)
 
-    orphans.remove(actor=OPERATOR, orphan_id=Orphan.objects.get(cluster_id=cluster.pk).pk)
+    orphans.remove(actor=OPERATOR, orphan_id=Orphan.objects.get(cluster_id=cluster.pk, region="pretend").pk)
     run_clock()
     assert stored(region, cluster.pk) == []
     assert report_of(cluster)["store_emptied_at"]
@@ -414,7 +408,7 @@ def test_deleting_an_orphan_empties_its_folder_unless_another_region_can_adopt_i
     unknown, neighbour = uuid4(), uuid4()
     for cluster_id in (unknown, neighbour):
         region.add_point(cluster_id, days_ago(0), segments=600)
-    take_inventories(region, other_region)
+    periodic.take_inventories()
     running = Region.objects.get(pk="other")
     orphans.record_found(running, [FoundCluster(unknown, parts=("an engine", orphans.IN_STORE))])
     entry = orphans.remove(actor=OPERATOR, orphan_id=Orphan.objects.get(cluster_id=unknown, region="pretend").pk)

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Protocol
+from uuid import UUID
 
 # Keeps each backend call short.
 MAX_REMOVALS = 500
@@ -41,6 +42,9 @@ class Bucket(Protocol):
 
         `with_versions` includes the folders that hold only old versions and delete markers.
         """
+
+    def cluster_ids(self) -> set[UUID]:
+        """Return the ids of the clusters that have anything in the store."""
 
     def find_tag(self, key: str) -> str:
         """Return a text that changes when an object does, or "" if there is no such object. One small request."""

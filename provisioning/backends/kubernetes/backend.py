@@ -369,8 +369,8 @@ class KubernetesBackend:
         return system.read_region_record(self._api)
 
     def inventory(self) -> Iterator[FoundCluster]:
-        """See `ClusterBackend`. Lists three kinds and sends one request to the backup store."""
-        return take_inventory(self._api, StoreClient(self._settings.store) if self._settings.store else None)
+        """See `ClusterBackend`. Lists three kinds."""
+        return take_inventory(self._api)
 
     def changes(self, report_age: Callable[[float], None]) -> Generator[UUID, None, None]:
         """See `ClusterBackend`. Closing the generator stops the watch. One process per region is enough."""

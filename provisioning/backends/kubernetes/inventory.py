@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -10,9 +9,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from uuid import UUID
 
-from common.errors import Temporary
 from provisioning.backends.base import FoundCluster
-from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.errors import ObjectMissing
 from provisioning.backends.kubernetes.fence import require_owned
@@ -20,8 +17,6 @@ from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, 
 from provisioning.backends.kubernetes.manifest import manifest_in
 from provisioning.backends.kubernetes.names import FENCING_TOKEN, MANAGED_SELECTOR, cluster_of, namespace_of
 from provisioning.backends.kubernetes.pods import parse_time
-
-logger = logging.getLogger(__name__)
 
 _KIND_PREFIXES = ((NAMESPACE, "The namespace"), (POD, "The pod"), (CLAIM, "The volume claim"))
 
@@ -36,7 +31,7 @@ class _ClusterParts:
     fencing_token: int = 0
 
 
-def take_inventory(api: Api, store: StoreClient | None) -> Iterator[FoundCluster]:
+def take_inventory(api: Api) -> Iterator[FoundCluster]:
     """Yield each cluster that has any resource in the region.
 
     Lists three kinds, with one request per 2,000 objects.
@@ -45,7 +40,6 @@ def take_inventory(api: Api, store: StoreClient | None) -> Iterator[FoundCluster
     for kind, prefix in _KIND_PREFIXES:
         for obj in api.find(kind, selector=MANAGED_SELECTOR, is_metadata_only=True).items:
             _add_object(found, kind, prefix, obj)
-    _find_backups(store, found)
     for cluster_id, parts in sorted(found.items()):
         since = min(parts.since, default=None)
         yield FoundCluster(cluster_id, parts.manifest, tuple(parts.descriptions), since, parts.fencing_token)
@@ -87,15 +81,3 @@ def _add_object(found: defaultdict[UUID, _ClusterParts], kind: Kind, prefix: str
     if kind is NAMESPACE:
         parts.manifest = manifest_in(obj)
         parts.fencing_token = int(annotations_in(obj).get(FENCING_TOKEN, 0))
-
-
-def _find_backups(store: StoreClient | None, found: defaultdict[UUID, _ClusterParts]) -> None:
-    """Add the clusters that have backups. An unavailable store must not fail the rest of the inventory."""
-    if store is None:
-        return
-    try:
-        for cluster_id in store.cluster_ids():
-            # `orphans.IN_STORE` must match this text exactly.
-            found[cluster_id].descriptions.append("Backups in the region's store.")
-    except Temporary as error:
-        logger.warning("cannot list backups for the inventory: %s (%s)", error.message, error.internal)

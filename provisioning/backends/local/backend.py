@@ -303,10 +303,10 @@ class LocalBackend:
         return read_json(self._region.region_record)
 
     def inventory(self) -> Iterator[FoundCluster]:
-        """See `ClusterBackend`. Scans the open files of every process, and queries the store once."""
+        """See `ClusterBackend`. Scans the open files of every process."""
         self._require_region()
         with translate_os_errors():
-            yield from take_inventory(self._region, StoreClient(self._settings.store) if self._settings.store else None)
+            yield from take_inventory(self._region)
 
     def changes(self, report_age: Callable[[float], None]) -> Generator[UUID, None, None]:
         """See `ClusterBackend`. The generator may be closed. One process per region is enough."""

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 from collections import defaultdict
 from collections.abc import Iterator
@@ -13,10 +12,8 @@ from itertools import islice
 from pathlib import Path
 from uuid import UUID
 
-from common.errors import Temporary
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.names import parse_id
-from provisioning.backends.engine.store import StoreClient
 from provisioning.backends.local import fence
 from provisioning.backends.local.capacity import MAX_COUNTED_FILES, used_mib
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
@@ -24,8 +21,6 @@ from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import find_all_holders
 from provisioning.backends.local.record import read_manifest
 from provisioning.errors import RegionUnreachable
-
-logger = logging.getLogger(__name__)
 
 
 @dataclass(slots=True)
@@ -41,12 +36,11 @@ class _FoundResources:
             self.since = since if self.since is None else min(self.since, since)
 
 
-def take_inventory(region: RegionFolder, store: StoreClient | None) -> Iterator[FoundCluster]:
+def take_inventory(region: RegionFolder) -> Iterator[FoundCluster]:
     """Yield each cluster that has resources in the region. Scans every accessible process."""
     found: defaultdict[UUID, _FoundResources] = defaultdict(_FoundResources)
     _find_folders(region, found)
     _find_processes(region, found)
-    _find_backups(store, found)
     for cluster_id, parts in sorted(found.items()):
         cluster = region.cluster(cluster_id)
         since = datetime.fromtimestamp(parts.since, UTC) if parts.since is not None else None
@@ -144,15 +138,3 @@ def _started_at(pid: int) -> float | None:
         return Path(f"/proc/{pid}").stat().st_mtime
     except OSError:
         return None
-
-
-def _find_backups(store: StoreClient | None, found: defaultdict[UUID, _FoundResources]) -> None:
-    """Add the clusters that have backups. An unreachable store must not fail the rest of the inventory."""
-    if store is None:
-        return
-    try:
-        for cluster_id in store.cluster_ids():
-            # `orphans.IN_STORE` must match this text exactly.
-            found[cluster_id].add("Backups in the region's store.")
-    except Temporary as error:
-        logger.warning("cannot list backups for the inventory: %s (%s)", error.message, error.internal)

@@ -60,6 +60,6 @@ def test_unmanaged_namespace_is_refused_without_a_write(tmp_path: Path, call: Ca
 
 def test_inventory_includes_unmanaged_clusters(tmp_path: Path) -> None:
     with scripted(Reply(body={"items": []}), by_path={"/namespaces?": Reply(body={"items": BOTH})}) as server:
-        found = list(inventory.take_inventory(client_of(kubeconfig(tmp_path, server.port)), None))
+        found = list(inventory.take_inventory(client_of(kubeconfig(tmp_path, server.port))))
 
     assert [cluster.cluster_id for cluster in found] == [FORMER, MANAGED]

@@ -83,21 +83,11 @@ def test_each_store_failure_has_its_own_message(
     assert drop(bucket="not-made-yet")
 
 
-def test_the_inventory_lists_backups_and_tolerates_an_unreachable_store(
-    harness: LocalHarness, backend: LocalBackend, backup_store: BackupStore
-) -> None:
-    ref, cluster = BackupRef(uuid4(), 1), harness.desired()
-    put(backup_store, f"{ref.cluster_id}/1/1/0/manifest.json")
+def test_the_store_lists_its_clusters_and_no_other_folders(backend: LocalBackend, backup_store: BackupStore) -> None:
+    before, cluster_id = backend.bucket().cluster_ids(), uuid4()
+    put(backup_store, f"{cluster_id}/1/1/0/manifest.json")
     put(backup_store, "not-a-cluster/1/1/0/manifest.json")
-    harness.start(cluster)
-    unreachable = replace(backup_store, endpoint=f"http://127.0.0.1:{free_port()}")
-
-    found = {entry.cluster_id: entry for entry in backend.inventory()}
-    without_store = {entry.cluster_id for entry in harness.with_settings(store=unreachable).inventory()}
-
-    assert found[ref.cluster_id].parts == ("Backups in the region's store.",)
-    assert found[ref.cluster_id].since is None
-    assert without_store == {cluster.cluster_id}
+    assert backend.bucket().cluster_ids() == before | {cluster_id}
 
 
 @pytest.mark.parametrize(
