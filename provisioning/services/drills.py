@@ -12,6 +12,7 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
+from provisioning.backends.engine.node import STORE_EXIT, explain_failed_restore
 from provisioning.domain.enums import OperationKind, Stage, StepKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import UpgradeFailed
@@ -136,10 +137,9 @@ def record_failure(row: Cluster, message: str) -> None:
         # The new release is in doubt, and the team's backup is not.
         delete_copy(row, error_code=REHEARSAL_FAILED, message=message)
         return
-    Backup.objects.filter(pk=row.drill_of_id).update(
-        verified_at=None,
-        recovery_seconds=None,
-        loss_seconds=None,
-        error_message=f"The last restore test failed. {message}",
-    )
+    backup = Backup.objects.filter(pk=row.drill_of_id)
+    backup.update(error_message=f"The last restore test failed. {message}")
+    # A store's outage says nothing about the backup, and retention spares only one that has passed.
+    if message != explain_failed_restore(STORE_EXIT):
+        backup.update(verified_at=None, recovery_seconds=None, loss_seconds=None)
     delete_copy(row)

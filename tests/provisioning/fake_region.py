@@ -132,6 +132,7 @@ class FakeRegion:
     crashing_release: str = ""
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
+    restore_failure: str = "The backup cannot be read."
     archive_failure: str = ""
     client_failure: str = ""
     archived_ends: list[int] | None = None
@@ -182,7 +183,7 @@ class FakeRegion:
             available=has_majority and NodeStatus.LOG_LOST_RECORDS not in cluster.blocked.values(),
             waits_for=next((status.message for status in cluster.blocked.values()), ""),
             data=self._data_of(cluster, desired),
-            data_detail="The backup cannot be read." if "restore" in self.failing else "",
+            data_detail=self.restore_failure if "restore" in self.failing else "",
             backup=cluster.backups.get(desired.backup.number, TaskState.ABSENT) if desired.backup else TaskState.ABSENT,
             backup_detail="The store does not answer." if "backup" in self.failing else "",
             keeps_previous=any(node.previous for node in cluster.nodes.values()),

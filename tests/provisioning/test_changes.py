@@ -16,6 +16,7 @@ from django.utils import timezone
 
 from common.errors import NotFound, Temporary
 from provisioning import reconciler, selectors, services, workqueue
+from provisioning.backends.engine.node import explain_failed_restore
 from provisioning.domain import verdicts
 from provisioning.domain.enums import (
     BackupReason,
@@ -675,6 +676,18 @@ def test_drill_verifies_the_backup_and_deletes_its_copy(alice: Person, healthy: 
     assert reloaded(copy).deleted_at is not None
     assert copy.pk not in region.clusters
     assert backup.state == BackupState.COMPLETED
+
+
+@pytest.mark.parametrize(("status", "stays_tested"), [(10, True), (11, False)], ids=["outage", "damage"])
+def test_only_a_fault_of_the_backup_undoes_its_passed_test(alice, healthy, region, status, stays_tested) -> None:
+    backup = create_backup(alice, healthy)
+    Backup.objects.filter(pk=backup.pk).update(verified_at=Now(), recovery_seconds=1, loss_seconds=1)
+    region.failing.add("restore")
+    region.restore_failure = explain_failed_restore(status)
+    copy = services.drill_backup(actor=alice.actor, backup_id=backup.pk).cluster
+    for _ in range(3):
+        reconcile_until_idle(copy)
+    assert (CONCERNS["restore_test"].select(Backup.objects.all()).get().verified_at is not None) == stays_tested
 
 
 def test_failed_drill_is_recorded_on_the_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:

@@ -20,6 +20,7 @@ TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)
 # The largest number that the database stores.
 _MAX_ATTENTION = 2**63 - 1
 
+STORE_EXIT = 10
 DAMAGED_EXIT = 6
 DAMAGE_MESSAGE = "The engine cannot read its data: files on the region's disk are damaged or missing."
 # Exit status -> (the code at the end of the node's last log line, the cause).
@@ -32,14 +33,14 @@ EXITS = {
     7: ("address_not_available", "its port was taken"),
     8: ("log_server_failed", "its log server could not be started"),
     9: ("disk_full", "the disk was full"),
-    10: ("store_unavailable", "the backup store is unreachable or denies access"),
+    STORE_EXIT: ("store_unavailable", "the backup store is unreachable or denies access"),
     11: ("backup_unusable", "the backup is missing from the store, damaged, or from a later release"),
     12: ("data_not_kept", "its data is newer than requested, and the earlier data was not kept"),
     13: ("out_of_memory", "its data does not fit into its memory"),
     14: ("partitions_added", "the cluster has more partitions, which the node runs from its next start"),
     15: ("replaced", "the cluster now runs in another region"),
 }
-_RESTORE_EXITS = frozenset({10, 11, 12})
+_RESTORE_EXITS = frozenset({STORE_EXIT, 11, 12})
 
 _RESTART_HINT = "Suspend the cluster and resume it, then try again."
 _TRANSFER_FAILURES = {
