@@ -92,10 +92,10 @@ def credential_list(request: HttpRequest, actor: Actor, cluster_id: UUID | None 
     scope = load_scope(actor, cluster_id)
     form = _creation_form(request, scope)
     show = partial(_secret_page, request, scope, is_rotation=False)
-    if form.is_valid() and (
-        page := call_service(form, partial(show_secret_once, request, scope, _bind_create(scope, form), show))
-    ):
-        return page
+    if form.is_valid():
+        once = _create_once if form.cleaned_data["uses_trust_rule"] else partial(show_secret_once, show=show)
+        if page := call_service(form, partial(once, request, scope, _bind_create(scope, form))):
+            return page
     context = {
         "scope": scope,
         "cluster": scope.cluster,
@@ -248,6 +248,12 @@ def _confirmation_page(
 
 
 @transaction.atomic
+def _create_once(request: HttpRequest, scope: CredentialScope, create: Callable[[], NewSecret]) -> HttpResponse:
+    """Create a credential without a secret, and ask for its first trust rule."""
+    return respond_once(request, scope.actor, lambda: redirect(f"{scope.url}/{create().credential.pk}/trust-rules/new"))
+
+
+@transaction.atomic
 def show_secret_once(
     request: HttpRequest,
     scope: CredentialScope,
@@ -272,8 +278,6 @@ def _secret_page(
     request: HttpRequest, scope: CredentialScope, created: NewSecret, *, is_rotation: bool
 ) -> HttpResponse:
     """Render the page that shows a secret. It is a POST response, so no URL leads back to it."""
-    if not created.secret:
-        return redirect(f"{scope.url}/{created.credential.pk}/trust-rules/new")
     context = {
         "scope": scope,
         "cluster": scope.cluster,

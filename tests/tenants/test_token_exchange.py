@@ -57,8 +57,9 @@ def test_a_credential_needs_no_secret(alice, api, browser, region):
     for path, body in (("/api-credentials", {"scopes": ["audit:read"]}), (f"/clusters/{cluster.pk}/credentials", {})):
         new = api(alice).post(f"/api/v1{path}", body | {"name": "job", "has_secret": False}, format="json").json()
         assert (new["client_secret"], new["secrets"]) == (None, [])
-        page = browser(alice).post(path, body | {"name": "pod", "uses_trust_rule": "on"})
-        assert page["Location"].endswith("/trust-rules/new")
+        form = body | {"name": "pod", "uses_trust_rule": "on", "_submission": "1"}
+        assert browser(alice).post(path, form)["Location"].endswith("/trust-rules/new")
+        assert "This form was sent twice" in browser(alice).post(path, form, follow=True).text
     assert not CredentialSecret.objects.exists()
     make_rule(alice, row := Credential.objects.get(pk=new["id"]))
     assert exchange(row, outside_token()).status_code == 200
