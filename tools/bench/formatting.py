@@ -38,7 +38,7 @@ def judge_at_least(value: float, goal: float, unit: str = "") -> str:
 
 def judge(excess: float, unit: str = "") -> str:
     """Return the verdict on a goal that a value has passed by this much."""
-    return f"missed by {excess:,.{0 if excess >= 10 else 2}f}{unit}" if excess > 0 else MET
+    return f"missed by {excess:{',.0f' if excess >= 10 else '.2g'}}{unit}" if excess > 0 else MET
 
 
 def describe_machine() -> str:
