@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import logging
 import secrets
 import shutil
 import subprocess
@@ -25,6 +26,7 @@ from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.support.children import exit_with_parent, python_command
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import write_durably
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -33,6 +35,8 @@ if TYPE_CHECKING:
     from flowplane_engine.app.view_child import ViewChild
     from flowplane_engine.node.node import Node
     from flowplane_engine.storage.versions import DataVersions
+
+logger = logging.getLogger(__name__)
 
 # Small enough not to delay the heartbeats and appends on the same connection.
 _PIECE_BYTES: Final = 512 * 1024
@@ -79,10 +83,11 @@ class Checkpoints:
 
     async def serve(self, request: ReadCheckpoint) -> bytes:
         """Answer another node's `take`."""
-        with suppress(Unavailable, TransferFailed, OSError, KeyError):
+        try:
             if request.name:
                 return self._offers[request.reader].read(request.name, request.offset)
             if not self.fits_into(request.free_bytes):
+                logger.warning("checkpoint_not_served reason=the other node lacks the room")
                 return b""
             with ExitStack() as stack:
                 await self._serving.acquire()
@@ -92,7 +97,10 @@ class Checkpoints:
                     stack.callback(self._offers.pop, request.reader)
                     self._offers[request.reader] = _Offer(folder, checkpoint, stack.pop_all())
                 return protocol.encode(checkpoint)
-        return b""
+        except (Unavailable, TransferFailed, OSError, KeyError) as error:
+            reason = error.reason if isinstance(error, TransferFailed) else describe_failure(error)
+            logger.warning("checkpoint_not_served reason=%s", reason)
+            return b""
 
     async def scrub(self) -> None:
         """Look for damage without making a copy. Raises `Unavailable` and `OSError`."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, Fitness, ViewReport
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Mapping, Sequence
 
     from flowplane_engine.storage.layout import Layout
 
@@ -64,10 +64,13 @@ class Election:
         is_early = best is not None and ranks[best][0] == Fitness.STARTING and vacant_seconds < _PATIENCE_SECONDS
         return None if is_early or self.active is not None else best
 
-    def choose_source(self, own_id: int) -> int | None:
-        """Return the node whose files are the best to copy, among equals this one."""
+    def choose_source(self, own_id: int, tried: Sequence[int] = ()) -> int | None:
+        """Return the node whose files are the best to copy. Among equals, it is the least tried one, or this one."""
         ranks = {
-            node_id: (it.has_files, it.rebuilt_at, min(it.fitness, Fitness.BEHIND), -it.last_gap, node_id == own_id)
+            node_id: (
+                *(it.has_files, it.rebuilt_at, min(it.fitness, Fitness.BEHIND), -it.last_gap),
+                *(-tried.count(node_id), node_id == own_id),
+            )
             for node_id, it in self.views.items()
             if it.generation == self.generation != 0 and not it.is_restoring
         }

@@ -6,6 +6,7 @@ import asyncio
 import logging
 import shutil
 import time
+from collections import deque
 from contextlib import ExitStack, suppress
 from typing import TYPE_CHECKING, Final
 
@@ -40,6 +41,8 @@ _UNFIT_TICKS: Final = 32
 _ROOM_BYTES: Final = 128 * 1024 * 1024
 _TRUNCATION_SECONDS: Final = 5.0
 _MAX_RESTART_SECONDS: Final = 60.0
+# With five views, that is one round of the peers.
+_REMEMBERED_SOURCES: Final = 4
 # A node that has just started has more urgent work.
 FIRST_SCRUB_SECONDS: Final = 30.0
 _SCRUB_SECONDS: Final = 86_400.0
@@ -69,6 +72,7 @@ class ViewKeeper:
         self._has_files = (data / protocol.FOLDER).exists()
         self._is_idle = self._needs_copy = self._has_room = self._has_restored_history = False
         self._vacant_since, self._chosen_ticks, self._unfit_ticks = time.monotonic(), 0, 0
+        self._tried_sources: deque[int] = deque(maxlen=_REMEMBERED_SOURCES)
         self._check_disk()
         if settings.has_view:
             node.view_report = self._describe()
@@ -263,9 +267,11 @@ class ViewKeeper:
         while not self.child.is_active and (self._needs_copy or not self._own.number):
             election = self.look_around()
             self._hold_logs(None if election.has_earlier_view else 0)
-            source = election.choose_source(self._node.layout.node_id)
+            source = election.choose_source(self._node.layout.node_id, self._tried_sources)
             peer = None if source is None else election.views.get(source)
             if source is not None and peer and peer.is_replicated and peer.fitness >= Fitness.BEHIND:
+                # A peer may lack the room for a checkpoint, or have damaged files, while another can serve.
+                self._tried_sources.append(source)
                 return await self._copy_files(source, peer)
             await asyncio.sleep(TICK_SECONDS)
         return None

@@ -53,6 +53,8 @@ def test_a_generation_begins_with_the_files_of_the_last_active_view_and_never_wi
 def test_a_gap_is_not_copied_while_another_view_has_none():
     assert elect(view(last_gap=5, is_active=True), view(fitness=Fitness.BEHIND), view(0)).choose_source(0) == 1
     assert elect(view(), view(), view()).choose_source(2) == 2
+    assert [elect(view(), view(), view(0)).choose_source(2, [tried]) for tried in (0, 1)] == [1, 0]
+    assert elect(view(), view(last_gap=5), view(0)).choose_source(2, [0, 0]) == 0
 
 
 @pytest.mark.parametrize(

@@ -147,6 +147,22 @@ def test_nothing_is_lost_with_the_folder_of_the_active_view_again_and_again(clus
     assert client.ask("documents")["total"] == 2
 
 
+def test_a_node_without_files_turns_to_the_peer_that_has_room_for_a_checkpoint(cluster, connect):
+    connect(0).ask("instances")
+    wait_for_views(cluster)
+    # Either peer may be asked first.
+    for cramped, roomy in ((0, 1), (1, 0)):
+        cluster.kill_machine(cramped)
+        cluster.start(cramped, program=with_limit("app.checkpoints", "_SPACE_FACTOR", 10**12))
+        cluster.kill_machine(roomy)
+        cluster.start(roomy, program=SHORT_EVENT_LOG)
+        wait_for_views(cluster)
+        lose(cluster, 2)
+        cluster.start(2, program=SHORT_EVENT_LOG)
+        wait_for_views(cluster)
+        assert cluster.nodes[2].errors.rpartition("view_copied ")[2].startswith(f"node={roomy}")
+
+
 def test_a_standby_finds_damage_that_nothing_reads_and_copies_whole_files(cluster):
     node = cluster.nodes[standby := (wait_for_views(cluster) + 1) % 3]
     node.stop()
