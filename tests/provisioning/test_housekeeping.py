@@ -211,7 +211,9 @@ def test_an_orphan_keeps_its_backups_while_the_store_does_not_answer(region: Fak
     region.orphans.append(FoundCluster(running := uuid4(), parts=("an engine",)))
     periodic.take_inventories()
     entries = Orphan.objects.filter(state=OrphanState.FOUND).values_list("cluster_id", "found")
-    assert dict(entries) == {unknown: [orphans.IN_STORE], running: ["an engine"]}
+    # Stored entries have this text, and are recognized by it.
+    assert dict(entries) == {unknown: ["Backups in the region's store."], running: ["an engine"]}
+    assert Orphan.objects.get(cluster_id=unknown).since is None
     region.store.objects.clear()
     periodic.take_inventories()
     assert dict(entries.all()) == {running: ["an engine"]}

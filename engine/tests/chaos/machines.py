@@ -54,8 +54,7 @@ class Machines(Cluster):
         self.router = Router(network.address, len(NODES))
         servers, routes = (",".join(f"{network.address(it)}:{port}" for it in NODES) for port in (4222, 6222))
         self.layout = ("--partitions", str(self.partitions), "--log-servers", servers, "--log-routes", routes)
-        # A view that is short of space deletes history, and a copy of its files needs room too.
-        # After 700 kills on a slow machine, a gigabyte had no room for a checkpoint of the view.
+        # A view that is short of space deletes history, and a copy of its files needs room too. Both grow with the run.
         size = "size=2g" if checks_view else "size=512m"
         for node_id in NODES:
             self.disk(node_id).mkdir()

@@ -90,6 +90,11 @@ def test_the_store_lists_its_clusters_and_no_other_folders(backend: LocalBackend
     assert backend.bucket().cluster_ids() == before | {cluster_id}
 
 
+def test_an_unreachable_store_is_not_listed_as_empty(backup_store: BackupStore) -> None:
+    with pytest.raises(Temporary, match="is not responding"):
+        StoreClient(replace(backup_store, endpoint=f"http://127.0.0.1:{free_port()}")).cluster_ids()
+
+
 @pytest.mark.parametrize(
     ("status", "body"),
     [(503, "<Error><Code>SlowDown</Code></Error>"), (500, "<Error><Code>InternalError</Code></Error>"), (502, "")],
