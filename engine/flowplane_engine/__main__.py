@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import errno
 import gc
-import logging
 import os
 import signal
 import sys
@@ -15,6 +14,7 @@ from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.settings import Settings, read_settings
 from flowplane_engine.storage.folder import DataFolder
 from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.redaction import start_logging
 from flowplane_engine.testing.command import serve_tests
 
 
@@ -23,7 +23,7 @@ def main() -> None:
     settings = read_settings()
     # For the view. Its other settings are in its command line, which would show the password.
     os.environ.update(settings.proxy.as_variables())
-    logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
+    start_logging()
     # The engine state is a large, long-lived tree, so frequent garbage collection would only waste time on it.
     gc.set_threshold(50_000, 20, 100)
     if not settings.salvage:

@@ -19,7 +19,7 @@ from flowplane_engine.contract.roles import Generation
 from flowplane_engine.events.file import EventsDamaged
 from flowplane_engine.projection.database import is_damage
 from flowplane_engine.settings.damaged_files import set_aside, set_view_aside
-from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.support.redaction import describe_failure, start_logging
 
 if TYPE_CHECKING:
     from flowplane_engine.view.process import ViewProcess
@@ -43,7 +43,7 @@ def main() -> None:
     """Run until the node closes the socket."""
     settings = msgspec.json.decode(sys.argv[1], type=ViewSettings)
     folder = Path(settings.data) / FOLDER
-    logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
+    start_logging()
     process_class = load_code()
     _give_way_to_node()
     try:

@@ -7,7 +7,7 @@ from tests.backup.store import back_up, restart
 from tests.bpmn.build import process, start
 from tests.cluster.client import wait_until
 from tests.formats.recorded import check_out
-from tests.node.process import NodeProcess
+from tests.node.process import NodeProcess, has_unhandled_failure
 from tests.view.client import find_view, has_ended
 from tests.view.http_connectors.parts import OPTIONS, SECRET, ConnectorClient, EchoServer, rest_task
 
@@ -90,4 +90,4 @@ def test_calls_go_on_after_a_restore_in_place_and_a_lifted_seal_but_not_after_a_
         prefix.write("owner", b"1")
         assert node.wait() == 15
         wait_until(lambda: has_ended(view))
-        assert (len(server.requests), "Traceback" in node.errors) == (2, False)
+        assert (len(server.requests), has_unhandled_failure(node.errors)) == (2, False)

@@ -6,7 +6,7 @@ import socket
 import pytest
 from flowplane_engine.backup.owner import OwnerLookup
 from tests.backup.store import SECRET_KEY, back_up, with_limit
-from tests.node.process import NodeProcess
+from tests.node.process import NodeProcess, has_unhandled_failure
 from tests.view.receiver import Receiver
 
 pytestmark = pytest.mark.faults
@@ -48,7 +48,7 @@ def test_the_url_is_asked_whatever_the_store_says(tmp_path, prefix, secret):
                 node.wait_until(lambda enough=server.connections + 2: server.connections > enough)
             node.deploy()
             server.page = b'{"placement": 4}'
-            assert (node.wait(), "Traceback" in node.errors) == (15, False)
+            assert (node.wait(), has_unhandled_failure(node.errors)) == (15, False)
 
 
 def test_a_node_starts_while_the_store_and_the_url_hang(tmp_path, prefix):

@@ -11,7 +11,7 @@ from tests.bpmn.build import catch, end, process, service_task, start, timer
 from tests.cluster.client import Client, wait_until
 from tests.cluster.load import Load
 from tests.cluster.nodes import Cluster
-from tests.node.process import NodeProcess
+from tests.node.process import NodeProcess, has_unhandled_failure
 from tests.rest.client import SCAN
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
@@ -158,7 +158,7 @@ def test_a_cluster_moves_under_load_with_a_kill_at_each_step(tmp_path, prefix, m
 
         expected = {f"{key}-started" for key in load.check()}
         target.wait_until(lambda: expected <= {it for _, it in list_exported(receiver)})
-        assert "Traceback" not in clients.errors()
+        assert not has_unhandled_failure(clients.errors())
         assert len({name for name, _ in list_exported(receiver)}) == 1
         events = stack.enter_context(ViewClient(target.nodes[1].port)).ask("events")
         assert ([it["id"] for it in events["items"]], events["view"].get("gaps", [])) == (["before"], [])

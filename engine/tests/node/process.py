@@ -84,6 +84,10 @@ class NodeQueries:
         return sum(count for _, count in json.loads(self.request("/usage")[1])["instances_started"])
 
 
+def has_unhandled_failure(log):
+    return "Traceback" in log or " task_failed " in log
+
+
 class NodeProcess(NodeQueries):
     """A node on a free port, with its data in a folder that outlives it."""
 

@@ -26,6 +26,18 @@ def fail():
     raise OSError(12, "Cannot allocate memory")
 os.fork = fail
 """
+UNWATCHED_FAILURES = """
+import asyncio
+from flowplane_engine.core.state import State
+create_job = State._create_job
+async def fail(text):
+    raise KeyError(text)
+def create(state, event):
+    asyncio.create_task(fail(event.type))
+    asyncio.get_running_loop().call_soon(int, event.type)
+    create_job(state, event)
+State._create_job = create
+"""
 
 
 def restart_with(node, change):
@@ -48,6 +60,16 @@ def test_a_command_that_fails_partway_leaves_nothing(node):
     assert node.status()["failed_commands"] == 1
     assert "KeyError" in node.errors
     assert "canary" not in node.errors
+
+
+def test_a_failure_that_nothing_waits_for_is_logged_without_its_message(node):
+    restart_with(node, UNWATCHED_FAILURES)
+    node.deploy(process(start(), service_task("canary"), end(), process_id="broken"))
+    node.create(process_id="broken")
+
+    node.wait_until(lambda: "KeyError" in node.errors and "ValueError" in node.errors)
+    assert "canary" not in node.errors
+    assert "task_failed reason=KeyError at <string>:6 fail" in node.errors
 
 
 def test_a_timer_that_always_fails_becomes_an_incident(node):
