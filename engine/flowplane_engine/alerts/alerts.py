@@ -32,6 +32,13 @@ _MAX_INTERVAL_SECONDS: Final = 10.0
 _LOOKS_PER_DELAY: Final = 4
 _DELETION_SECONDS: Final = 3600.0
 _CLOSING_SECONDS: Final = 30.0
+# Messages are replicated before their alerts, and sent after both. If a view has died in between, this one opens or
+# closes the alert itself, with other ids. An old alert may be forgotten, but then its end has been announced.
+_DELETE_UNCONFIRMED: Final = """
+DELETE FROM deliveries WHERE state = 'pending' AND CASE type
+    WHEN 'alert.opened' THEN alert NOT IN (
+        SELECT id FROM alerts UNION SELECT alert FROM deliveries WHERE type = 'alert.closed')
+    WHEN 'alert.closed' THEN alert IN (SELECT id FROM alerts WHERE closed_at IS NULL) END"""
 
 
 class Alerts:
@@ -104,6 +111,7 @@ class Alerts:
 
     async def run(self) -> None:
         """Open, close and deliver alerts until this is cancelled."""
+        self._database.execute(_DELETE_UNCONFIRMED)
         self._is_running = True
         try:
             await asyncio.gather(self._deliver(), self._delete_old(), self._resolve_retired())

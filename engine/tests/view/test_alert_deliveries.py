@@ -12,7 +12,10 @@ from flowplane_engine.contract.protocol import ViewSettings
 from flowplane_engine.outbound.notices import TEST
 from flowplane_engine.outbound.rules import ALERT_BACKOFF
 from flowplane_engine.projection.database import open_database
+from flowplane_engine.replication.part import Origin
+from flowplane_engine.replication.rows import Rows
 from flowplane_engine.stalls.missing_nodes import find_missing_nodes
+from flowplane_engine.view.startup import REPLICATED_TABLES
 from tests.view.receiver import NETWORK, Receiver
 from tests.view.scenario import ViewScenario
 
@@ -141,3 +144,40 @@ def test_a_view_that_was_cut_off_closes_the_alert_that_its_successor_lacks(tmp_p
 
     messages = receiver.verify("/hook", webhook.secret)
     assert [(it["type"], it["data"]["alert"]["id"]) for it in messages] == [(OPENED, 1), ("alert.closed", 1)]
+
+
+@pytest.mark.parametrize("documents", range(5))
+def test_a_view_that_dies_between_two_documents_leaves_no_alert_announced_twice(tmp_path, receiver, documents):
+    def look(view, missing_nodes, seconds):
+        view.follower.progress.missing_nodes = missing_nodes
+        for later in (0, 1000, 2000):
+            stalls, now = find_missing_nodes(view.follower.progress), seconds + later
+            changed = view.alerts.evaluator.evaluate(stalls, now, now, is_complete=True)
+            view.alerts._announce(changed, [webhook])
+
+    async def work():
+        task = asyncio.create_task(new.view.alerts.run())
+        await asyncio.sleep(0)
+        look(new.view, {1: 1} if documents < 3 else {}, 20_000)
+        while not task.done() and new.database.execute("SELECT 1 FROM deliveries WHERE state = 'pending'").fetchone():
+            await asyncio.sleep(0.01)
+        assert task.cancel(), task.exception()
+
+    settings = ViewSettings(str(tmp_path), networks=(NETWORK,))
+    old, webhook = ViewScenario(settings=settings), Webhook(name="test", url=receiver.url("/hook"), created_at=0)
+    parts, written = [Rows(old.database, table) for table in REPLICATED_TABLES], []
+    old.view.alerts.add_webhook(webhook)
+    for missing_nodes, seconds in (({1: 1}, 0), ({}, 10_000)):
+        look(old.view, missing_nodes, seconds)
+        written += [(part.kind, it, part.read(it)) for part in parts for it in part.take_changed()]
+    assert len(written) == 4
+    new = ViewScenario(settings=settings)
+    successors = {table.name: Rows(new.database, table) for table in REPLICATED_TABLES}
+    for kind, document, content in written[:documents]:
+        successors[kind].write(document, content, Origin.NEWER_REPLICA)
+
+    asyncio.run(work())
+
+    messages = receiver.verify("/hook", webhook.secret)
+    assert [it["type"] for it in messages] == [OPENED, "alert.closed"][: 1 if documents < 3 else 2]
+    assert len({it["data"]["alert"]["id"] for it in messages}) == 1
