@@ -6,6 +6,7 @@ worker gets it once that is on disk.
 
 from __future__ import annotations
 
+import time
 from collections.abc import AsyncGenerator, Callable
 from contextlib import suppress
 from math import inf
@@ -25,6 +26,9 @@ T = TypeVar("T")
 FRAMING_BYTES = 5
 # Jobs are activated in chunks, because only their descriptions show how many fit.
 CHUNK_SIZE = 32
+# A job on disk takes about a millisecond to load, and a node that is silent for a second loses its partitions. Once a
+# batch has spent this long on such jobs, each worker gets only one chunk.
+_LOADING_SECONDS = 0.1
 
 
 class Host(Protocol):
@@ -69,6 +73,7 @@ class JobDispatcher:
         self.ages = KeyAges()
         self._host = host
         self._activations: list[JobActivation] = []
+        self._loading_seconds = 0.0
 
     @property
     def waiting_workers(self) -> int:
@@ -122,7 +127,7 @@ class JobDispatcher:
 
     def take_activations(self) -> list[JobActivation]:
         """Return what was handed out in the open batch; `deliver` it once the batch is on disk."""
-        activations, self._activations = self._activations, []
+        activations, self._activations, self._loading_seconds = self._activations, [], 0.0
         return activations
 
     def deliver(self, activations: list[JobActivation]) -> None:
@@ -145,6 +150,8 @@ class JobDispatcher:
         engine, request = self._host.engine, waiter.request
         handed: list[HandedJob] = []
         while (count := min(limit - len(handed), CHUNK_SIZE)) > 0 and waiter.pending_bytes < MAX_RESPONSE_BYTES:
+            queue = engine.state.ready_jobs.get(request.type)
+            began = time.monotonic() if queue is not None and queue.paged else None
             jobs = self._host.execute(engine.activate_jobs, request.type, count, request.timeout_ms, request.worker)
             is_full = False
             for job in jobs:
@@ -162,8 +169,12 @@ class JobDispatcher:
                         waiters.note_served(waiter)
                     handed.append(HandedJob(job.key, job.deadline, description, size, self._release))
                     waiter.expect(handed[-1])
-            if is_full or len(jobs) < count:
+            if is_full or len(jobs) < count or (began is not None and self._has_loaded_enough(began)):
                 break
+
+    def _has_loaded_enough(self, began: float) -> bool:
+        self._loading_seconds += time.monotonic() - began
+        return self._loading_seconds > _LOADING_SECONDS
 
     def _refuse_large_job(self, job: Job, size: int) -> None:
         """Turn a job that no worker can receive into an incident, or it would be tried forever."""

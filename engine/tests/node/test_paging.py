@@ -8,12 +8,18 @@ import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.cluster.client import Client
 from tests.node import killing
-from tests.node.process import ROOT, NodeProcess
+from tests.node.process import PAGING_ALL, ROOT, NodeProcess
 from tests.node.small_disk import MEGABYTE, mounted
 from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
 LIMIT = "--memory-limit", "100"
+SLOW_PAGES = """
+import time
+from flowplane_engine.storage.page_file import PageFile
+read = PageFile.read
+PageFile.read = lambda *arguments: time.sleep(0.005) or read(*arguments)
+"""
 
 
 def fill(node, count):
@@ -29,6 +35,18 @@ def list_waiting(node):
     while responses := Client({0: node}).call("ActivateJobs", request):
         keys.update(job.processInstanceKey for it in responses for job in it.jobs)
     return keys
+
+
+def test_a_worker_that_asks_for_all_jobs_on_disk_gets_them_in_parts(tmp_path):
+    with NodeProcess(tmp_path / "data", program=("-c", SLOW_PAGES + PAGING_ALL[1])) as node:
+        node.deploy()
+        keys = {node.create() for _ in range(200)}
+        request = pb.ActivateJobsRequest(type="pay", worker="test", timeout=600_000, maxJobsToActivate=5000)
+
+        (first,) = node.gateway.ActivateJobs(request)
+
+        assert len(first.jobs) <= 64
+        assert {job.processInstanceKey for job in [*first.jobs, *node.take_jobs()]} == keys
 
 
 def test_more_than_the_memory_survives_a_kill_and_a_damaged_page_file(tmp_path):
