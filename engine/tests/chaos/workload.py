@@ -170,28 +170,27 @@ class Workload:
 
     def finish(self, other_instances):
         """Pay the remaining orders, and return all of them. An order that stays behind for a minute is missing."""
-        orders, deadline = {}, time.monotonic() + 60
-        while len(orders) + other_instances < self._cluster.count_instances() and time.monotonic() < deadline:
-            known = len(orders), self.history.count("complete")
-            self._pay(may_abandon=False)
-            orders |= self._read_orders()
-            if known != (len(orders), self.history.count("complete")):
-                deadline = time.monotonic() + 60
-        # Messages between partitions may have been on their way.
+        # Messages between partitions may be on their way.
         self._cluster.wait_until_idle()
-        final = {}
-        while final.keys() < orders.keys():
-            final |= self._read_orders()
+        # The locks outlast the reading, or the first orders would come again and again. They end if a response is lost.
+        lock_seconds = 10 + self.history.count("start") // 100
+        orders, deadline = {}, time.monotonic() + lock_seconds + 60
+        while len(orders) + other_instances < self._cluster.count_instances() and time.monotonic() < deadline:
+            known = len(orders), len(self.history.operations)
+            self._pay(may_abandon=False)
+            orders |= self._read_orders(lock_seconds)
+            if known != (len(orders), len(self.history.operations)):
+                deadline = time.monotonic() + lock_seconds + 60
         for channel in self._channels:
             channel.close()
-        return list(final.values())
+        return list(orders.values())
 
-    def _read_orders(self):
-        """Return the orders at their last task. Their locks expire soon, so that they can be read again."""
+    def _read_orders(self, lock_seconds):
+        """Return further orders at their last task."""
         poll = pb.ActivateJobsRequest(
             type="ship",
             worker="reader",
-            timeout=10_000,
+            timeout=lock_seconds * 1000,
             maxJobsToActivate=5000,
             requestTimeout=200,
             fetchVariable=["order", "payments", "notes"],
