@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 import logging
+import sys
+import threading
 import traceback
 from pathlib import Path
+
+logger = logging.getLogger(__name__)
 
 FRAMES = 6
 
@@ -17,13 +21,23 @@ def describe_failure(error: BaseException) -> str:
 
 
 def start_logging() -> None:
-    """Send this process's log to its standard error."""
-    logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO)
-    logging.getLogger("asyncio").addFilter(_redact)
+    """Send this process's log to its standard error, including what Python would print there about an exception."""
+    handler = logging.StreamHandler()
+    handler.addFilter(_redact)
+    logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO, handlers=[handler])
+    sys.excepthook = lambda _kind, error, _trace: _report(error)
+    threading.excepthook = sys.unraisablehook = lambda failure: _report(failure.exc_value)
+
+
+def _report(error: BaseException | None) -> None:
+    if error is not None:
+        logger.error("task_failed", exc_info=error)
 
 
 def _redact(record: logging.LogRecord) -> bool:
-    """The event loop reports a failure that nothing waits for with its message, and with a callback's arguments."""
+    """A library's own text goes too: the event loop's has the arguments of a failed callback."""
     if record.exc_info and (error := record.exc_info[1]):
+        while isinstance(error, BaseExceptionGroup):
+            error = error.exceptions[0]
         record.msg, record.args, record.exc_info = "task_failed reason=%s", (describe_failure(error),), None
     return True

@@ -1,6 +1,8 @@
 """Failures that no input causes: a defect in the engine, a system that refuses, another writer in the log."""
 
 import asyncio
+import subprocess
+import sys
 
 import grpc
 import pytest
@@ -38,6 +40,14 @@ def create(state, event):
     create_job(state, event)
 State._create_job = create
 """
+LOGGING = """
+import logging, threading
+from flowplane_engine.support.redaction import start_logging
+start_logging()
+TEXT = "canary"
+def fail(*_):
+    raise KeyError(TEXT)
+"""
 
 
 def restart_with(node, change):
@@ -70,6 +80,23 @@ def test_a_failure_that_nothing_waits_for_is_logged_without_its_message(node):
     node.wait_until(lambda: "KeyError" in node.errors and "ValueError" in node.errors)
     assert "canary" not in node.errors
     assert "task_failed reason=KeyError at <string>:6 fail" in node.errors
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [
+        "fail()",
+        "threading.Thread(target=fail).start()",
+        "type('Lost', (), {'__del__': fail})()",
+        "logging.getLogger('library').error(TEXT, exc_info=KeyError(TEXT))",
+        "raise ExceptionGroup(TEXT, [KeyError(TEXT)])",
+    ],
+)
+def test_no_way_of_reporting_an_exception_shows_its_message(failure):
+    result = subprocess.run([sys.executable, "-c", LOGGING + failure], capture_output=True, text=True, check=False)
+
+    assert "task_failed reason=KeyError" in result.stderr
+    assert "canary" not in result.stderr
 
 
 def test_a_timer_that_always_fails_becomes_an_incident(node):
