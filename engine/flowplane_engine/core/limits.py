@@ -30,6 +30,8 @@ MAX_EFFORT = 0.5
 MAX_START_EFFORT = 2.0
 # After this many events, the remaining due items are postponed.
 MAX_DUE_EVENTS = 10_000
+# The same for pages from the disk. Each takes up to a millisecond, and a node must not be silent for a second.
+MAX_LOADED_PAGES = 250
 # Everything that an element instance can see.
 MAX_VISIBLE_BYTES = 8 * MEGABYTE
 # All variables that one message or signal writes, plus the approximate event overhead per receiver.
@@ -128,9 +130,11 @@ def start_slice(tokens: Tokens) -> Callable[[], bool]:
     last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
     last_effort = tokens.count_effort() + MAX_EFFORT
     last_loaded = (pages := tokens.state.pages).loaded_bytes + MAX_LOADED_BYTES
+    last_page = pages.loaded_pages + MAX_LOADED_PAGES
     return lambda: (
         len(tokens.events) <= last_event
         and tokens.written_bytes <= last_byte
         and tokens.count_effort() <= last_effort
         and pages.loaded_bytes <= last_loaded
+        and pages.loaded_pages < last_page
     )

@@ -68,7 +68,7 @@ class Pages:
     """The part of a state that is on disk.
 
     Attributes:
-        loaded_bytes: the memory of all that was loaded so far.
+        loaded_bytes, loaded_pages: the memory and the number of all that was loaded so far.
         pinned: the trees that stay in memory while a snapshot is loaded.
     """
 
@@ -76,7 +76,7 @@ class Pages:
 
     def __init__(self, state: _Tables) -> None:
         self.totals = Totals()
-        self.loaded_bytes = 0
+        self.loaded_bytes = self.loaded_pages = 0
         self.is_from_checkpoint = False
         self.pinned: set[int] = set()
         self._state = state
@@ -261,6 +261,7 @@ class Pages:
         page = page_rows.decode_page(self.store.read(key))
         entries, tallies = page_rows.describe(page, state.processes.read_id)
         self.store.delete(key, entries)
+        self.loaded_pages += 1
         page.adjust_times(self.totals.shift)
         if page.kind is Kind.TREES:
             for _ in row_mapping.build_instances(state.processes, state.instances, page.instances):

@@ -27,8 +27,8 @@ FRAMING_BYTES = 5
 # Jobs are activated in chunks, because only their descriptions show how many fit.
 CHUNK_SIZE = 32
 # A job on disk takes about a millisecond to load, and a node that is silent for a second loses its partitions. Once a
-# batch has spent this long on such jobs, each worker gets only one chunk.
-_LOADING_SECONDS = 0.1
+# batch has spent this long on such jobs, a type's first worker gets one chunk, and the others wait for the next batch.
+_LOADING_SECONDS = 0.05
 
 
 class Host(Protocol):
@@ -118,12 +118,17 @@ class JobDispatcher:
         for waiters in (self.own, self.shared) if self._host.accepts_commands else (self.own,):
             for job_type in ready.keys() & waiters.by_type.keys():
                 line = [it for it in waiters.by_type[job_type] if it.promised is self or not it.is_promised]
+                has_served = False
                 for place, waiter in enumerate(line):
                     if job_type not in ready:
+                        break
+                    if has_served and ready[job_type].paged and self._loading_seconds > _LOADING_SECONDS:
+                        self._host.request_commit()
                         break
                     room = waiter.find_room(self.find_waited_seconds(job_type) if waiter.pace else 0)
                     share = -(-ready[job_type].total // (len(line) - place))
                     self._hand_out_to(waiter, min(room, share) if waiter.is_stream else room, waiters)
+                    has_served |= room > 0
 
     def take_activations(self) -> list[JobActivation]:
         """Return what was handed out in the open batch; `deliver` it once the batch is on disk."""
@@ -169,7 +174,7 @@ class JobDispatcher:
                         waiters.note_served(waiter)
                     handed.append(HandedJob(job.key, job.deadline, description, size, self._release))
                     waiter.expect(handed[-1])
-            if is_full or len(jobs) < count or (began is not None and self._has_loaded_enough(began)):
+            if (began is not None and self._has_loaded_enough(began)) or is_full or len(jobs) < count:
                 break
 
     def _has_loaded_enough(self, began: float) -> bool:

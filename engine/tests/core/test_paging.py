@@ -10,6 +10,7 @@ import pytest
 from flowplane_engine.core import catching, listings
 from flowplane_engine.core.engine import CommandRejected, Engine
 from flowplane_engine.core.events import SignalContinued
+from flowplane_engine.core.limits import MAX_LOADED_PAGES
 from flowplane_engine.core.partitioning import partition_of_message
 from flowplane_engine.core.recovery import repeat_requests
 from flowplane_engine.core.snapshot import load_state
@@ -201,6 +202,14 @@ def test_signals_behind_a_large_one_go_together_and_reach_neither_their_thrower_
 
     assert not scenario.engine.state.signals
     assert [it.key for it in listings.list_roots(scenario.engine.state)] == [last]
+
+
+def test_a_call_loads_only_some_of_many_small_instances(stores):
+    scenario = Scenario(b.process(b.start(), b.service_task("work")), checks_each_command=False)
+    keys = [scenario.start() for _ in range(MAX_LOADED_PAGES + 1)]
+    page_out(stores.attach(scenario.engine).state)
+
+    assert [scenario.engine.cancel_instances(keys) for _ in range(2)] == [MAX_LOADED_PAGES, 1]
 
 
 def test_a_version_without_instances_in_memory_is_not_kept_compiled(stores):

@@ -1,6 +1,7 @@
 """A node holds more than its memory, and loses none of it."""
 
 import os
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 
 import grpc
@@ -47,6 +48,24 @@ def test_a_worker_that_asks_for_all_jobs_on_disk_gets_them_in_parts(tmp_path):
 
         assert len(first.jobs) <= 64
         assert {job.processInstanceKey for job in [*first.jobs, *node.take_jobs()]} == keys
+
+
+def test_many_waiting_workers_get_jobs_on_disk_in_turn(tmp_path):
+    with NodeProcess(tmp_path / "data", program=("-c", SLOW_PAGES + PAGING_ALL[1])) as node:
+        node.deploy()
+        for _ in range(128):
+            node.create()
+        with ViewClient(node.port) as client, ThreadPoolExecutor(4) as pool:
+            assert client.request("POST", "processes/process/pause").is_success
+            request = pb.ActivateJobsRequest(
+                type="pay", worker="test", timeout=600_000, maxJobsToActivate=32, requestTimeout=60_000
+            )
+            polls = [pool.submit(list, node.gateway.ActivateJobs(request)) for _ in range(4)]
+            (before,) = node.status()["partitions"]
+            assert client.request("POST", "processes/process/resume").is_success
+
+            assert [len(it.result()[0].jobs) for it in polls] == [32] * 4
+            assert node.status()["partitions"][0]["position"] >= before["position"] + 4
 
 
 def test_more_than_the_memory_survives_a_kill_and_a_damaged_page_file(tmp_path):
