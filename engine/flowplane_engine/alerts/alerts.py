@@ -35,9 +35,9 @@ _CLOSING_SECONDS: Final = 30.0
 # Messages are replicated before their alerts, and sent after both. If a view has died in between, this one opens or
 # closes the alert itself, with other ids. An old alert may be forgotten, but then its end has been announced.
 _DELETE_UNCONFIRMED: Final = """
-DELETE FROM deliveries WHERE state = 'pending' AND CASE type
+DELETE FROM deliveries AS d WHERE state = 'pending' AND CASE type
     WHEN 'alert.opened' THEN alert NOT IN (
-        SELECT id FROM alerts UNION SELECT alert FROM deliveries WHERE type = 'alert.closed')
+        SELECT id FROM alerts UNION SELECT alert FROM deliveries WHERE webhook = d.webhook AND type = 'alert.closed')
     WHEN 'alert.closed' THEN alert IN (SELECT id FROM alerts WHERE closed_at IS NULL) END"""
 
 
