@@ -69,7 +69,7 @@ class Election:
         ranks = {
             node_id: (
                 *(it.has_files, it.rebuilt_at, min(it.fitness, Fitness.BEHIND), -it.last_gap),
-                *(-tried.count(node_id), node_id == own_id),
+                *(it.is_replicated, -tried.count(node_id), node_id == own_id),
             )
             for node_id, it in self.views.items()
             if it.generation == self.generation != 0 and not it.is_restoring

@@ -55,6 +55,7 @@ def test_a_gap_is_not_copied_while_another_view_has_none():
     assert elect(view(), view(), view()).choose_source(2) == 2
     assert [elect(view(), view(), view(0)).choose_source(2, [tried]) for tried in (0, 1)] == [1, 0]
     assert elect(view(), view(last_gap=5), view(0)).choose_source(2, [0, 0]) == 0
+    assert elect(view(is_replicated=True), view(), view(0)).choose_source(2, [0]) == 0
 
 
 @pytest.mark.parametrize(
