@@ -173,7 +173,7 @@ class Workload:
         # Messages between partitions may be on their way.
         self._cluster.wait_until_idle()
         # The locks outlast the reading, or the first orders would come again and again. They end if a response is lost.
-        lock_seconds = 10 + self.history.count("start") // 100
+        lock_seconds = 10 + self.history.count("start") // 25
         orders, deadline = {}, time.monotonic() + lock_seconds + 60
         while len(orders) + other_instances < self._cluster.count_instances() and time.monotonic() < deadline:
             known = len(orders), len(self.history.operations)
