@@ -87,7 +87,7 @@ class Checkpoints:
             if request.name:
                 return self._offers[request.reader].read(request.name, request.offset)
             if not self.fits_into(request.free_bytes):
-                logger.warning("checkpoint_not_served reason=the other node lacks the room")
+                logger.warning("checkpoint_not_served reason=peer_lacks_room")
                 return b""
             with ExitStack() as stack:
                 await self._serving.acquire()

@@ -26,7 +26,8 @@ def start_logging() -> None:
     handler.addFilter(_redact)
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s %(message)s", level=logging.INFO, handlers=[handler])
     sys.excepthook = lambda _kind, error, _trace: _report(error)
-    threading.excepthook = sys.unraisablehook = lambda failure: _report(failure.exc_value)
+    threading.excepthook = lambda failure: _report(failure.exc_value)
+    sys.unraisablehook = lambda failure: _report(failure.exc_value)
 
 
 def _report(error: BaseException | None) -> None:

@@ -17,6 +17,7 @@ import msgspec
 
 from flowplane_engine.contract.history import EVENTS_COPY, HISTORY_COPY, ORIGINALS, Checkpoint
 from flowplane_engine.projection.database import is_damage, read_origin
+from flowplane_engine.support.redaction import start_logging
 
 
 def take_checkpoint(data: Path, origin: str, target: Path) -> Checkpoint:
@@ -89,4 +90,5 @@ def _main(data: str, origin: str = "", target: str = "") -> None:
 
 
 if __name__ == "__main__":
+    start_logging()
     _main(*sys.argv[1:])

@@ -26,7 +26,7 @@ _COUNT = re.compile(
     r"(partitions?|node|position|from|to|after|had|term|epoch|records|attempts|errno|status|milliseconds)=-?[0-9]{1,12}"
     r"|(version|release)=[0-9.]{5,11}|(problem|code)=[a-z_]{1,32}"
 )
-_FRAME = r"\w{1,40}\.py:\d{1,5} [\w<>]{1,60}"
+_FRAME = r"(\w{1,40}\.pyx?|<frozen [\w.]{1,40}>):\d{1,5} [\w.<>]{1,60}"
 # A code, or an exception's type and places, as the engine's `describe_failure` writes them.
 _REASON = re.compile(rf"[a-z_]{{1,32}}|\w{{1,60}} at {_FRAME}( < {_FRAME}){{0,5}}", re.ASCII)
 _EXIT = re.compile(r"flowplane-engine: .* \[(\w+)\]")

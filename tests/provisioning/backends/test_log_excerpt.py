@@ -7,7 +7,7 @@ import pytest
 from provisioning.backends.engine.log_excerpt import MAX_LINES, RESTARTED, build_excerpt
 
 START, SHOWN = "2026-01-01 12:00:00,123 ERROR flowplane_engine.node ", "2026-01-01 12:00:00 ERROR "
-FAILURE = "view_failed reason=KeyError at state.py:12 apply < node.py:3 <lambda>"
+FAILURE = "view_failed reason=KeyError at state.py:12 apply < node.py:3 <lambda> < cbhandles.pyx:6 uvloop.Handle._run"
 LEFT_OUT = "(lines of other text left out: {})".format
 
 
