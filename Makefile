@@ -192,7 +192,7 @@ testbed-status: setup-development ## Show the testbed's running components, thei
 chaos-engine: setup-faults setup-servers ## Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
 
-chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; two hours)
+chaos: setup-faults setup-servers ## Run the slow crash tests: every kill point, and 1,000 random kills (SEED=1; three hours)
 	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
 
 chaos-kills: setup-development
