@@ -26,7 +26,7 @@ from provisioning.backends.kubernetes.names import CLUSTER, ENGINE, MANAGED_BY, 
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.catalogue import SIZES
-from provisioning.domain.releases import RELEASES
+from provisioning.domain.releases import CURRENT_RELEASE
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle
 from tools.bench.child import Child
 from tools.bench.k8s_bare import TEMPLATE_ID
@@ -79,7 +79,7 @@ def desired_small(cluster_id: UUID, domain: str) -> DesiredCluster:
         cluster_id=cluster_id,
         spec_generation=1,
         lifecycle=Lifecycle.RUNNING,
-        release=DesiredRelease(RELEASES[0].version),
+        release=DesiredRelease(CURRENT_RELEASE),
         size=DesiredSize(
             size.nodes, size.partitions, size.replication_factor, size.memory_mib, size.heap_mib, size.disk_mib
         ),
