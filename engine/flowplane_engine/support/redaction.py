@@ -15,6 +15,8 @@ FRAMES = 6
 
 def describe_failure(error: BaseException) -> str:
     """Name an exception's type and where it came from, the innermost place first."""
+    while isinstance(error, BaseExceptionGroup):
+        error = error.exceptions[0]
     frames = traceback.extract_tb(error.__traceback__)[-FRAMES:]
     locations = [f"{Path(frame.filename).name}:{frame.lineno} {frame.name}" for frame in reversed(frames)]
     return f"{type(error).__name__} at {' < '.join(locations) or 'an unknown location'}"
@@ -38,7 +40,5 @@ def _report(error: BaseException | None) -> None:
 def _redact(record: logging.LogRecord) -> bool:
     """A library's own text goes too: the event loop's has the arguments of a failed callback."""
     if record.exc_info and (error := record.exc_info[1]):
-        while isinstance(error, BaseExceptionGroup):
-            error = error.exceptions[0]
         record.msg, record.args, record.exc_info = "task_failed reason=%s", (describe_failure(error),), None
     return True

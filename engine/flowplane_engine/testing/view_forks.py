@@ -11,6 +11,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.support.children import exit_with_parent
+from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -61,8 +62,8 @@ def _fork(work: Callable[..., None], *arguments: object) -> int:
         # Ctrl-C is for the node.
         os.setpgrp()
         work(*arguments)
-    except Exception:
-        logger.exception("view_fork_failed")
+    except Exception as error:  # noqa: BLE001 - a fork must never return to its parent's code
+        logger.error("view_fork_failed reason=%s", describe_failure(error))
     finally:
         os._exit(1)
 

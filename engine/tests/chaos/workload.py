@@ -169,7 +169,7 @@ class Workload:
     # The end ----------------------------------------------------------------------------------------------------------
 
     def finish(self, other_instances):
-        """Pay the remaining orders, and return all of them. An order that stays behind for a minute is missing."""
+        """Pay the remaining orders, and return all. One that stays behind a minute beyond its lock is missing."""
         # Messages between partitions may be on their way.
         self._cluster.wait_until_idle()
         # The locks outlast the reading, or the first orders would come again and again. They end if a response is lost.
