@@ -1,4 +1,4 @@
-"""Processes what is due: timers, deadlines, backoffs, postponed steps and checks, and expiries."""
+"""Processes what is due: timers, deadlines, backoffs, postponed steps, checks and deliveries, and expiries."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from flowplane_engine.core.events import (
     TimerRepeated,
     WaitEnded,
 )
-from flowplane_engine.core.instances import ConditionSubscription, Job, PostponedStep, Timer, Wait
+from flowplane_engine.core.instances import ConditionSubscription, Job, MessageSubscription, PostponedStep, Timer, Wait
 from flowplane_engine.core.limits import MAX_DUE_EVENTS, InstanceSizes, start_slice
 from flowplane_engine.core.rejections import CommandRejected
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.catching import EventCatcher
     from flowplane_engine.core.conditions import Conditions
     from flowplane_engine.core.execution import Execution
+    from flowplane_engine.core.messages import MessageBroker
     from flowplane_engine.core.tokens import Tokens
 
 _RETRY_MS = 1000
@@ -40,11 +41,19 @@ class DueItemFailed(Exception):
 class DueItems:
     """An item that must wait leaves the queue, and is put back when its reason is over."""
 
-    def __init__(self, tokens: Tokens, catcher: EventCatcher, conditions: Conditions, execution: Execution) -> None:
+    def __init__(
+        self,
+        tokens: Tokens,
+        catcher: EventCatcher,
+        messages: MessageBroker,
+        conditions: Conditions,
+        execution: Execution,
+    ) -> None:
         self._waits_for_memory = False
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
+        self._messages = messages
         self._conditions = conditions
         self._execution = execution
         self._refused_starts: set[int] = set()
@@ -53,7 +62,11 @@ class DueItems:
 
     def find_next(self) -> int | None:
         """Return when `process` has something to do, or earlier."""
-        if self._waits_for_memory or self._state.signals:
+        if (
+            self._waits_for_memory
+            or self._state.signals
+            or (self._state.backlogs and self._messages.backlogs.find_next())
+        ):
             return self._state.now
         first = self._state.due.first
         if expiry := self._state.attachments.find_due():
@@ -76,6 +89,8 @@ class DueItems:
                 break
             self._run(*item)
         delete_due(self._tokens)
+        if state.backlogs and has_room and (key := self._messages.backlogs.find_next()):
+            self._run(0, key)
         while state.signals:
             self._run(0, _SIGNAL_KEY)
             # Small ones must not pile up behind a large one, which gets one portion at a time.
@@ -88,6 +103,8 @@ class DueItems:
         try:
             if key == _SIGNAL_KEY:
                 self._catcher.continue_signal()
+            elif key in self._state.backlogs:
+                self._messages.continue_backlog(key)
             else:
                 self._process_item(key, due)
             self._execution.run(is_due=True)
@@ -145,6 +162,7 @@ class DueItems:
             for it in self._catcher.take_receivers():
                 reason = f"The engine failed unexpectedly at the signal {it.name!r}. Send it again."
                 self._tokens.raise_incident(it.owner, IncidentReason.INTERNAL, reason, Step.CONTINUE, it.key)
+        self._messages.backlogs.end(key)
         wait = self._state.find_wait(key)
         message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
         match wait:
@@ -157,3 +175,5 @@ class DueItems:
             case ConditionSubscription():
                 self._tokens.emit(ConditionScheduled(key, 0))
                 self._conditions.block(wait, IncidentReason.INTERNAL, message)
+            case MessageSubscription():
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, Step.CONTINUE, key)

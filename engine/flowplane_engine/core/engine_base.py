@@ -65,7 +65,7 @@ class EngineBase:
         self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc)
         self._modifier = Modifier(self._tokens)
         self._migrator = Migrator(self._tokens, self._catcher)
-        self._due_items = DueItems(self._tokens, self._catcher, self._conditions, self._execution)
+        self._due_items = DueItems(self._tokens, self._catcher, self._messages, self._conditions, self._execution)
         self._failed_request: tuple[int, int] | None = None
 
     # Node interface ---------------------------------------------------------------------------------------------------

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, TypeAlias
 from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
 from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.core import variables as documents
+from flowplane_engine.core.backlogs import Portion
 from flowplane_engine.core.bindings import choose_decision, choose_form, choose_process
 from flowplane_engine.core.budgets import StepHeld
 from flowplane_engine.core.documents import NO_VARIABLES, merge
@@ -101,7 +102,7 @@ class Execution:
         done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
         last_effort = self._effort + MAX_EFFORT
         budgets, stopped = tokens.budgets, tokens.budgets.just_stopped
-        watched_bytes = budgets.begin_run(is_due=is_due)
+        watched_bytes, portion = budgets.begin_run(is_due=is_due), None
         while True:
             while steps or unchecked or tokens.ending:
                 if tokens.ending:
@@ -132,7 +133,7 @@ class Execution:
                     is_costly = tokens.written_bytes > last_byte or self._effort > last_effort
                     tokens.chains.end_run(MAX_STEPS if is_costly else min(done, MAX_STEPS))
                 return
-            self._messages.correlate_buffered_messages()
+            self._messages.correlate_buffered_messages(portion := portion or Portion())
 
     def _check_conditions(self, steps_left: int, last_effort: float) -> int:
         """Check the conditions whose variables have changed, and return how many there were."""

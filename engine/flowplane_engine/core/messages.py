@@ -9,6 +9,7 @@ from __future__ import annotations
 from itertools import islice
 from typing import TYPE_CHECKING, NamedTuple
 
+from flowplane_engine.core.backlogs import Backlogs, Portion
 from flowplane_engine.core.causes import MAX_CAUSE_LENGTH, MessageReceipt
 from flowplane_engine.core.events import (
     ElementEntered,
@@ -30,7 +31,7 @@ from flowplane_engine.core.requests import DeliverMessage, ReturnMessage, Subscr
 from flowplane_engine.core.tracing import clean_traceparent
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable
 
     from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.catching import EventCatcher
@@ -57,6 +58,7 @@ class MessageBroker:
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
+        self.backlogs = Backlogs(tokens)
 
     def publish(
         self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str, traceparent: str
@@ -163,6 +165,8 @@ class MessageBroker:
         """
         instance_keys = []
         state, topic = self._state, (message.name, message.correlation_key)
+        if state.backlogs:
+            processes = {it for it in processes if not self.backlogs.queues(message, it)}
         for process_id, subscriptions in state.message_subscriptions.by_process(topic).items():
             for subscription in subscriptions.values() if process_id in processes else ():
                 if subscription.key in state.waits and (receivers := self._correlate(message, subscription)):
@@ -204,7 +208,7 @@ class MessageBroker:
 
     # Buffered messages ------------------------------------------------------------------------------------------------
 
-    def correlate_buffered_messages(self) -> None:
+    def correlate_buffered_messages(self, portion: Portion) -> None:
         """Correlate buffered messages that match new subscriptions or can now start an instance."""
         tokens = self._tokens
         while tokens.new_subscriptions:
@@ -212,11 +216,8 @@ class MessageBroker:
             if home := self._state.find_remote_home(subscription.correlation_key):
                 self._subscribe_at(home, subscription)
                 continue
-            for message in self._buffered_for(subscription):
-                if subscription.key not in self._state.waits:
-                    break
-                if self._correlate(message, subscription) and subscription.is_once:
-                    break
+            if subscription.key in self._state.waits:
+                self._correlate_buffered(subscription, portion)
             if tokens.steps:
                 # These may end other subscriptions, which must not use up a message then.
                 return
@@ -227,22 +228,37 @@ class MessageBroker:
             if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
                 self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
 
+    def _correlate_buffered(self, subscription: MessageSubscription, portion: Portion, after: int = 0) -> None:
+        for message in self._buffered_for(subscription, portion, after):
+            if self._correlate(message, subscription) and subscription.is_once:
+                break
+
+    def continue_backlog(self, key: int) -> None:
+        """Give a subscription the next portion of its backlog."""
+        state, backlog = self._state, self._state.backlogs[key]
+        state.pages.load_remote(topic := (backlog.name, backlog.correlation_key))
+        if remote := state.remote_subscriptions.get(topic, {}).get(key):
+            self._send_buffered(remote, backlog.after)
+        elif isinstance(local := state.find_wait(key), MessageSubscription):
+            self._correlate_buffered(local, Portion(), backlog.after)
+        else:
+            self.backlogs.end(key)
+
     def _find_next_start(self, process_id: str, topic: Topic) -> Message | None:
         """Return the oldest message that was published while the process had a start event for it."""
-        first, after = next(self._buffered(process_id, topic), None), self._state.starts_after[process_id][topic[0]]
+        state = self._state
+        first, after = next(state.list_buffered(process_id, topic), None), state.starts_after[process_id][topic[0]]
         if first is None or first.key > after:
             return first
-        return next((it for it in self._buffered(process_id, topic, after=after) if it.key > after), None)
+        return next(state.list_buffered(process_id, topic, after=after), None)
 
-    def _buffered(self, process_id: str, topic: Topic, *, needs_all: bool = False, after: int = 0) -> Iterator[Message]:
-        self._state.pages.load_messages(process_id, topic, needs_all=needs_all, after=after)
-        return (it for it in self._state.messages.list_new_for(process_id, topic) if it.expires_at > self._state.now)
-
-    def _buffered_for(self, subscription: MessageSubscription | Subscribe) -> Iterable[Message]:
-        """Return the messages for a new subscription. One that takes a single message must not read further."""
-        topic = subscription.name, subscription.correlation_key
-        messages = self._buffered(subscription.process_id, topic, needs_all=not subscription.is_once)
-        return messages if subscription.is_once else list(messages)
+    def _buffered_for(
+        self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int
+    ) -> Iterable[Message]:
+        """Return the messages that a subscription gets now. One that takes a single message must not read further."""
+        if subscription.is_once:
+            return self._state.list_buffered(subscription.process_id, (subscription.name, subscription.correlation_key))
+        return self.backlogs.take_portion(subscription, portion, after)
 
     # On the partition of the instance ---------------------------------------------------------------------------------
 
@@ -260,7 +276,10 @@ class MessageBroker:
     def subscribe(self, subscription: Subscribe) -> None:
         """Add the subscription of an instance on another partition, and send it the buffered messages."""
         self._tokens.emit(RemoteSubscribed(subscription))
-        for message in self._buffered_for(subscription):
+        self._send_buffered(subscription)
+
+    def _send_buffered(self, subscription: Subscribe, after: int = 0) -> None:
+        for message in self._buffered_for(subscription, Portion(), after):
             if self._send(message, subscription) and subscription.is_once:
                 break
 

@@ -189,7 +189,7 @@ class Pages:
         while entries := self.store.find(name, after, _PORTION):
             rank, key, _ = entries[0]
             queues = self._state.message_subscriptions.by_process(topic).items()
-            if key < _find_last_of_few(next((it for id_, it in queues if common_digest(id_) == rank), ())):
+            if key < _find_last(next((it for id_, it in queues if common_digest(id_) == rank), ()), FEW_ENTRIES):
                 self._take_some(page for other, _, page in entries if other == rank)
             after = rank, MAX_RANK
 
@@ -198,25 +198,25 @@ class Pages:
         if self.count("remote"):
             self.load_named("remote", *topic)
 
-    def load_messages(self, process_id: str, topic: Topic, *, needs_all: bool, after: int = 0) -> None:
-        """Load the first few messages after a key that a process has not got, or all."""
+    def load_messages(self, process_id: str, topic: Topic, after: int, count: int) -> None:
+        """Load the first `count` messages after a key that a process has not got, unless they are too large."""
         if topic[:1] not in self.count("messages"):
             return
         # The process's other readers must not skip what this one does.
         reader = f"{process_id}/{after}" if after else process_id
         state, cursor = self._state, max(self._cursors.get(topic, {}).get(reader, 0), after)
         in_memory = (it.key for it in state.messages.list_new_for(process_id, topic) if it.expires_at > state.now)
-        before = _find_last_of_few(key for key in in_memory if key > after)
+        before = _find_last((key for key in in_memory if key > after), count)
         last_byte = self.loaded_bytes + MAX_LOADED_BYTES
         read = loaded = 0
         for _, key, _ in self.list_entries("messages", *topic, after=cursor):
-            if not needs_all and (key > before or loaded >= _PORTION or self.loaded_bytes > last_byte):
+            if key > before or loaded >= max(count, _PORTION) or self.loaded_bytes > last_byte:
                 break
             (row,), cursor, read = self.read(key).messages, key, read + 1
             if process_id not in row.received_by and row.expires_at > state.now:
                 self.take(key)
                 loaded += 1
-        if read > FEW_ENTRIES:
+        if read - loaded > FEW_ENTRIES:
             if len(self._cursors) > _MAX_CURSORS:
                 self._cursors.clear()
             self._cursors.setdefault(topic, {})[reader] = cursor
@@ -329,5 +329,5 @@ class Pages:
         return {row.key: row_mapping.build_wait(instances[row.owner_key], row) for row in page.waits}
 
 
-def _find_last_of_few(keys: Iterable[int]) -> float:
-    return next(islice(keys, FEW_ENTRIES - 1, None), inf)
+def _find_last(keys: Iterable[int], count: int) -> float:
+    return next(islice(keys, count - 1, None), inf)

@@ -102,6 +102,21 @@ class SignalContinued(Event, tag=44):
     until: int
 
 
+class BacklogPostponed(Event, tag=73):
+    """A subscription, here or on another partition, is owed the buffered messages after the key `after`."""
+
+    key: int
+    name: str
+    correlation_key: str
+    after: int
+
+
+class BacklogEnded(Event, tag=74):
+    """That subscription has got them all, or has ended."""
+
+    key: int
+
+
 class PartitionAdded(Event, tag=45):
     """The cluster has this partition, and all below it. The first one owes it everything that is deployed."""
 

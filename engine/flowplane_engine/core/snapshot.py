@@ -57,6 +57,7 @@ def list_memory(state: State) -> rows.Tables:
         attachments=rows.pack(state.attachments.rows.values()),
         pieces=rows.pack(state.attachments.pieces.values()),
         starts_after=dict(sorted(state.starts_after.items())),
+        backlogs=list(state.backlogs.values()),
     )
 
 
@@ -94,7 +95,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.seal = tables.seal
     state.start_keys = tables.start_keys
     state.signals.extend(tables.signals)
-    state.apply_all([ControlsChanged(tables.controls)])
+    state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])
     for resource in tables.resources:
         state.resources.add(resource)
     for other in tables.other_partitions:

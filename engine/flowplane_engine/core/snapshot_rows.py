@@ -18,7 +18,7 @@ from flowplane_engine.bpmn.graph import ResourceKind
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core.attachment_rows import Attachment, AttachmentPiece
 from flowplane_engine.core.documents import NO_VARIABLES
-from flowplane_engine.core.events import IncidentReason, SignalPostponed, Step
+from flowplane_engine.core.events import BacklogPostponed, IncidentReason, SignalPostponed, Step
 from flowplane_engine.core.listening import Listening
 from flowplane_engine.core.requests import AddResource, Controls, PartitionRequest, Subscribe
 from flowplane_engine.core.seal import NO_SEAL, Seal
@@ -203,6 +203,7 @@ class Tables(_Row):
     attachments: list[memoryview] = []
     pieces: list[memoryview] = []
     starts_after: dict[str, dict[str, int]] = {}
+    backlogs: list[BacklogPostponed] = []
 
 
 _encoder = msgspec.msgpack.Encoder()

@@ -37,7 +37,7 @@ from flowplane_engine.core.resources import Resources
 from flowplane_engine.core.seal import NO_SEAL
 from flowplane_engine.core.snapshot_rows import ProcessRow
 from flowplane_engine.core.start_keys import FirstStart, StartKeys
-from flowplane_engine.core.topics import Subscriptions
+from flowplane_engine.core.topics import FEW_ENTRIES, Subscriptions, Topic
 from flowplane_engine.core.wait_tables import WaitTables
 
 if TYPE_CHECKING:
@@ -87,6 +87,8 @@ class State(WaitTables):
         # Instances on other partitions that wait for messages of this one, by name and correlation key.
         self.remote_subscriptions: Subscriptions[Subscribe] = Subscriptions()
         self.signals: deque[e.SignalPostponed] = deque()
+        # By the keys of their subscriptions. The first one has waited for the longest time.
+        self.backlogs: dict[int, e.BacklogPostponed] = {}
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
         self.message_starts: dict[str, dict[str, Element]] = {}
@@ -127,6 +129,15 @@ class State(WaitTables):
         """Return a message that is kept, which is loaded if need be."""
         self.pages.load(key)
         return self.messages.get(key)
+
+    def list_buffered(
+        self, process_id: str, topic: Topic, *, after: int = 0, count: int = FEW_ENTRIES
+    ) -> Iterator[Message]:
+        """Return the live messages after a key that a process has not got. The first `count` or 8 MB have no gaps."""
+        self.pages.load_messages(process_id, topic, after, count)
+        return (
+            it for it in self.messages.list_new_for(process_id, topic) if it.key > after and it.expires_at > self.now
+        )
 
     def find_holder(self, process_id: str, correlation_key: str) -> int | None:
         """Return the key of the running instance that a message with this correlation key has started."""
@@ -176,6 +187,8 @@ class State(WaitTables):
             e.LogPurged: self._purge_log,
             e.SignalPostponed: self.signals.append,
             e.SignalContinued: self._continue_signal,
+            e.BacklogPostponed: self._postpone_backlog,
+            e.BacklogEnded: self._end_backlog,
             e.PartitionAdded: self._add_partition,
         }
 
@@ -379,6 +392,13 @@ class State(WaitTables):
         message.traceparent = event.traceparent
         self.messages.add(message)
         self.due.add(event.expires_at, event.key)
+
+    def _postpone_backlog(self, event: e.BacklogPostponed) -> None:
+        self.backlogs.pop(event.key, None)
+        self.backlogs[event.key] = event
+
+    def _end_backlog(self, event: e.BacklogEnded) -> None:
+        del self.backlogs[event.key]
 
     def _continue_signal(self, event: e.SignalContinued) -> None:
         first = self.signals.popleft()

@@ -80,8 +80,10 @@ def _carry(source: Replica, target: Replica) -> None:
     with suppress(Overloaded, CommandFailed):
         if arrived > engine.state.outboxes[source.id].delivered:
             partition.check_room()
-            # This only frees memory, so it waits for the next batch.
             partition.execute(engine.confirm_delivery, source.id, arrived)
+            # That only frees memory, so it waits for the next batch, unless a backlog's next portion follows from it.
+            if engine.state.backlogs:
+                partition.request_commit()
         if sent > received:
             partition.check_room()
             if received >= outbox.delivered:

@@ -1,15 +1,23 @@
 """A single node with several partitions, and the settings that give a node its layout."""
 
+import json
+
 import pytest
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.settings import read_settings
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.bpmn.build import boundary, condition, end, message, process, receive_task, service_task, start
 from tests.cluster.client import Client
 from tests.core.partitions import key_at
 from tests.node.process import NodeProcess, run_command
 
 RECEIVE = process(start(), receive_task("wait", message("paid", "=order")), service_task("pay"), end())
+TINY_PORTIONS = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.core import backlogs
+backlogs.MESSAGES_AT_ONCE = 1
+main()
+"""
 SERVERS = ["--log-servers", "a:1, b:1, c:1", "--log-routes", "a:2,b:2,c:2"]
 
 
@@ -31,6 +39,26 @@ def test_a_message_that_is_not_kept_finds_the_instance_that_was_acknowledged_jus
     assert node.waiting_instances() == keys
     assert sorted(map(partition_of_key, keys)) == [1] * 4 + [2] * 4 + [3] * 4
     assert (node.instances_started(), node.status()["healthy_partitions"]) == (12, 3)
+
+
+def test_a_backlog_of_messages_reaches_another_partition_without_further_commands(node):
+    node.kill()
+    node.start("-c", TINY_PORTIONS)
+    each = boundary("each", "wait", message("paid", "=order"), interrupting=False)
+    node.deploy(process(start(), service_task("wait"), [each], [boundary("done", "wait", condition("=is_last"))]))
+    # Instances take turns, so the next one is on another partition than the messages.
+    order = key_at(partition_of_key(node.create({"order": "other", "is_last": False})))
+    request = pb.PublishMessageRequest(name="paid", correlationKey=order, timeToLive=600_000)
+    for _ in range(20):
+        node.gateway.PublishMessage(request)
+    request.variables = '{"is_last": true}'
+    node.gateway.PublishMessage(request)
+
+    variables = json.dumps({"order": order, "is_last": False})
+    creation = pb.CreateProcessInstanceRequest(bpmnProcessId="process", version=-1, variables=variables)
+    waiting = pb.CreateProcessInstanceWithResultRequest(request=creation, requestTimeout=30_000)
+
+    assert json.loads(node.gateway.CreateProcessInstanceWithResult(waiting).variables)["is_last"]
 
 
 @pytest.mark.faults

@@ -1,0 +1,108 @@
+"""Gives a subscription that takes every message the buffered ones in portions.
+
+All at once could fill the node's memory, and keep it silent for so long that it loses its partitions. What does not fit
+into a portion is the subscription's backlog, which `core.due_items` continues.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.events import BacklogEnded, BacklogPostponed
+from flowplane_engine.core.formats import CONTROLS_FORMAT, require_format
+from flowplane_engine.core.pages import MAX_LOADED_BYTES
+from flowplane_engine.core.partitioning import partition_of_key
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.instances import MessageSubscription
+    from flowplane_engine.core.message_buffer import Message
+    from flowplane_engine.core.requests import Subscribe
+    from flowplane_engine.core.tokens import Tokens
+
+MESSAGES_AT_ONCE = 1000
+# A new message that lives for less than this could expire behind a backlog, so it overtakes it.
+_MIN_QUEUED_MS: Final = 60_000
+
+
+@dataclass(slots=True)
+class Portion:
+    """What the subscriptions of one run of steps have got so far."""
+
+    count: int = 0
+    size: int = 0
+
+    def take(self, message: Message) -> bool:
+        """Count a message if it fits. After one that does not, none does."""
+        self.size += message.size
+        if self.count >= MESSAGES_AT_ONCE or self.size > MAX_LOADED_BYTES:
+            self.count = MESSAGES_AT_ONCE
+            return False
+        self.count += 1
+        return True
+
+
+class Backlogs:
+    """Decides which buffered messages such a subscription gets, and when."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        # By partition: the number of the request that carries the end of its last portion.
+        self._sent: dict[int, int] = {}
+
+    def take_portion(
+        self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int = 0
+    ) -> list[Message]:
+        """Return the next messages after a key, and postpone the rest."""
+        tokens, key = self._tokens, subscription.key
+        messages: list[Message] = []
+        while not self._fill(messages, subscription, portion, after):
+            after = messages[-1].key if messages else after
+            if max(self._state.format, tokens.budgets.room.find_common_format()) >= CONTROLS_FORMAT:
+                require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
+                tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after))
+                if outbox := self._state.outboxes.get(receiver := partition_of_key(key)):
+                    self._sent[receiver] = outbox.sent + len(messages)
+                return messages
+            # A node of an earlier release could not read that event.
+            portion = Portion()
+        self.end(key)
+        return messages
+
+    def _fill(
+        self, messages: list[Message], subscription: MessageSubscription | Subscribe, portion: Portion, after: int
+    ) -> bool:
+        """Add what fits, and return whether that was all."""
+        topic, count = (subscription.name, subscription.correlation_key), MESSAGES_AT_ONCE - portion.count + 1
+        for message in self._state.list_buffered(subscription.process_id, topic, after=after, count=count):
+            if not portion.take(message):
+                return False
+            messages.append(message)
+        return True
+
+    def end(self, key: int) -> None:
+        """Drop a subscription's backlog, if it has one. Its messages stay buffered."""
+        if key in self._state.backlogs:
+            self._tokens.emit(BacklogEnded(key))
+
+    def find_next(self) -> int:
+        """Return the key of the subscription whose turn it is, or 0."""
+        return next(filter(self._is_ready, self._state.backlogs), 0)
+
+    def _is_ready(self, key: int) -> bool:
+        """Messages stay on disk while they would only pile up in an outbox, or in a tree that is too large already."""
+        state = self._state
+        if outbox := state.outboxes.get(receiver := partition_of_key(key)):
+            return outbox.delivered >= self._sent.get(receiver, 0)
+        return key not in state.waits or state.waits[key].owner.root.key not in state.stopped
+
+    def queues(self, message: Message, process_id: str) -> bool:
+        """Return whether a process gets a message by a backlog, in its turn. Its subscriptions must be loaded."""
+        state, topic = self._state, (message.name, message.correlation_key)
+        local, remote = state.message_subscriptions.by_process(topic), state.remote_subscriptions.by_process(topic)
+        keys = list(islice(chain(local.get(process_id, ()), remote.get(process_id, ())), 2))
+        # Several instances share the messages, so there is no order to keep.
+        backlog = state.backlogs.get(keys[0]) if len(keys) == 1 else None
+        return backlog is not None and message.key > backlog.after and message.expires_at >= state.now + _MIN_QUEUED_MS
