@@ -16,13 +16,14 @@ from flowplane_engine.core.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.partitioning import partition_of_key
 
 if TYPE_CHECKING:
+    from collections.abc import Iterator
+
     from flowplane_engine.core.instances import MessageSubscription
     from flowplane_engine.core.message_buffer import Message
     from flowplane_engine.core.requests import Subscribe
     from flowplane_engine.core.tokens import Tokens
 
 MESSAGES_AT_ONCE = 1000
-# A new message that lives for less than this could expire behind a backlog, so it overtakes it.
 _MIN_QUEUED_MS: Final = 60_000
 
 
@@ -32,15 +33,13 @@ class Portion:
 
     count: int = 0
     size: int = 0
+    is_full: bool = False
 
     def take(self, message: Message) -> bool:
-        """Count a message if it fits. After one that does not, none does."""
-        self.size += message.size
-        if self.count >= MESSAGES_AT_ONCE or self.size > MAX_LOADED_BYTES:
-            self.count = MESSAGES_AT_ONCE
-            return False
-        self.count += 1
-        return True
+        """Count a message if it fits. The first one always does."""
+        self.count, self.size = self.count + 1, self.size + message.size
+        self.is_full = self.count > MESSAGES_AT_ONCE or (self.count > 1 and self.size > MAX_LOADED_BYTES)
+        return not self.is_full
 
 
 class Backlogs:
@@ -58,7 +57,7 @@ class Backlogs:
         """Return the next messages after a key, and postpone the rest."""
         tokens, key = self._tokens, subscription.key
         messages: list[Message] = []
-        while not self._fill(messages, subscription, portion, after):
+        while portion.is_full or not self._fill(messages, subscription, portion, after):
             after = messages[-1].key if messages else after
             if max(self._state.format, tokens.budgets.room.find_common_format()) >= CONTROLS_FORMAT:
                 require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
@@ -87,16 +86,19 @@ class Backlogs:
         if key in self._state.backlogs:
             self._tokens.emit(BacklogEnded(key))
 
-    def find_next(self) -> int:
-        """Return the key of the subscription whose turn it is, or 0."""
-        return next(filter(self._is_ready, self._state.backlogs), 0)
+    def list_ready(self) -> Iterator[int]:
+        """Return the keys of the subscriptions that can take a portion now, in their turn."""
+        return (it for it in list(self._state.backlogs) if self._has_arrived(it) and not self._is_held(it))
 
-    def _is_ready(self, key: int) -> bool:
-        """Messages stay on disk while they would only pile up in an outbox, or in a tree that is too large already."""
-        state = self._state
-        if outbox := state.outboxes.get(receiver := partition_of_key(key)):
-            return outbox.delivered >= self._sent.get(receiver, 0)
-        return key not in state.waits or state.waits[key].owner.root.key not in state.stopped
+    def _has_arrived(self, key: int) -> bool:
+        """Further portions for another partition would only pile up in the outbox."""
+        outbox = self._state.outboxes.get(receiver := partition_of_key(key))
+        return outbox is None or outbox.delivered >= self._sent.get(receiver, 0)
+
+    def _is_held(self, key: int) -> bool:
+        """A tree that is too large already must not grow. Stopped trees are never on disk."""
+        states = self._state, *self._tokens.budgets.room.list_others()
+        return any(key in it.waits and it.waits[key].owner.root.key in it.stopped for it in states)
 
     def queues(self, message: Message, process_id: str) -> bool:
         """Return whether a process gets a message by a backlog, in its turn. Its subscriptions must be loaded."""
@@ -105,4 +107,8 @@ class Backlogs:
         keys = list(islice(chain(local.get(process_id, ()), remote.get(process_id, ())), 2))
         # Several instances share the messages, so there is no order to keep.
         backlog = state.backlogs.get(keys[0]) if len(keys) == 1 else None
-        return backlog is not None and message.key > backlog.after and message.expires_at >= state.now + _MIN_QUEUED_MS
+        if backlog is None or message.key <= backlog.after:
+            return False
+        # A message that could expire before its turn overtakes the others.
+        is_moving = self._tokens.budgets.room.max_growth is None and not self._is_held(backlog.key)
+        return is_moving and message.expires_at >= state.now + _MIN_QUEUED_MS

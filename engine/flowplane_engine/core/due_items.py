@@ -65,7 +65,7 @@ class DueItems:
         if (
             self._waits_for_memory
             or self._state.signals
-            or (self._state.backlogs and self._messages.backlogs.find_next())
+            or (self._state.backlogs and any(self._messages.backlogs.list_ready()))
         ):
             return self._state.now
         first = self._state.due.first
@@ -89,8 +89,11 @@ class DueItems:
                 break
             self._run(*item)
         delete_due(self._tokens)
-        if state.backlogs and has_room and (key := self._messages.backlogs.find_next()):
-            self._run(0, key)
+        for key in self._messages.backlogs.list_ready() if state.backlogs and has_room else ():
+            if key in state.backlogs:
+                self._run(0, key)
+            if not may_go_on():
+                break
         while state.signals:
             self._run(0, _SIGNAL_KEY)
             # Small ones must not pile up behind a large one, which gets one portion at a time.
@@ -162,6 +165,7 @@ class DueItems:
             for it in self._catcher.take_receivers():
                 reason = f"The engine failed unexpectedly at the signal {it.name!r}. Send it again."
                 self._tokens.raise_incident(it.owner, IncidentReason.INTERNAL, reason, Step.CONTINUE, it.key)
+        # Another partition's instance gets no incident, as for a request that is skipped.
         self._messages.backlogs.end(key)
         wait = self._state.find_wait(key)
         message = "The engine failed unexpectedly at this element. Resolve the incident to retry."

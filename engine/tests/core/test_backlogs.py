@@ -3,6 +3,7 @@
 import pytest
 from flowplane_engine.core import backlogs
 from flowplane_engine.core.due_items import DueItemFailed
+from flowplane_engine.core.events import MessageCorrelated
 from flowplane_engine.core.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT
 from flowplane_engine.core.room import MEGABYTE, Room
 from tests.bpmn import build as b
@@ -17,9 +18,11 @@ MODEL = b.process(
     [
         b.event_subprocess(
             "each",
-            b.start("got", b.message("paid", "=order"), interrupting=False, outputs={"mine": "=number"}),
+            b.start(
+                "got", b.message("paid", "=order"), interrupting=False, outputs={"mine": "=number", "copy": "=text"}
+            ),
             b.service_task("work"),
-            inputs={"mine": "=null"},
+            inputs={"mine": "=null", "copy": "=null"},
         )
     ],
 )
@@ -78,16 +81,17 @@ def test_only_few_messages_are_loaded_from_the_disk(tmp_path, count, size, porti
 
         scenario.start({"order": "a"})
 
-        assert received(scenario) == list(range(portion))
+        assert sum(isinstance(it, MessageCorrelated) for it in scenario.log) == portion
         assert scenario.engine.state.pages.loaded_pages < count / 2
         while scenario.engine.state.backlogs:
             page_out(scenario.engine.state)
             scenario.do(scenario.engine.process_due)
+        scenario.wait(1)
         scenario.restore_from_snapshot()
         assert sorted(received(scenario)) == list(range(count))
 
 
-def test_the_subscriptions_of_one_command_share_a_portion():
+def test_the_subscriptions_of_one_command_share_a_portion(tmp_path):
     each = b.boundary("each", "check", b.message("paid", "=order"), interrupting=False)
     items = b.subprocess(
         "item",
@@ -96,15 +100,17 @@ def test_the_subscriptions_of_one_command_share_a_portion():
         [each, b.service_task("work")],
         loop=b.loop('=["a", "b", "c"]', "order"),
     )
-    scenario = Scenario(b.process(b.start(), items))
+    scenario = Scenario(b.process(b.start(), items), checks_each_command=False)
     for key in "abc" * 3:
         scenario.publish("paid", key, ttl=600)
+    with Stores(tmp_path) as stores:
+        page_out(stores.attach(scenario.engine).state)
 
-    scenario.start()
-    assert scenario.jobs().count("work") == PORTION
-    scenario.wait(0)
+        scenario.start()
+        assert (scenario.jobs().count("work"), scenario.engine.state.pages.loaded_pages) == (PORTION, 6)
+        scenario.do(scenario.engine.process_due)
 
-    assert scenario.jobs().count("work") == 9
+        assert scenario.jobs().count("work") == 9
 
 
 def test_a_new_message_waits_for_its_turn_unless_it_could_expire():
@@ -177,3 +183,20 @@ def test_another_partition_gets_a_portion_when_it_has_the_one_before():
 
     assert [variables["mine"] for _, variables in cluster.jobs("work")] == list(range(2 * PORTION + 2))
     assert not cluster.leaders[2].state.backlogs
+
+
+def test_a_stopped_instance_on_another_partition_gets_only_new_messages():
+    cluster, key = Partitions(MODEL, partitions=2), key_at(2, partitions=2)
+    cluster.do(1, "set_limits", {"instance_megabytes": 1})
+    cluster.leaders[2].take_over(Room(list_others=lambda: [cluster.leaders[1].state]))
+    for number in range(3 * PORTION):
+        cluster.publish("paid", key, {"number": number, "text": "x" * (MEGABYTE // 3)}, ttl=600)
+    cluster.start(1, {"order": key})
+    cluster.settle()
+    buffer = cluster.leaders[2].state.messages
+    before = buffer.unreceived_bytes
+
+    cluster.wait(0)
+    cluster.publish("paid", key, {"number": -1}, ttl=600)
+
+    assert buffer.unreceived_bytes == before > 2 * MEGABYTE
