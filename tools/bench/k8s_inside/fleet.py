@@ -247,9 +247,12 @@ class NamespaceDeletions:
 
     def _follow(self, api: Api, version: str) -> None:
         with suppress(Temporary):
-            for event, item in api.watch(NAMESPACE, "", version):
-                if event == "DELETED":
-                    self._gone[name_in(item)] = time.time()
+            # The server closes each watch after a minute, and deletions can take longer.
+            while True:
+                for event, item in api.watch(NAMESPACE, "", version):
+                    version = str(meta(item)["resourceVersion"])
+                    if event == "DELETED":
+                        self._gone[name_in(item)] = time.time()
 
     def await_last(self, names: Collection[str]) -> float:
         """Wait until all these namespaces are deleted, and return the Unix time of the last deletion."""
