@@ -273,7 +273,7 @@ bench-doors: setup-development ## Compare the REST API with a minimal baseline, 
 bench-installation: setup-development ## Time the backup and restore of Flowplane's database (N=10000: clusters)
 	$(BIN)/python -m tools.bench.installation $(N)
 
-bench-k8s: setup-bench ## Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; minutes with ARGS='--figure ...' burst 5, fair 1, fleet of N=1000 14)
+bench-k8s: setup-bench ## Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; minutes with ARGS='--figure ...' burst 5, fair 1, fleet of N=1000 35)
 	$(BIN)/python -m tools.bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
 
 bench-k8s-fleet: setup-bench ## Measure 8,000 idle tenants in two regions (root; an hour and a half)
