@@ -46,7 +46,7 @@ def test_a_backlog_of_messages_reaches_another_partition_without_further_command
     node.start("-c", TINY_PORTIONS)
     each = boundary("each", "wait", message("paid", "=order"), interrupting=False)
     node.deploy(process(start(), service_task("wait"), [each], [boundary("done", "wait", condition("=is_last"))]))
-    # Instances take turns, so the next one is on another partition than the messages.
+    # The next instance starts on the next partition, away from the messages.
     order = key_at(partition_of_key(node.create({"order": "other", "is_last": False})))
     request = pb.PublishMessageRequest(name="paid", correlationKey=order, timeToLive=600_000)
     for _ in range(20):
