@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tokens import Tokens
 
 MESSAGES_AT_ONCE = 1000
+# A backlog that moves is assumed to be through within this time, so a message that lives as long can wait in it.
 _MIN_QUEUED_MS: Final = 60_000
 
 
@@ -59,7 +60,7 @@ class Backlogs:
         messages: list[Message] = []
         while portion.is_full or not self._fill(messages, subscription, portion, after):
             after = messages[-1].key if messages else after
-            if max(self._state.format, tokens.budgets.room.find_common_format()) >= CONTROLS_FORMAT:
+            if tokens.can_use_format(CONTROLS_FORMAT):
                 require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
                 tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after))
                 if outbox := self._state.outboxes.get(receiver := partition_of_key(key)):

@@ -252,7 +252,7 @@ class EventCatcher:
             return None
         while state.pages.load_receivers(name, 0, RECEIVERS_AT_ONCE) < inf:
             # A node of an earlier release has them all in memory, so they fit.
-            if max(state.format, self._tokens.budgets.room.find_common_format()) >= CONTROLS_FORMAT:
+            if self._tokens.can_use_format(CONTROLS_FORMAT):
                 return None
         return [it for _, it in sorted(state.signal_subscriptions.get(name, {}).items())]
 

@@ -50,10 +50,7 @@ def format_of_interval(interval: str) -> int:
 
 def check_interval(tokens: Tokens, element: Element, interval: str) -> None:
     """Raise `CannotContinue` while a node could not repeat the timer."""
-    if (
-        is_recent_interval(interval)
-        and max(tokens.state.format, tokens.budgets.room.find_common_format()) < CONTROLS_FORMAT
-    ):
+    if is_recent_interval(interval) and not tokens.can_use_format(CONTROLS_FORMAT):
         reason = f"the cycle of {element.id!r} needs release 1.7.0 on all nodes: try again after the upgrade"
         raise CannotContinue(IncidentReason.EVALUATION, reason)
 

@@ -138,6 +138,10 @@ class Tokens:
             self._effort += self.contexts.pop().used_share
         return self._effort + self.changes.effort + self._reader.read_bytes / documents.BYTES_OF_FULL_EFFORT
 
+    def can_use_format(self, needed: int) -> bool:
+        """Return whether the data has a format already, or all nodes read it."""
+        return max(self.state.format, self.budgets.room.find_common_format()) >= needed
+
     # Instances ------------------------------------------------------------------------------------------------------
 
     def choose_traceparent(self, variables: bytes, header: str) -> str:
