@@ -93,6 +93,18 @@ def test_operations_health_backups_and_invoices_arrive_signed(alice, charlie, ap
     assert pages == {"cluster", "cluster_backups", "operation", "invoice"}
 
 
+def test_an_eleventh_webhook_needs_a_deletion_first(alice, charlie, api):
+    def create(person):
+        return api(person).post("/api/v1/webhooks", WEBHOOK, format="json")
+
+    first, *_ = (make_webhook(alice, name=f"hook-{number}") for number in range(10))
+
+    assert "can have 10 webhooks" in create(alice).text
+    assert create(charlie).status_code == 201
+    api(alice).delete(f"/api/v1/webhooks/{first.pk}")
+    assert create(alice).status_code == 201
+
+
 def test_the_formats_are_the_engines():
     assert inspect.getsource(notices) == inspect.getsource(engine_notices), "Run make contract."
     assert inspect.getsource(access) == inspect.getsource(engine_access), "Run make contract."

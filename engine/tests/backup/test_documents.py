@@ -27,6 +27,11 @@ def test_settings_come_back_on_an_empty_disk_and_paused_in_a_copy(tmp_path, pref
         assert back_up(node, 1) == "done"
         set_up(client, node.port)
         add_draft(client)
+        # These have files of their own.
+        url = f"https://127.0.0.1:{node.port}/"
+        change(client, "POST", "webhooks", kind="pagerduty", url=url, routing_key="k3" * 16)
+        change(client, "POST", "webhooks", url=url, headers={"Authorization": "secret"})
+        change(client, "POST", "exports", kind="events", destination={"url": url, "format": "single"})
         change(client, "POST", "repairs", action={"type": "cancel"}, instances=[*range(2**52, 2**52 + 20_000), key])
         assert (back_up(node, 2), prefix.manifest(2)["archive"]["segments"]) == ("done", 2)
         settings, files = read_settings(client), read_files(node)
