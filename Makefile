@@ -237,7 +237,7 @@ bench: bench-product bench-queue bench-engine bench-doors ## Run the product, qu
 bench-product: setup-development ## Measure the time to a healthy cluster, an idle reconciliation and memory use (about 10 minutes)
 	$(BIN)/python -m tools.bench.figures
 
-bench-first-demo: setup ## Time the first demo with empty caches, beside that of 0.2.0 (git history, Python 3.11 or 3.12; 5 minutes)
+bench-first-demo: setup ## Time the first demo with empty caches, beside that of 0.2.0 (git history, Python 3.11 or 3.12; 12 minutes)
 	@$(BIN)/python -m tools.bench.first_demo
 
 bench-first-work: setup-browser ## Time the way from sign-up to a completed instance in a browser (2 minutes)
@@ -273,7 +273,7 @@ bench-doors: setup-development ## Compare the REST API with a minimal baseline, 
 bench-installation: setup-development ## Time the backup and restore of Flowplane's database (N=10000: clusters)
 	$(BIN)/python -m tools.bench.installation $(N)
 
-bench-k8s: setup-bench ## Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; minutes with ARGS='--figure ...' burst 5, fair 1, fleet of N=1000 35)
+bench-k8s: setup-bench ## Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; minutes with ARGS='--figure ...' burst 15, fair 1, fleet of N=1000 over 30)
 	$(BIN)/python -m tools.bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
 
 bench-k8s-fleet: setup-bench ## Measure 8,000 idle tenants in two regions (root; an hour and a half)
