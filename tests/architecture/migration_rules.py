@@ -23,9 +23,17 @@ from django_migration_linter.sql_analyser.postgresql import PostgresqlAnalyser
 
 from tests.architecture.migration_sql import Part, Statement, parts_of
 
-# The baseline migrations predate the first release, so they never run in an upgrade.
 PROJECT_APPS = ("tenants", "billing", "provisioning")
-BASELINE = frozenset((app, name) for app in PROJECT_APPS for name in ("0001_initial", "0002_row_level_security"))
+# These run only on a new database. The released migrations that they replace were checked, and no longer change.
+BASELINE = frozenset(
+    {
+        ("tenants", "0001_initial"),
+        ("tenants", "0002_row_level_security"),
+        ("tenants", "0003_squashed_0029"),
+        ("billing", "0001_squashed_0017"),
+        ("provisioning", "0001_squashed_0054"),
+    }
+)
 
 # Operators fill these tables by hand, so locks on them are brief. Any other table may be large.
 SMALL_TABLES = frozenset(

@@ -28,6 +28,8 @@ def test_a_package_has_few_flat_modules(package):
 
 def test_no_module_is_too_long():
     names = [name for name in list_sources(ROOT) if name.endswith(".py") and "tests" not in Path(name).parts]
+    # A squashed migration lists all models of an app, and nobody edits it.
+    names = [name for name in names if "_squashed_" not in name]
     too_long = [name for name in names if (ROOT / name).read_bytes().count(b"\n") > MAX_LINES]
     assert not too_long, f"Split these by job: {too_long}"
 

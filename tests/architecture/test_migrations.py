@@ -52,7 +52,7 @@ def loader() -> MigrationLoader:
 
 def migrations_after_baseline() -> list[tuple[str, str]]:
     """Return the project's migrations that may be applied while the previous release is running."""
-    known = MigrationLoader(None).disk_migrations
+    known = MigrationLoader(None).graph.nodes
     return sorted(key for key in known if key[0] in PROJECT_APPS and key not in BASELINE)
 
 

@@ -120,7 +120,7 @@ CATALOGUE_MIGRATIONS = (
 
 @cache
 def _historical_apps(migration: str) -> Any:
-    return MigrationLoader(None).project_state(("provisioning", migration)).apps
+    return MigrationLoader(None, replace_migrations=False).project_state(("provisioning", migration)).apps
 
 
 def migrate_catalogue(*names: str) -> None:
