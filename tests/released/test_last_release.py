@@ -27,11 +27,12 @@ from tests.engine_releases import CURRENT_RELEASE
 from tests.former_engine import FormerCluster, former_cluster
 from tests.provisioning.sizes import LATER_SIZES
 from tests.released import key
+from tests.released.commits import find_account_data
 from tools.scratch import engine_ports, free_ports, reserve_ports, temporary_home
 
 pytestmark = [pytest.mark.product, pytest.mark.engine, pytest.mark.timeout(600)]
 
-ARCHIVE = Path(__file__).with_name("8a40925.account-data")
+ARCHIVE = find_account_data("8a40925")
 # The demo's cluster in the backup, and its owner.
 ORDERS = "9f22dd5e-bdb9-4131-89c3-496219b2b4bc"
 ADA = replace(keyring.make_login(), cluster_id=ORDERS)

@@ -37,6 +37,17 @@ from tests.view.client import ViewClient
 FIRST_COMMITS = {1: "eb17792", 2: "c808938", 3: "c5c5d2f", 4: "7d0f293", 5: "8200efb"}
 # Format 5 got further events before its release.
 RECORDED_COMMITS = FIRST_COMMITS | {5: "a47ba58"}
+# The last commit of each earlier release.
+LAST_COMMITS = {
+    "1.0.0": "3d30b50",
+    "1.1.0": "895fb7d",
+    "1.2.0": "87cf293",
+    "1.3.0": "4de1548",
+    "1.4.0": "b0e75d8",
+    "1.5.0": "573375c",
+    "1.6.0": "d73873f",
+    "1.7.0": "6452211",
+}
 CENTURY_MS = 100 * 365 * 24 * 3_600_000
 ORDERS = range(12)
 # An order passes every kind of wait. Its buffered message and its timer outlast this test.

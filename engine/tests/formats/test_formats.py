@@ -16,6 +16,7 @@ from tests.formats.recorded import (
     ASKING,
     DECIDING,
     FIRST_COMMITS,
+    LAST_COMMITS,
     archive_of,
     assert_orders_finish,
     assert_questions_finish,
@@ -29,17 +30,6 @@ from tests.rest.client import Rest
 from tests.servers.collector import Backend
 from tests.view.client import ViewClient
 from tests.view.receiver import NETWORK
-
-# The last commit of each earlier release.
-RELEASES = {
-    "1.0.0": "3d30b50",
-    "1.1.0": "895fb7d",
-    "1.2.0": "87cf293",
-    "1.3.0": "4de1548",
-    "1.4.0": "b0e75d8",
-    "1.5.0": "573375c",
-    "1.6.0": "d73873f",
-}
 
 
 def unpack(version, folder):
@@ -112,9 +102,9 @@ def test_a_cluster_of_format_2_opens_and_its_first_decision_raises_the_format_on
 
 # These need the repository's history, which a copy of the source lacks.
 @pytest.mark.chaos
-@pytest.mark.parametrize("release", RELEASES)
+@pytest.mark.parametrize("release", LAST_COMMITS)
 def test_from_an_earlier_release_to_this_one_and_back(tmp_path, release):
-    with NodeProcess(tmp_path / "data", program=check_out(RELEASES[release], tmp_path)) as node:
+    with NodeProcess(tmp_path / "data", program=check_out(LAST_COMMITS[release], tmp_path)) as node:
         leave_orders(node)
         node.stop()
         node.start("-m", "flowplane_engine")
@@ -146,7 +136,7 @@ def test_the_last_release_without_traces_opens_traced_instances_and_leaves_their
         node.create(metadata=metadata)
         node.kill()
 
-        node.start(*check_out(RELEASES["1.5.0"], tmp_path))
+        node.start(*check_out(LAST_COMMITS["1.5.0"], tmp_path))
         jobs = node.take_jobs()
         assert [job.customHeaders for job in jobs] == ["{}"] * 2
         for job in jobs:
@@ -160,8 +150,8 @@ def test_the_last_release_without_traces_opens_traced_instances_and_leaves_their
 @pytest.mark.chaos
 @pytest.mark.timeout(900)
 def test_a_cluster_rolls_from_the_previous_release_to_this_one_and_back_under_load(tmp_path):
-    previous = max(RELEASES)
-    earlier = check_out(RELEASES[previous], tmp_path)
+    previous = max(LAST_COMMITS)
+    earlier = check_out(LAST_COMMITS[previous], tmp_path)
     with Cluster(tmp_path, program=earlier) as cluster:
         with (load := Load(cluster)).running():
             for program, version in (((), __version__), (earlier, previous)):
@@ -180,7 +170,7 @@ def test_a_cluster_rolls_from_the_previous_release_to_this_one_and_back_under_lo
     ("release", "model"), [("1.1.0", DISCOUNT), ("1.2.0", ASKING)], ids=["decisions", "conditions"]
 )
 def test_a_new_format_waits_for_the_last_node_and_then_keeps_the_previous_release_out(tmp_path, release, model):
-    earlier = check_out(RELEASES[release], tmp_path)
+    earlier = check_out(LAST_COMMITS[release], tmp_path)
     with Cluster(tmp_path, partitions=1) as cluster:
         cluster.start(3, program=earlier)
         assert cluster.leaders()[1] != 3

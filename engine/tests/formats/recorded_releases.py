@@ -1,0 +1,94 @@
+"""A node's whole folder as a release wrote it, with the view's history, events and settings, and the view's answers.
+
+`python -m tests.formats.recorded_releases RELEASE` records a release, once. Unlike a format's recording, this one
+comes from the release's last commit, because the view's files change without a new data format.
+"""
+
+import json
+import sys
+import tarfile
+import tempfile
+from pathlib import Path
+
+from tests.bpmn.build import end, process, service_task, start
+from tests.cluster.client import wait_until
+from tests.formats.application import HALVES, leave_application
+from tests.formats.recorded import LAST_COMMITS, check_out, leave_orders
+from tests.node.process import NodeProcess
+from tests.view.client import ViewClient
+from tests.view.events.sending import event, send
+from tests.view.settings import OPTIONS, add_draft, change, set_up
+
+RECORDED_RELEASES = ("1.7.0",)
+# The recorded webhook, export and source point to this port of the loopback address, on which nothing listens.
+CLOSED_PORT = 1
+# The fields of each list that do not depend on the time of the question.
+QUESTIONS = {
+    "instances": ("key", "process_id", "state", "started_at", "ended_at"),
+    "resources": ("resource_key", "id", "version"),
+    "decision-results": ("key", "decision_id", "result"),
+    "documents": ("id", "file_name"),
+    "drafts": ("id", "name"),
+    "events": ("id", "type", "data"),
+    "webhooks": ("id", "is_paused"),
+    "exports": ("id", "kind", "is_paused"),
+    "sources": ("id", "kind", "topics"),
+    "monitors": ("id", "name", "event_types"),
+    "sender-keys": ("id", "name"),
+}
+
+
+def archive_of(release):
+    return Path(__file__).with_name(f"release-{release}.tar.xz")
+
+
+def read_answers(client):
+    """Return every list, and the variables of each instance."""
+    answers = {
+        path: [{field: item[field] for field in fields} for item in client.ask(path)["items"]]
+        for path, fields in QUESTIONS.items()
+    }
+    for instance in answers["instances"]:
+        variables = client.post("variables/search", filter={"processInstanceKey": instance["key"]})["items"]
+        instance["variables"] = sorted([variable["name"], variable["value"]] for variable in variables)
+    return answers
+
+
+def leave_history(client):
+    """Leave a completed and a cancelled instance, outside events, and one of each setting."""
+    # The history must outlast every run of the test.
+    change(client, "PATCH", "retention", completed_days=3650, event_days=3650)
+    set_up(client, CLOSED_PORT)
+    add_draft(client)
+    change(client, "POST", "sender-keys", name="shop")
+    client.deploy(process(start(), service_task("charge"), end(), process_id="history"))
+    client.start("history", total=19.9, customer="Zoë")
+    failing = client.start("history")
+    paid, declined = client.take_jobs("charge")
+    client.post(f"jobs/{paid['jobKey']}/completion")
+    client.post(f"jobs/{declined['jobKey']}/failure", retries=0, errorMessage="The card has expired.")
+    client.post(f"process-instances/{failing}/cancellation")
+    for name in ("first", "second"):
+        send(client, event(name, data={"order": name}))
+    wait_until(lambda: len(client.ask("events")["items"]) == 2)
+
+
+def record(release, folder):
+    (recording := folder / "recording").mkdir()
+    program = check_out(LAST_COMMITS[release], folder)
+    with NodeProcess(recording / "data", *OPTIONS, program=program) as node, ViewClient(node.port) as client:
+        leave_history(client)
+        leave_application(client, HALVES[0])
+        leave_orders(node)
+        leave_application(client, HALVES[1])
+        (recording / "answers.json").write_text(json.dumps(read_answers(client), indent=1))
+        assert node.stop() == 0
+    with tarfile.open(archive_of(release), "x:xz") as archive:
+        for path in sorted(recording.rglob("*")):
+            if path.is_file() and not path.name.startswith("server.") and path.suffix not in {".ports", ".lock"}:
+                archive.add(path, path.relative_to(recording))
+
+
+if __name__ == "__main__":
+    with tempfile.TemporaryDirectory() as temporary:
+        record(sys.argv[1], Path(temporary))

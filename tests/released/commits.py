@@ -1,0 +1,9 @@
+"""Each release of Flowplane, with its commit and its recorded account data."""
+
+from pathlib import Path
+
+RELEASED_COMMITS = {"0.1.0": "8a40925", "0.2.0": "d73873f", "0.3.0": "6452211"}
+
+
+def find_account_data(commit: str) -> Path:
+    return Path(__file__).with_name(f"{commit}.account-data")
