@@ -2,7 +2,15 @@
 
 from provisioning.domain.releases import CURRENT_RELEASE, RELEASES
 
-__all__ = ["BROKEN_RELEASE", "CURRENT_RELEASE", "LATER_RELEASE", "PREVIOUS_COMMIT", "PREVIOUS_RELEASE", "patch_release"]
+__all__ = [
+    "BROKEN_RELEASE",
+    "CURRENT_RELEASE",
+    "LAST_COMMITS",
+    "LATER_RELEASE",
+    "OLDER_RELEASE",
+    "PREVIOUS_RELEASE",
+    "patch_release",
+]
 
 
 def patch_release(steps: int) -> str:
@@ -12,7 +20,8 @@ def patch_release(steps: int) -> str:
 
 
 PREVIOUS_RELEASE = RELEASES[-2].version
-# The last commit of that release.
-PREVIOUS_COMMIT = "d73873f"
+# It lacks most features in the table of releases, so tests use it to see how each feature is refused.
+OLDER_RELEASE = "1.6.0"
+LAST_COMMITS = {"1.6.0": "d73873f", "1.7.0": "6452211"}
 LATER_RELEASE = patch_release(1)
 BROKEN_RELEASE = patch_release(2)

@@ -104,6 +104,7 @@ TABLE = (
             Feature.SCOPES,
         ),
     ),
+    ReleaseEntry("1.8.0", EngineKind.OWN, data_format=5),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

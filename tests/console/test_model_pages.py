@@ -14,7 +14,7 @@ from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.conftest import set_role
 from tests.console.pages import page, text_of
-from tests.engine_releases import PREVIOUS_RELEASE
+from tests.engine_releases import OLDER_RELEASE
 from tests.factories import make_person, unique
 from tests.provisioning.rows import make_healthy
 from tests.views import DRAFT_BODY, MODEL, make_webhook_model, view_engine
@@ -138,7 +138,7 @@ def test_a_viewer_and_an_earlier_release_cannot_deploy(browser, bob, view):
     assert [viewer.post(f"{view}/{it}").status_code for it in ("deploy", "resources/1/delete")] == [403, 403]
     assert f'{view}/deploy"' not in text_of(viewer, f"{view}/deployments")
     set_role("flowplane_system")
-    Cluster.objects.update(release=PREVIOUS_RELEASE)
+    Cluster.objects.update(release=OLDER_RELEASE)
     assert "1.7.0" in browser(bob).get(f"{view}/deploy").text
 
 

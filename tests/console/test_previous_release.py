@@ -1,4 +1,4 @@
-"""A cluster's pages, with a real engine of the previous release behind them."""
+"""A cluster's pages, with a real engine of release 1.6.0 behind them."""
 
 import re
 from html import unescape
@@ -11,7 +11,7 @@ from embedded.home import locate
 from provisioning.models import Cluster
 from tests.console.pages import page
 from tests.decision_models import GOLD, PRICING
-from tests.engine_releases import PREVIOUS_COMMIT, PREVIOUS_RELEASE
+from tests.engine_releases import LAST_COMMITS, OLDER_RELEASE
 from tests.provisioning.rows import make_healthy
 from tests.task_forms import write_model
 from tests.views import ViewEngine
@@ -23,7 +23,8 @@ pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(900)]
 
 @pytest.fixture(scope="module")
 def engine(tmp_path_factory):
-    with ViewEngine(tmp_path_factory.mktemp("engine")).running(build_release(PREVIOUS_COMMIT, locate().cache)) as it:
+    release = build_release(LAST_COMMITS[OLDER_RELEASE], locate().cache)
+    with ViewEngine(tmp_path_factory.mktemp("engine")).running(release) as it:
         it.deploy("orders")
         it.add_decision()
         for model in (PRICING.format(id="price"), write_model("checks")):
@@ -43,7 +44,7 @@ def engine(tmp_path_factory):
 @pytest.fixture
 def root(orders, engine):
     engine.serve(make_healthy(orders.row))
-    Cluster.objects.filter(pk=orders.row.pk).update(release=PREVIOUS_RELEASE)
+    Cluster.objects.filter(pk=orders.row.pk).update(release=OLDER_RELEASE)
     return page("cluster", orders.row.pk)
 
 

@@ -10,7 +10,7 @@ from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tenants.roles import Role
 from tests.console.pages import page, text_of
-from tests.engine_releases import PREVIOUS_RELEASE
+from tests.engine_releases import OLDER_RELEASE
 from tests.factories import make_person, unique
 from tests.provisioning.rows import make_healthy
 from tests.views import MODEL, view_engine
@@ -170,7 +170,7 @@ def test_a_viewer_and_an_earlier_release_get_no_actions(ann, browser, acorn, ord
     for path in ("start", "publish", "sample", "sample/remove", ann.actions(instance)["Fire timer"]):
         viewer.refuse(path, 403)
     assert viewer.actions(instance) == {}
-    Cluster.objects.filter(pk=orders.row.pk).update(release=PREVIOUS_RELEASE)
+    Cluster.objects.filter(pk=orders.row.pk).update(release=OLDER_RELEASE)
     assert ann.actions(instance) == {}
     assert instance in ann.open("jobs")
     assert "1.7.0" in ann.refuse("broadcast", name="go")

@@ -16,7 +16,7 @@ from tenants.models import AuditEvent
 from tenants.roles import Role
 from tests.closing.steps import read_download
 from tests.console.pages import page, text_of
-from tests.engine_releases import PREVIOUS_RELEASE
+from tests.engine_releases import OLDER_RELEASE
 from tests.factories import make_person, unique
 from tests.provisioning.rows import make_healthy
 from tests.views import MODEL, view_engine
@@ -244,7 +244,7 @@ def test_summaries_say_what_each_engine_can_tell(user, view, view_engine, proces
     assert re.search(r"(?s)\d problem.*\d started a minute.*Memory [1-9].*Disk \d", text_of(user, f"{view}/summary"))
     assert text_of(user, f"{view}/capacity").count("<meter") == 2
     assert "Started per 20 minutes" in text_of(user, f"{view}/overview?range=24h")
-    Cluster.objects.update(release=PREVIOUS_RELEASE)
+    Cluster.objects.update(release=OLDER_RELEASE)
     assert "Started per minute" in text_of(user, f"{view}/overview?range=24h")
     assert "Upgrade the cluster" in text_of(user, f"{view}/capacity")
     Cluster.objects.update(endpoint_grpc=f"localhost:{free_port()}")

@@ -1,4 +1,4 @@
-"""From the real previous release of the engine to this one and back, through the REST API and under load."""
+"""From each real earlier release of the engine to this one and back, through the REST API and under load."""
 
 import contextlib
 import time
@@ -16,25 +16,30 @@ from tests.e2e.clusters import connect, lose_folder, mark_time, roll, running_cl
 from tests.e2e.past import Past
 from tests.e2e.stack import TIMEOUT_SECONDS, Stack, temporary_machine
 from tests.e2e.waiting_instance import WaitingInstance
-from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_COMMIT, PREVIOUS_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, LAST_COMMITS
 from tests.provisioning.backends.ledger import Ledger, retried
 from tools.bench.releases import build_release
 
 # These also need the repository's history, which a copy of the source lacks.
 pytestmark = [pytest.mark.chaos, pytest.mark.engine, pytest.mark.timeout(1500)]
 
-OFFER = "from tests.provisioning.rows import offer_downgrade; offer_downgrade()"
+OFFER = "from tests.provisioning.rows import offer_downgrade; offer_downgrade({!r})"
+
+
+@pytest.fixture(scope="module", params=LAST_COMMITS)
+def earlier(request):
+    return request.param
 
 
 @pytest.fixture(scope="module")
-def stack():
+def stack(earlier):
     """The product with both releases, as after an upgrade of Flowplane."""
     with temporary_machine() as machine, pytest.MonkeyPatch.context() as patch:
-        previous = build_release(PREVIOUS_COMMIT, machine.home.cache)
-        assert previous.name.startswith(f"{PREVIOUS_RELEASE}-")
+        previous = build_release(LAST_COMMITS[earlier], machine.home.cache)
+        assert previous.name.startswith(f"{earlier}-")
         patch.setenv("FLOWPLANE_ENGINE_RELEASES", str(previous))
         with running(machine, lambda _title: contextlib.nullcontext()) as supervisor:
-            machine.manage("owner", "shell", "-c", OFFER)
+            machine.manage("owner", "shell", "-c", OFFER.format(earlier))
             yield Stack(machine, supervisor)
 
 
@@ -66,7 +71,7 @@ def change_release(stack, cluster, ledger, past, change, release):
     assert (preview["reversible"], preview["interrupts_engine"]) == (True, nodes == 1)
 
     past.add()
-    past.check(lacks_event_log=before["release"] == PREVIOUS_RELEASE)
+    past.check(lacks_event_log=before["release"] == "1.6.0")
     with connect(stack, cluster) as engine:
         await_release(engine, before["release"], nodes)
         ledger.create(engine, 30)
@@ -78,7 +83,7 @@ def change_release(stack, cluster, ledger, past, change, release):
             operation = rolling.result() if nodes > 1 else cluster.change(change, release=release)
         await_release(engine, release, nodes)
         waiting.finish()
-    past.check(lacks_event_log=release == PREVIOUS_RELEASE)
+    past.check(lacks_event_log=release == "1.6.0")
 
     assert steps_of(operation) == steps_of(preview)
     assert (StepKind.ROLLING_RESTART in steps_of(operation)) == (nodes > 1)
@@ -111,9 +116,9 @@ def add_monitor(cluster, name, beside):
 
 
 @pytest.mark.parametrize("size", ["resilient", "small"])
-def test_a_cluster_goes_to_this_release_and_back_with_all_that_was_acknowledged(stack, size):
+def test_a_cluster_goes_to_this_release_and_back_with_all_that_was_acknowledged(stack, earlier, size):
     ledger = Ledger()
-    request = {"plan_type": size, "release": PREVIOUS_RELEASE, "archive_days": 7}
+    request = {"plan_type": size, "release": earlier, "archive_days": 7}
     with running_cluster(stack, stack.customer(), **request) as cluster:
         retried(cluster.client.deploy)
         add_monitor(cluster, "before", beside=[])
@@ -121,7 +126,7 @@ def test_a_cluster_goes_to_this_release_and_back_with_all_that_was_acknowledged(
 
         change_release(stack, cluster, ledger, past, "upgrade", CURRENT_RELEASE)
         if size == "resilient":
-            # The previous release has kept the history, the events and the settings only there.
+            # Release 1.6.0 has kept the history, the events and the settings only there.
             await_views(cluster)
             with past.under_load():
                 lose_folder(cluster, 0)
@@ -129,11 +134,11 @@ def test_a_cluster_goes_to_this_release_and_back_with_all_that_was_acknowledged(
             await_views(cluster)
         add_monitor(cluster, "upgraded", beside=["before"])
         upgraded_at, upgraded = mark_time(), ledger.copy()
-        backup = change_release(stack, cluster, ledger, past, "downgrade", PREVIOUS_RELEASE)
+        backup = change_release(stack, cluster, ledger, past, "downgrade", earlier)
         add_monitor(cluster, "downgraded", beside=["before", "upgraded"])
         change_release(stack, cluster, ledger, past, "upgrade", CURRENT_RELEASE)
 
-        # The previous release cannot read backups with settings, and has left them intact.
+        # Release 1.6.0 cannot read backups with settings, and has left them intact.
         cluster.change("restore-backup", backup=backup)
         with connect(stack, cluster) as engine:
             replace(upgraded, attempted=ledger.attempted).check(engine)

@@ -85,10 +85,10 @@ def make_backup(cluster: Cluster, /, **overrides: Any) -> Backup:
     return Backup.objects.create(cluster=cluster, **fields)
 
 
-def offer_downgrade() -> None:
-    """Offer the previous release for a downgrade. The built-in catalogue has none across a data format."""
-    offer_release(PREVIOUS_RELEASE)
-    Release.objects.filter(pk=CURRENT_RELEASE).update(downgrades_to=[PREVIOUS_RELEASE])
+def offer_downgrade(release: str = PREVIOUS_RELEASE) -> None:
+    """Offer an earlier release for a downgrade. The built-in catalogue has none across a data format."""
+    offer_release(release)
+    Release.objects.filter(pk=CURRENT_RELEASE).update(downgrades_to=[release])
 
 
 def make_maintenance(cluster: Cluster) -> PendingMaintenance:

@@ -10,8 +10,9 @@ import yaml
 
 from common import __version__
 from embedded.setup import CHECKOUT
-from provisioning.domain.releases import CURRENT_RELEASE
+from provisioning.domain.releases import CURRENT_RELEASE, version_order
 from tests.engine_releases import LATER_RELEASE
+from tests.released.commits import RELEASED_COMMITS
 from tools.testbed import engine_image, product
 from tools.testbed.recipe import VERSION_LABEL, read_recipe
 
@@ -47,12 +48,31 @@ def test_image_is_labelled_and_tagged_with_its_version(containerfile: Path, vers
     assert find_all(r"--tag \S+:(\S+)", containerfile) == [version]
 
 
-def test_changelog_starts_with_this_version() -> None:
-    versions = find_all(r"^## (?!Unreleased$)(.+)", "CHANGELOG.md")
-    assert versions[0] == __version__
-    assert versions == sorted(set(versions), key=lambda version: [*map(int, version.split("."))], reverse=True)
+def read_changelog() -> list[tuple[str, str, str]]:
+    """Return the versions of Flowplane, the engine and its chart in each section, the newest first."""
+    pattern = r"^## (\S+).*\n\nIncludes the engine (\S+) and the chart `engine-cluster` (\S+)\."
+    return re.findall(pattern, (CHECKOUT / "CHANGELOG.md").read_text(), re.MULTILINE)
 
 
-def test_changelog_names_the_engine_and_chart_of_this_version() -> None:
-    parts = find_all(r"^Includes the engine (\S+) and the chart `engine-cluster` (\S+)\.", "CHANGELOG.md")
-    assert parts[0] == (ENGINE_VERSION, read_chart("engine-cluster")["version"])
+def test_changelog_starts_with_these_versions_and_lists_every_release() -> None:
+    headings = find_all(r"^## (.+)", "CHANGELOG.md")
+    assert headings[0] in (__version__, f"{__version__} (unreleased)")
+    assert headings[1:] == sorted(RELEASED_COMMITS, key=version_order, reverse=True)
+    assert read_changelog()[0] == (__version__, ENGINE_VERSION, read_chart("engine-cluster")["version"])
+
+
+@pytest.mark.parametrize(
+    ("column", "version"),
+    [
+        (0, __version__),
+        (0, read_chart("flowplane")["version"]),
+        (1, ENGINE_VERSION),
+        (2, read_chart("engine-cluster")["version"]),
+    ],
+    ids=["flowplane", "its chart", "engine", "the engine's chart"],
+)
+def test_version_is_later_than_the_last_released(column: int, version: str) -> None:
+    """Otherwise two different builds would share an image's tag, and the migration Job would not run again."""
+    last_released = max(RELEASED_COMMITS, key=version_order)
+    (released,) = (section for section in read_changelog() if section[0] == last_released)
+    assert version_order(version) > version_order(released[column])

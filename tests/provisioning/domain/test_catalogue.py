@@ -11,7 +11,7 @@ from provisioning.domain.catalogue import CHANNELS, SIZES
 from provisioning.domain.releases import RELEASES, EngineKind, ReleaseEntry, is_managed
 from provisioning.models import Channel, Cluster, Release, Size
 from provisioning.services.new_releases import add_releases
-from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
     CATALOGUE_MIGRATIONS,
@@ -93,6 +93,7 @@ def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, regi
     cluster = create_healthy(alice, cluster_request(size=size))
 
     migrate_catalogue(*(name for name in CATALOGUE_MIGRATIONS if "engine_release" in name))
+    add_releases(RELEASES)
 
     assert set(Channel.objects.values_list("default_release", flat=True)) == {CURRENT_RELEASE}
     assert set(Release.objects.filter(is_offered=True).values_list("pk", flat=True)) == {earlier, CURRENT_RELEASE}
@@ -107,6 +108,9 @@ def test_a_cluster_on_an_earlier_release_stays_on_it_and_can_upgrade(alice, regi
 
 @pytest.mark.django_db
 def test_the_migration_keeps_what_operators_named_or_added() -> None:
+    # Before an upgrade, the catalogue lacks the release that `bootstrap` adds after the migrations.
+    Channel.objects.filter(default_release=CURRENT_RELEASE).update(default_release=PREVIOUS_RELEASE)
+    Release.objects.filter(pk=CURRENT_RELEASE).delete()
     former = Release.objects.create(version="8.5.9")
     Channel.objects.create(slug="frozen", name="Frozen", default_release=former).releases.add(former)
     Size.objects.filter(slug="micro").update(name="Our own", memory_mib=500)
@@ -156,6 +160,7 @@ def go_back_to(version):
 def test_bootstrap_adds_releases_as_the_migrations_did() -> None:
     go_back_to("1.5.0")
     migrate_catalogue("0034_engine_release_1_6", "0035_engine_release_1_7")
+    add_releases(RELEASES)
     migrated = read_catalogue()
     go_back_to("1.5.0")
     call_command("bootstrap")

@@ -21,7 +21,7 @@ from provisioning.services.moves.requests import MOVE_STEPS, move_cluster
 from provisioning.services.operator import draining
 from provisioning.sql import MAX_WORKER_CRASHES
 from tenants.db_time import database_now
-from tests.engine_releases import PREVIOUS_RELEASE
+from tests.engine_releases import OLDER_RELEASE
 from tests.provisioning.helpers import (
     OPERATOR,
     act_on_region,
@@ -175,7 +175,7 @@ def test_a_move_is_refused_with_its_reason(alice, cluster, move, settings):
         ("local", {}, "another kind"),
         ("mars\0", {}, "no such region. Available: other"),
         ("other", {"required_labels": ["country=de"]}, "not labelled country=de"),
-        ("", {"release": PREVIOUS_RELEASE}, "Upgrade the cluster to 1.7.0"),
+        ("", {"release": OLDER_RELEASE}, "Upgrade the cluster to 1.7.0"),
     ):
         with transaction.atomic():
             Cluster.objects.update(name="orders", **fields)

@@ -18,7 +18,7 @@ from provisioning.services import regions
 from provisioning.services.moves.requests import recover_cluster
 from provisioning.services.operator import lost_regions
 from tenants.db_time import database_now
-from tests.engine_releases import PREVIOUS_RELEASE
+from tests.engine_releases import OLDER_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.fake_bucket import FakeBucket
 from tests.provisioning.helpers import act_on_region, create_backup, create_healthy, reconcile_now, reloaded
@@ -97,7 +97,7 @@ def test_the_preview_names_the_time_what_may_repeat_and_who_is_left(alice, clust
     plain = create_healthy(alice, cluster_request(name="plain"))
     backup = create_backup(alice, plain)
     services.update_cluster(actor=alice.actor, cluster_id=asks.pk, recovers_automatically=False)
-    Cluster.objects.filter(pk=old.pk).update(release=PREVIOUS_RELEASE)
+    Cluster.objects.filter(pk=old.pk).update(release=OLDER_RELEASE)
     with pytest.raises(Conflict, match="Drain it"):
         act_on_region("declare-lost", "pretend")
     cut_off(region)

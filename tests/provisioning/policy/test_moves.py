@@ -9,7 +9,7 @@ from provisioning.domain.enums import OperationKind
 from provisioning.domain.situation import FormerEngineStatus, RegionStatus, Rollout, Situation
 from provisioning.domain.spec import Lifecycle
 from provisioning.policy.moves import movable, not_moving, recoverable
-from tests.engine_releases import CURRENT_RELEASE, PREVIOUS_RELEASE
+from tests.engine_releases import CURRENT_RELEASE, OLDER_RELEASE
 
 SILENT = RegionStatus(unreachable_since=datetime(2026, 1, 1, tzinfo=UTC))
 LOST = replace(SILENT, is_lost=True)
@@ -29,7 +29,7 @@ LOST = replace(SILENT, is_lost=True)
         (recoverable, {"is_recovering": True}, ""),
         (recoverable, {"region": SILENT}, "lost"),
         (recoverable, {"region": RegionStatus(is_lost=True)}, "Move it"),
-        (recoverable, {"region": LOST, "rollout": Rollout(PREVIOUS_RELEASE)}, "upgrade"),
+        (recoverable, {"region": LOST, "rollout": Rollout(OLDER_RELEASE)}, "upgrade"),
         (not_moving, {"operation": OperationKind.MOVE}, "moving"),
         (not_moving, {"operation": OperationKind.MOVE, "has_switched": True}, ""),
     ],

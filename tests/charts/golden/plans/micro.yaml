@@ -316,7 +316,7 @@ spec:
       annotations:
         flowplane.dev/data-epoch: '0'
         flowplane.dev/digest: placeholder-digest
-        flowplane.dev/release: 1.7.0
+        flowplane.dev/release: 1.8.0
         flowplane.dev/restore-from: ''
     spec:
       serviceAccountName: engine
@@ -334,7 +334,7 @@ spec:
           type: RuntimeDefault
       containers:
       - name: engine
-        image: registry.example/engine:1.7.0
+        image: registry.example/engine:1.8.0
         imagePullPolicy: IfNotPresent
         env:
         - name: FLOWPLANE_ENGINE_ADVERTISE
