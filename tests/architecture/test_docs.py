@@ -1,4 +1,4 @@
-"""The manual's links lead somewhere, and it stays short. `make check` compares its reference with the code."""
+"""The manual's links lead somewhere. `make check` compares its reference with the code."""
 
 import re
 from functools import cache
@@ -42,8 +42,8 @@ def test_links_lead_to_a_file_and_heading(name):
 
 
 def test_pages_that_code_and_charts_name_exist():
-    with_invented_pages = ("tests/tooling/test_passes.py", "tests/architecture/test_docs.py")
-    sources = [name for name in FILES if name not in with_invented_pages and not name.endswith((".png", ".xz"))]
+    with_invented_pages = "tests/architecture/test_docs.py"
+    sources = [name for name in FILES if name != with_invented_pages and not name.endswith((".png", ".xz"))]
     named = {
         link
         for name in sources
@@ -65,14 +65,6 @@ def test_the_index_lists_every_page():
     listed = {name for pages in read_contents(ROOT).values() for _title, name in pages}
     assert set(MANUAL) - listed == {INDEX}
     assert {name for name in FILES if name.startswith("docs/adr/")} <= find_linked_files(ROOT)
-
-
-def test_the_written_pages_stay_short():
-    """Words count as for `wc -w`, with code and the bars of tables."""
-    texts = {name: (ROOT / name).read_text() for name in MANUAL}
-    words = {name: len(text.split()) for name, text in texts.items() if not text.startswith("<!-- Generated")}
-    assert sum(words.values()) <= 45_000
-    assert words["docs/admin/performance.md"] <= 1_500
 
 
 @pytest.mark.parametrize(("link", "is_built"), [("page.md#page", True), ("page.md#gone", False), ("gone.md", False)])

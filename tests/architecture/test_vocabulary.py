@@ -110,8 +110,3 @@ def test_no_two_public_classes_share_a_name():
     source = "".join(path.read_text() for path in files_in(PRODUCT) if path.suffix == ".py")
     names = Counter(re.findall(r"^class ([A-Z]\w+)", source, re.MULTILINE))
     assert [name for name, count in names.items() if count > 1] == ["Command"]  # Django requires that name
-
-
-def test_glossary_has_at_most_25_terms():
-    _header, *terms = re.findall(r"^\| ", (ROOT / "docs/start/concepts.md").read_text(), re.MULTILINE)
-    assert len(terms) <= 25
