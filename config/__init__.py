@@ -3,11 +3,11 @@
 import atexit
 import gc
 
-from config.celery import app as celery_app
-
-__all__ = ["celery_app"]
-
 # Modules and models live as long as the process. By default the garbage collector scans them repeatedly at startup, and
 # again at exit. `config.apps` lowers this threshold once they are loaded.
 gc.set_threshold(500_000)
 atexit.register(gc.freeze)
+
+from config.celery import app as celery_app  # noqa: E402 - its imports gain from the threshold too
+
+__all__ = ["celery_app"]

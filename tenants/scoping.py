@@ -19,6 +19,11 @@ from tenants.limits import Limits
 
 _Model = TypeVar("_Model", bound=models.Model)
 
+LEAVE_SCOPE = (
+    "SELECT set_config('flowplane.organization', '', true), set_config('flowplane.user', '', true),"
+    " set_config('flowplane.presented', '', true)"
+)
+
 
 class OrganizationQuerySet(models.QuerySet[_Model]):
     """Base of every customer-owned model's query set."""
@@ -83,10 +88,7 @@ def acting_in(organization_id: UUID) -> Iterator[None]:
 def leave_scope() -> None:
     """Clear the scope, so that the policies hide all rows."""
     with connection.cursor() as cursor:
-        cursor.execute(
-            "SELECT set_config('flowplane.organization', '', true), set_config('flowplane.user', '', true),"
-            " set_config('flowplane.presented', '', true)"
-        )
+        cursor.execute(LEAVE_SCOPE)
 
 
 def as_system() -> None:

@@ -31,12 +31,12 @@ from tenants import tokens
 from tenants.auth import ORGANIZATION_KEY
 from tenants.models import Organization
 from tenants.roles import Role
-from tenants.scoping import leave_scope
+from tenants.scoping import LEAVE_SCOPE, leave_scope
+from tests.databases import SharedDatabase
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_credential, make_organization, make_person, record_session, sign_in_with_factor
 from tests.kubernetes import Kubernetes, marked_cluster
 from tests.provisioning.sizes import add_larger_sizes
-from tools import testbench
 
 pytest_plugins = ["tests.parallel", "flowplane_engine.pytest_plugin"]
 
@@ -65,21 +65,25 @@ def pytest_collection_finish() -> None:
     gc.freeze()
 
 
-@pytest.fixture(scope="module")
-def django_db_setup(django_db_blocker: DjangoDbBlocker) -> None:
-    """Give each file a new copy of the migrated database, so that committed rows do not leak between files.
+@pytest.fixture(scope="session")
+def shared_database() -> SharedDatabase:
+    return SharedDatabase(Home(settings.HOME_DIR.parent, locate().cache), seed_catalogue)
 
-    Its catalogue gets a second release of the engine, so that there is something to upgrade to. It also gets
-    larger sizes, and plans that have room for them.
-    """
-    connection.close()
-    testbench.reset(Home(settings.HOME_DIR.parent, locate().cache))
-    with django_db_blocker.unblock(), transaction.atomic():
+
+@pytest.fixture(scope="module")
+def django_db_setup(shared_database: SharedDatabase, django_db_blocker: DjangoDbBlocker) -> None:
+    """Give each file the database in its first state, so that committed rows do not leak between files."""
+    with django_db_blocker.unblock():
+        shared_database.restore()
+
+
+def seed_catalogue() -> None:
+    """Add a later engine release, so that there is something to upgrade to, and larger sizes with room in the plans."""
+    with transaction.atomic():
         set_role("flowplane_system")
         add_later_release()
         add_larger_sizes()
         Plan.objects.update(max_memory_mib=None)
-    connection.close()
 
 
 def add_later_release() -> None:
@@ -96,10 +100,9 @@ def system_role(request: pytest.FixtureRequest) -> None:
     """Let test code with a database see every organization, as the worker and clock processes do."""
     if request.node.get_closest_marker("django_db") or "db" in request.fixturenames:
         request.getfixturevalue("db")
-        set_role("flowplane_system")
         with connection.cursor() as cursor:
             # A test is one transaction, and may wait in it.
-            cursor.execute("SET LOCAL idle_in_transaction_session_timeout = 0")
+            cursor.execute("SET LOCAL ROLE flowplane_system; SET LOCAL idle_in_transaction_session_timeout = 0")
 
 
 @pytest.fixture(scope="session", autouse=True)
@@ -130,21 +133,19 @@ def static_files_listed_once() -> None:
     WhiteNoiseMiddleware.add_files_from_finders = add_files
 
 
-def set_role(role: str) -> None:
+def set_role(role: str, *, leaves_scope: bool = False) -> None:
     """Switch the database role for the rest of the transaction. NONE is the login role."""
     with connection.cursor() as cursor:
-        cursor.execute(f"SET LOCAL ROLE {role}")
+        cursor.execute(f"SET LOCAL ROLE {role}; {LEAVE_SCOPE if leaves_scope else ''}")
 
 
 @contextmanager
 def web_role() -> Iterator[None]:
     """Run the block like a web request: as `flowplane_app`, with no tenant scope."""
-    set_role("NONE")
-    leave_scope()
+    set_role("NONE", leaves_scope=True)
     yield
     if not connection.needs_rollback:
-        set_role("flowplane_system")
-        leave_scope()
+        set_role("flowplane_system", leaves_scope=True)
 
 
 class WebClient(Client):

@@ -49,7 +49,7 @@ from tools.scratch import delete_abandoned_folders, engine_ports, free_port, tem
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-# The name of the database copy and the region folder copy that `reset` restores.
+# The name of the database copy and the region folder copy that tests begin with.
 PRISTINE = "pristine"
 # Tests use the same version on every machine.
 POSTGRES = postgres_of(16)
@@ -109,7 +109,7 @@ class Testbench:
         self._manage("system", "bootstrap", "--without-prices")
 
     def start_for_tests(self) -> dict[str, str]:
-        """Start and migrate, keep copies for `reset`, and return the environment of a process that runs tests."""
+        """Start and migrate, keep pristine copies, and return the environment of a process that runs tests."""
         self.start_migrated()
         with psycopg.connect(database.superuser_address(self.home), autocommit=True) as connection:
             connection.execute(f"CREATE DATABASE {PRISTINE} TEMPLATE flowplane")
@@ -221,23 +221,36 @@ def _copy_with_owner(source: Path, target: Path) -> None:
     run(["cp", "--archive", "--no-target-directory", source, target], purpose="Copying a test database")
 
 
-def reset(home: Home) -> None:
-    """Reset a bench's database and regions to how `start_for_tests` left them. Every open connection breaks.
+def reset_database(home: Home) -> None:
+    """Reset a bench's database to how `start_for_tests` left it. Every open connection breaks.
 
     Raises:
         SetupError: the state directory is not a test bench. Nothing was changed.
     """
-    if not (home.root / PRISTINE).is_dir():
-        raise SetupError(f"{home.root} is not a test bench: run tests with `make test`.")
+    _require_bench(home)
     with psycopg.connect(database.superuser_address(home), autocommit=True) as connection:
         connection.execute("DROP DATABASE flowplane WITH (FORCE)")
         connection.execute(f"CREATE DATABASE flowplane TEMPLATE {PRISTINE} OWNER flowplane_owner STRATEGY FILE_COPY")
         # A copy has all grants from config/sql/roles.sql except those on the database itself.
         connection.execute("REVOKE ALL ON DATABASE flowplane FROM PUBLIC")
         connection.execute("GRANT CONNECT ON DATABASE flowplane TO flowplane_app, flowplane_system")
+
+
+def reset_regions(home: Home) -> None:
+    """Stop a bench's engines, and reset its regions' folders to how `start_for_tests` left them.
+
+    Raises:
+        SetupError: the state directory is not a test bench. Nothing was changed.
+    """
+    _require_bench(home)
     stop(processes_inside(home.region), lambda process: runs_inside(process, home.region))
     shutil.rmtree(home.region)
     shutil.copytree(home.root / PRISTINE, home.region)
+
+
+def _require_bench(home: Home) -> None:
+    if not (home.root / PRISTINE).is_dir():
+        raise SetupError(f"{home.root} is not a test bench: run tests with `make test`.")
 
 
 def run_on_bench(command: Sequence[str]) -> int:

@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Iterator
-from io import StringIO
 from pathlib import Path
 from typing import Any
 
 import jsonschema
 import pytest
-from django.core.management import call_command
 from django.db.models.functions import Now
 from django.urls import URLPattern, URLResolver, get_resolver
+from drf_spectacular.drainage import GENERATOR_STATS
+from drf_spectacular.renderers import OpenApiJsonRenderer
+from drf_spectacular.settings import spectacular_settings
 from drf_spectacular.validation import validate_schema
 from rest_framework.test import APIClient
 
@@ -50,10 +51,11 @@ def routes(patterns: list[URLPattern | URLResolver], prefix: str = "/") -> Itera
 
 @pytest.fixture(scope="module")
 def document() -> dict[str, Any]:
-    """Generate the document, failing on any warning."""
-    out = StringIO()
-    call_command("spectacular", "--format", "openapi-json", "--fail-on-warn", stdout=out)
-    parsed: dict[str, Any] = json.loads(out.getvalue())
+    """Generate the document, failing on any warning. The command `spectacular` would also look up line numbers."""
+    GENERATOR_STATS.reset()
+    schema = spectacular_settings.DEFAULT_GENERATOR_CLASS().get_schema(request=None, public=True)
+    assert not GENERATOR_STATS, "See the generator's warnings in the captured output."
+    parsed: dict[str, Any] = json.loads(OpenApiJsonRenderer().render(schema, renderer_context={}))
     return parsed
 
 

@@ -14,7 +14,7 @@ from embedded.processes import processes_inside, runs_inside
 from embedded.setup import CHECKOUT
 from tests.embedded.conftest import wait_until
 from tools.scratch import delete_abandoned_folders
-from tools.testbench import reset
+from tools.testbench import reset_database, reset_regions
 
 OWNER = (
     "import os, signal; from tools.testbench import Testbench; bench = Testbench(); bench.start(); "
@@ -38,7 +38,8 @@ def test_bench_of_a_killed_owner_is_deleted_with_its_servers() -> None:
     assert not any(runs_inside(server, folder) for server in servers)
 
 
-def test_only_a_bench_is_reset(home: Home) -> None:
+@pytest.mark.parametrize("reset", [reset_database, reset_regions])
+def test_only_a_bench_is_reset(home: Home, reset) -> None:
     prepare(home)
     with pytest.raises(SetupError, match="is not a test bench"):
         reset(home)

@@ -140,7 +140,7 @@ def test_it_is_served_from_memory_also_without_a_database(
     assert "&lt;b&gt;" in fromstring(feed).findtext("{*}entry/{*}summary")
     for private in (alice.organization.name, alice.organization.pk, alice.user.email, fleet[0].pk):
         assert str(private) not in page + data + feed
-    with django_assert_num_queries(4):  # the test's client changes its role and scope twice
+    with django_assert_num_queries(2):  # the test's client changes its role twice
         assert gzip.decompress(client.get("/status", headers={"Accept-Encoding": "gzip"}).content).decode() == page
     later = timezone.now() + measuring.MAX_AGE
     monkeypatch.setattr(status_page, "load_status", fail)

@@ -7,8 +7,6 @@ import httpx2
 import pytest
 from allauth.account.models import EmailAddress
 from django.utils import timezone
-from scim2_client.engines.httpx2 import SyncSCIMClient
-from scim2_tester import Status, check_server
 
 from billing.models import Plan
 from tenants import services
@@ -36,6 +34,10 @@ def key(path):
 
 @pytest.mark.product
 def test_scim2_tester_passes_whole(directory, settings):
+    # These take seconds to import, which every run that collects this file would pay.
+    from scim2_client.engines.httpx2 import SyncSCIMClient  # noqa: PLC0415
+    from scim2_tester import Status, check_server  # noqa: PLC0415
+
     def forward(request):
         kind = request.headers.get("Content-Type", "")
         response = directory.client.generic(request.method, request.url.raw_path.decode(), request.read(), kind)

@@ -39,7 +39,9 @@ def recipe() -> Recipe:
 
 def list_paths(recipe: Recipe) -> set[PurePosixPath]:
     """Return the image's files from the checkout, and their folders."""
-    return {path for _, target in assembly.list_files(recipe) for path in (target, *target.parents)}
+    files = {target for _, target in assembly.list_files(recipe)}
+    folders = {file.parent for file in files}
+    return {*files, *folders, *(parent for folder in folders for parent in folder.parents)}
 
 
 @both

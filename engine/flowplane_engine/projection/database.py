@@ -107,13 +107,19 @@ CREATE TEMP TABLE omitted_elements (key INTEGER PRIMARY KEY, ended_at INT);
 """
 
 
-def open_database(file: Path | str, origin: str | None = "") -> sqlite3.Connection:
-    """Open and migrate the file. Its tables start empty unless they hold this origin's log. `None` accepts any."""
+def connect(file: Path | str) -> sqlite3.Connection:
+    """Return a connection with the view's settings and SQL functions. `open_database` also creates the tables."""
     database = sqlite3.connect(file, isolation_level=None, cached_statements=256)
     database.executescript(_SETTINGS)
     database.create_function("contains_text", 2, _contains_text, deterministic=True)
     database.create_function("compact_json", 1, compact_json, deterministic=True)
     database.create_function("key_at", 2, lambda value, path: find_key(value, split_path(path)[1:]), deterministic=True)
+    return database
+
+
+def open_database(file: Path | str, origin: str | None = "") -> sqlite3.Connection:
+    """Open and migrate the file. Its tables start empty unless they hold this origin's log. `None` accepts any."""
+    database = connect(file)
     for name, columns in TRACE_TABLES.items():
         database.execute(f"CREATE TABLE IF NOT EXISTS {name} {columns}")
     database.execute("CREATE INDEX IF NOT EXISTS failed_attempts_by_element ON failed_attempts (instance, element)")

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from functools import cache
 from types import NoneType, UnionType
 from unittest.mock import patch
 from urllib.parse import urlencode
@@ -11,7 +12,7 @@ from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress
 from flowplane_engine.contract.routes import match_path
 from flowplane_engine.outbound import probes
 from flowplane_engine.projection.aggregates import store_presence
-from flowplane_engine.projection.database import open_database
+from flowplane_engine.projection.database import connect, open_database
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
@@ -32,11 +33,18 @@ def check_type(route, content):
     assert content == ({} if kind is NoneType else msgspec.to_builtins(msgspec.convert(content, kind)))
 
 
+@cache
+def open_empty_database():
+    """Return a database to copy from, because creating the tables takes longer than most tests."""
+    return open_database(":memory:")
+
+
 class ViewScenario(Scenario):
     """Each command is one record. The view misses those during which `is_following` is false."""
 
     def __init__(self, *files, now=NOON, settings=NO_FOLDER):
-        self.database = open_database(":memory:")
+        self.database = connect(":memory:")
+        open_empty_database().backup(self.database)
         self.projection = Projection(self.database)
         self.is_following = True
         self.position = self.lag_ms = 0
