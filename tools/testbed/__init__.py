@@ -9,6 +9,8 @@ It has these tiers:
 - `node` adds one real node with containerd, CoreDNS, NetworkPolicies, volumes, the engine's image, and HAProxy as the
   edge.
 - `all`, the default, has both kinds of node.
+- `packaged` is like `simulated`, but compiles nothing, so its first start takes a minute instead of ten. It has older
+  versions of etcd and Helm, and a script stands in for kwok. `make test-promises` uses it.
 
 Inside, `kubectl` and `helm` are on the `PATH`, `TESTBED_KUBECONFIG` names the kubeconfig, and
 `<cluster id>.engines.test:443` routes to the Service `gateway` in the namespace `fp-<cluster id>`.

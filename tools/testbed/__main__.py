@@ -17,7 +17,7 @@ from embedded.home import locate
 from embedded.processes import forward_interrupts, ignore_interrupts, run_as_command
 from tools import testbench
 from tools.testbed import build, control, definitions, images, node, plane, product, simulated, status
-from tools.testbed.bed import Bed, build_command, build_environment
+from tools.testbed.bed import DEFAULT_HOME, Bed, build_command, build_environment
 from tools.testbed.build import Programs
 from tools.testbed.plane import Plane
 from tools.testbed.steps import FRUGAL_GO, step
@@ -25,8 +25,13 @@ from tools.testbed.steps import FRUGAL_GO, step
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-TIERS = {"control": (), "simulated": ("simulated",), "node": ("node",), "all": ("simulated", "node")}
-DEFAULT_HOME = Path("/tmp/flowplane-testbed")
+TIERS = {
+    "control": (),
+    "simulated": ("simulated",),
+    "node": ("node",),
+    "all": ("simulated", "node"),
+    "packaged": ("simulated",),
+}
 SIMULATED_NODES = 3
 
 
@@ -98,19 +103,37 @@ def _provide() -> tuple[Programs, list[Path]]:
     return programs, images.provide(cache, programs)
 
 
+def _download(tier: str) -> None:
+    """Provide everything for a tier and its tests, which have no network access inside the testbed."""
+    cache = locate().cache
+    binaries.provide_binaries(cache, testbench.POSTGRES)
+    if tier == "packaged":
+        build.provide_packaged(cache)
+        return
+    if "node" in TIERS[tier]:
+        _provide()
+    else:
+        build.provide(cache)
+    definitions.provide(cache)
+
+
+def _find_programs(bed: Bed) -> Programs:
+    provide = build.provide_packaged if bed.packaged_marker.exists() else build.provide
+    return provide(locate().cache)
+
+
 def _up(bed: Bed, options: argparse.Namespace, cli_args: list[str]) -> int:
     if not bed.is_inside():
-        if "node" in TIERS[options.tier]:
-            _provide()
-        else:
-            build.provide(locate().cache)
-        # Download these now, because tests have no network access inside the testbed.
-        definitions.provide(locate().cache)
-        binaries.provide_binaries(locate().cache, testbench.POSTGRES)
+        is_packaged = options.tier == "packaged"
+        if bed.init_pid() is not None and is_packaged != bed.packaged_marker.exists():
+            raise SetupError("The tier `packaged` cannot share a testbed with another. Run `make testbed-down` first.")
+        _download(options.tier)
         with step("namespaces"):
             bed.create()
+        if is_packaged:
+            bed.packaged_marker.touch()
         return _rerun_inside(bed, cli_args)
-    programs = build.provide(locate().cache)
+    programs = _find_programs(bed)
     if options.frugal:
         os.environ.update(FRUGAL_GO)
     with file_lock(bed.home), ThreadPoolExecutor(1) as pool:
@@ -198,7 +221,7 @@ def _rerun_inside(bed: Bed, cli_args: list[str]) -> int:
 
 
 def _planes(bed: Bed) -> list[Plane]:
-    return plane.find_all(bed.planes, build.provide(locate().cache))
+    return plane.find_all(bed.planes, _find_programs(bed))
 
 
 def _get_plane(bed: Bed, name: str) -> Plane:

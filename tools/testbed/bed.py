@@ -33,6 +33,7 @@ from tools.testbed.steps import wait_until
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+DEFAULT_HOME = Path("/tmp/flowplane-testbed")
 MARKER = ".flowplane-testbed"
 CLONE_NEWNS, CLONE_NEWPID, CLONE_NEWNET = 0x00020000, 0x20000000, 0x40000000
 NAMESPACES = {"net": CLONE_NEWNET, "mnt": CLONE_NEWNS, "pid": CLONE_NEWPID}
@@ -75,6 +76,11 @@ class Bed:
     def resolver(self) -> Path:
         """The file that is mounted as /etc/resolv.conf inside."""
         return self.home / "resolv.conf"
+
+    @property
+    def packaged_marker(self) -> Path:
+        """The file that exists if the testbed runs the tier `packaged`."""
+        return self.home / "packaged"
 
     @property
     def planes(self) -> Path:

@@ -68,10 +68,14 @@ NODE_TOOLS = (
 
 @dataclass(frozen=True)
 class Programs:
-    """The folders of the compiled programs and of Kubernetes' own."""
+    """The folders of the compiled programs and of Kubernetes' own.
+
+    In the tier `packaged` nothing is compiled. Then `folder` has only Helm, and `packaged_etcd` is set.
+    """
 
     folder: Path
     kubernetes: Path
+    packaged_etcd: Path | None = None
 
     @property
     def stages(self) -> Path:
@@ -88,6 +92,8 @@ class Programs:
 
     def command(self, component: str) -> list[str]:
         """Return the command that runs this component."""
+        if component == "etcd" and self.packaged_etcd:
+            return [str(self.packaged_etcd)]
         return [str(self.kubernetes / component)] if component in FROM_CONDA else [str(self.folder / "box"), component]
 
 
@@ -101,6 +107,17 @@ def provide(cache: Path) -> Programs:
     kubernetes = provide_prefix(cache, "kubernetes") / "bin"
     inputs = [*read_files(BOX), Path(__file__).read_bytes()]
     return Programs(build_cached(cache, "programs", inputs, _build), kubernetes)
+
+
+def provide_packaged(cache: Path) -> Programs:
+    """Return Kubernetes, and conda-forge's older etcd and Helm, which need only a download.
+
+    Raises:
+        SetupError: a Debian package is missing, or a download failed.
+    """
+    provide_tools(TOOLS, find_python())
+    helm, kubernetes, etcd = (provide_prefix(cache, name) / "bin" for name in ("helm", "kubernetes", "etcd"))
+    return Programs(helm, kubernetes, etcd / "etcd")
 
 
 def provide_for_node(cache: Path) -> Programs:

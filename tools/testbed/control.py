@@ -46,7 +46,8 @@ def start(plane: Plane, *, audited: str = "") -> None:
         plane.wait_for(
             "the default service account exists", "-n", "default", "get", "serviceaccount", "default", seconds=60
         )
-    plane.start("folder-volumes", *format_flags(kubeconfig=str(plane.kubeconfig), root=str(plane.volumes)))
+    if not plane.programs.packaged_etcd:
+        plane.start("folder-volumes", *format_flags(kubeconfig=str(plane.kubeconfig), root=str(plane.volumes)))
     apply_manifest(plane, "cluster.yaml", MARKER=MARKER, NAME=plane.name, DOMAIN=plane.domain)
 
 
@@ -57,13 +58,15 @@ def apply_manifest(plane: Plane, name: str, **values: str) -> None:
 
 def _start_etcd(plane: Plane) -> None:
     clients, peers = (f"http://127.0.0.1:{plane.port(number)}" for number in (1, 2))
+    # Before 3.6, etcd called this option experimental.
+    prefix = "experimental-" if plane.programs.packaged_etcd else ""
     plane.start(
         "etcd",
         "--unsafe-no-fsync",  # the data is disposable
+        f"--{prefix}watch-progress-notify-interval={WATCH_PROGRESS_INTERVAL}",
         *format_flags(
             data_dir=str(plane.folder / "etcd"),
             quota_backend_bytes=ETCD_QUOTA_BYTES,
-            watch_progress_notify_interval=WATCH_PROGRESS_INTERVAL,
             backend_batch_interval="1s",
             log_level="warn",
             listen_client_urls=clients,

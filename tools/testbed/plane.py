@@ -31,7 +31,10 @@ FIRST_PORT = 16400
 POD_NETWORK = "10.244.0.0/16"
 SIMULATED_NETWORK = "10.245.0.1/16"
 # Components that are Python scripts. All others are compiled.
-SCRIPTS = {"engines": Path(__file__).resolve().with_name("engines.py")}
+SCRIPTS = {
+    "engines": Path(__file__).resolve().with_name("engines.py"),
+    "stand-in": Path(__file__).resolve().with_name("stand_in.py"),
+}
 # These children are never waited for. Keeping references avoids a ResourceWarning for each.
 _CHILDREN: list[subprocess.Popen[bytes]] = []
 

@@ -33,19 +33,10 @@ SIZE = {"cpu": "64", "memory": "512Gi", "pods": "1000"}
 def start(plane: Plane, nodes: int) -> None:
     """Start the simulator and ensure that this many nodes exist. Takes about 1 s."""
     with step(f"{nodes} simulated nodes"):
-        plane.start(
-            "kwok",
-            *format_flags(
-                kubeconfig=str(plane.kubeconfig),
-                config=str(plane.programs.stages),
-                manage_all_nodes="false",
-                manage_nodes_with_annotation_selector=f"{TAINT}=fake",
-                cidr=SIMULATED_NETWORK,
-                node_ip=SIMULATED_NETWORK.partition("/")[0],
-                node_lease_duration_seconds="40",
-                server_address=f"127.0.0.1:{plane.port(5)}",
-            ),
-        )
+        if plane.programs.packaged_etcd:
+            plane.start("stand-in", plane.server, str(plane.pki), SIMULATED_NETWORK)
+        else:
+            _start_kwok(plane)
         plane.start("engines", SIMULATED_NETWORK)
         # Make the whole network local, so that requests to any simulated pod reach the one fake server.
         route = ["ip", "route", "replace", "local", NETWORK, "dev", "lo"]
@@ -57,6 +48,22 @@ def start(plane: Plane, nodes: int) -> None:
         plane.apply(json.dumps({"apiVersion": "v1", "kind": "List", "items": objects}))
         ready = ("wait", "--for=condition=Ready", "--timeout=5s", *(f"node/{name}" for name in names))
         plane.wait_for("the simulated nodes are ready", *ready, seconds=60)
+
+
+def _start_kwok(plane: Plane) -> None:
+    plane.start(
+        "kwok",
+        *format_flags(
+            kubeconfig=str(plane.kubeconfig),
+            config=str(plane.programs.stages),
+            manage_all_nodes="false",
+            manage_nodes_with_annotation_selector=f"{TAINT}=fake",
+            cidr=SIMULATED_NETWORK,
+            node_ip=SIMULATED_NETWORK.partition("/")[0],
+            node_lease_duration_seconds="40",
+            server_address=f"127.0.0.1:{plane.port(5)}",
+        ),
+    )
 
 
 def build_node(name: str, labels: Mapping[str, str], size: Mapping[str, str] = SIZE) -> dict[str, object]:
