@@ -27,17 +27,6 @@ They use real components, except for these fakes and patches, each with its reas
 PostgreSQL faults are real: a trigger raises the actual error codes, a role loses its connections, or the server is
 killed.
 
-These guarantees have no CI test of their own:
-
-- data on a volume is swapped, copied and restored safely: covered by `engine/tests/backup`,
-  `charts/test_manual_install.py`.
-- an engine's responses are parsed correctly: covered by `test_contract.py`, `test_kubernetes_observation.py`.
-- jumps of the database's clock (`chaos`): covered by `test_clock_jumps.py`, except for tokens.
-- a clone leaves nothing in the store: covered by `test_clone_starts_from_another_clusters_backup`.
-- each deleted object is recreated (`chaos`): covered by `test_missing_objects_of_an_unready_engine_are_recreated`,
-  for two kinds.
-- concurrent and killed invoice runs write the same invoices (`make bench-billing`): covered by
-  `test_concurrent_runs.py`, with two batches.
-- a single-node cluster moves from the former engine on Kubernetes (`chaos`): covered by the three-node case in
-  `test_kubernetes_former.py`.
+PostgreSQL does not search for the best order of joins in the database that test files share (`databases.py`). The
+demo, the tests in `e2e` and the benchmarks use its defaults.
 """

@@ -63,6 +63,7 @@ def test_a_backup_can_be_cloned_tested_and_restored_in_place(stack, customer, cl
         assert list_webhooks(copy) == [(webhook, True)]
         assert read_history(copy) == history
     assert cluster.client.list_waiting() == {1, 2, 3}
+    assert [path for path in copy.stored.rglob("*") if path.is_file()] == []
 
     drill = customer.wait_for_operation(customer.api("POST", f"/backups/{backup}/drill"))
     tested = customer.api("GET", f"/backups/{backup}")

@@ -23,7 +23,7 @@ from tests.e2e.freezing import worker_frozen_mid_reconcile
 from tests.e2e.stack import Customer, Stack, temporary_machine
 from tests.e2e.traffic import Traffic
 
-pytestmark = [pytest.mark.chaos, pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(900)]
 
 
 class DatabaseClock:

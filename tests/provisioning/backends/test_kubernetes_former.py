@@ -54,9 +54,7 @@ def read_claims(namespace: Namespace) -> dict[str, object]:
 
 
 @pytest.mark.engine
-@pytest.mark.parametrize(
-    ("nodes", "gateways", "edge"), [pytest.param(1, 0, "none", marks=pytest.mark.chaos), (3, 2, "nodePort")]
-)
+@pytest.mark.parametrize(("nodes", "gateways", "edge"), [(1, 0, "none"), (3, 2, "nodePort")])
 def test_a_cluster_moves_to_the_new_engine_only_at_its_owners_request(
     kubernetes: Kubernetes, region: KubernetesSettings, nodes: int, gateways: int, edge: str
 ) -> None:

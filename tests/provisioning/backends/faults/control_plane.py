@@ -23,7 +23,7 @@ def plane() -> Plane:
     """Return the default control plane."""
     home = Path(os.environ["TESTBED_HOME"])
     found = load_plane(home / "planes" / DEFAULT_NAME, build.provide(locate().cache))
-    assert found is not None, "`make chaos-k8s` provides a testbed"
+    assert found is not None, "`make chaos NAME=k8s` provides a testbed"
     return found
 
 

@@ -66,7 +66,6 @@ def test_the_cluster_has_objects_of_every_kind(direct_region: DirectRegion, clus
     assert kinds == {kind.name for kind in (*OWNED, INGRESS)}
 
 
-@pytest.mark.chaos
 def test_each_deleted_object_is_recreated(direct_region: DirectRegion, cluster: DesiredCluster) -> None:
     """No other object is recreated."""
     for name in direct_region.rendered(cluster):
