@@ -41,7 +41,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        suite: [product, faults, servers, browser]
+        suite: [promises, product, faults, servers, browser]
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     # Setup installs Debian's packages, and the fault tests make namespaces.
@@ -53,7 +53,7 @@ jobs:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - run: git config --global --add safe.directory "$PWD"
-      - run: make test-${{ matrix.suite }}
+      - run: make test-all NAME=${{ matrix.suite }}
 
   kubernetes:
     runs-on: ubuntu-24.04
@@ -63,4 +63,4 @@ jobs:
         with: {persist-credentials: false}
       # The testbed's images are made of Debian's packages.
       - run: sudo apt-get update && sudo apt-get install --yes debian-archive-keyring
-      - run: sudo make test-kubernetes
+      - run: sudo make test-all NAME=kubernetes

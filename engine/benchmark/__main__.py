@@ -105,7 +105,7 @@ def _read_options() -> Namespace:
         parser.error("--seconds, --small and --large must be above 0.")
     for part, name in (("hot-path", "baseline"), ("small", "baseline"), ("peers", "postgres"), ("peers", "temporal")):
         if part in options.only and not getattr(options, name):
-            parser.error(f"The part {part} needs --{name}, which `make bench-engine` provides.")
+            parser.error(f"The part {part} needs --{name}, which `make bench NAME=engine` provides.")
     return options
 
 

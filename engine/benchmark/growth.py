@@ -1,4 +1,4 @@
-"""`make bench-growth`: the CPU time of the engine's core for each collection that a user can grow, at 1x and 10x."""
+"""`make bench NAME=growth`: the core's CPU time for each collection that a user can grow, at 1x and 10x."""
 
 from __future__ import annotations
 

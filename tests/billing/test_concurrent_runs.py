@@ -1,4 +1,4 @@
-"""A small version of `make bench-billing`, with real processes."""
+"""A small version of `make bench NAME=billing`, with real processes."""
 
 import os
 

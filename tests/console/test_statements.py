@@ -1,4 +1,4 @@
-"""Pages repeat no query. `make bench-view` counts their statements at scale."""
+"""Pages repeat no query. `make bench NAME=view` counts their statements at scale."""
 
 from __future__ import annotations
 

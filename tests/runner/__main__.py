@@ -17,44 +17,46 @@ from embedded.files import write_atomically
 from embedded.home import locate, prepare_cache
 from embedded.processes import run, run_as_command
 from embedded.setup import CHECKOUT, VENV, set_up
-from tests.runner.parts import plan_parts, run_parts
-from tests.runner.passes import Passes
+from tests.runner.parts import TESTBED, Part, plan_parts, plan_promises, plan_quick_parts, run_parts
 from tests.runner.suites import FURTHER, KUBERNETES, QUICK, SUITES, Suite
 from tests.runner.summary import Result, count, describe_results, describe_time, read_result
 
-QUICK_MINUTES, ALL_MINUTES = 5, 25
+QUICK_MINUTES = 5
+PROMISES_MINUTES = 10
+ALL_MINUTES = 60
 # A newcomer lacks these, so a quick test that starts one must fail on a machine that has them too.
 HEAVY_TOOLS = ("chromium-headless-shell", "go", "java", "javac", "mount", "mvn", "strace", "unshare")
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tests.runner", description=__doc__)
-    parser.add_argument("names", nargs="+", choices=["all", "changed", *(suite.name for suite in SUITES)])
-    names = parser.parse_args().names
-    home = locate()
-    prepare_cache(home)
+    parser.add_argument("names", nargs="+", choices=["all", "promises", *(suite.name for suite in SUITES)])
+    names = set(parser.parse_args().names)
+    prepare_cache(locate())
     # Tests find the tools that setup has linked, unless the system has its own.
     os.environ["PATH"] = os.pathsep.join([*os.get_exec_path(), str(VENV / "bin")])
-    passes = Passes(CHECKOUT, home.cache / "suites-passed")
-    changed = [suite for suite in FURTHER if "changed" in names and not passes.has_passed(suite)]
-    further = [suite for suite in FURTHER if suite in changed or {"all", suite.name} & {*names}]
+    further = [suite for suite in FURTHER if {"all", suite.name} & names]
     prepare(further)
+    if "promises" in names:
+        prepare_promises()
 
-    started, results = time.monotonic(), []
-    if {"all", QUICK.name} & {*names}:
+    started = time.monotonic()
+    results = []
+    if {"all", QUICK.name} & names:
         with without_heavy_tools():
-            results += run_suites([QUICK], passes)
+            results += run_and_read(plan_quick_parts())
+    if "promises" in names:
+        results += run_and_read(plan_promises())
     if further:
-        results += run_suites(further, passes)
+        results += run_and_read(plan_parts(further))
 
-    if results:
-        print("", *describe_results(results), sep="\n")
-        print(describe_time(time.monotonic() - started, ALL_MINUTES if further else QUICK_MINUTES))
+    budget = ALL_MINUTES if further else PROMISES_MINUTES if "promises" in names else QUICK_MINUTES
+    print("", *describe_results(results), sep="\n")
+    print(describe_time(time.monotonic() - started, budget))
     if left := [suite for suite in FURTHER if suite not in further]:
-        print("Not run, because they have passed on these files:" if "changed" in names else "Left to `make test-all`:")
-        print(*(f"  make test-{suite.name:<11} {suite.covers}" for suite in left), sep="\n")
-    if results:
-        print(count(results))
+        print("Left to `make test-all`:")
+        print(*(f"  make test-all NAME={suite.name:<11} {suite.covers}" for suite in left), sep="\n")
+    print(count(results))
     return int(any(result.failures for result in results))
 
 
@@ -62,27 +64,29 @@ def prepare(suites: Sequence[Suite]) -> None:
     """Install what the suites need, so that a missing tool stops the run before its first test."""
     needs_testbed = KUBERNETES in suites and not os.environ.get(TEST_KUBECONFIG)
     if needs_testbed and os.geteuid() != 0:
-        others = " ".join(f"test-{suite.name}" for suite in FURTHER if suite is not KUBERNETES)
-        raise SetupError(f"The Kubernetes suite needs root. All other tests run with: make test {others}")
+        others = " ".join(suite.name for suite in SUITES if suite is not KUBERNETES)
+        raise SetupError(f"The Kubernetes suite needs root. All other tests run with: make test-all NAME='{others}'")
     for suite in suites:
         set_up(suite.name)
     if needs_testbed:
         print("Building the testbed. The first time, that takes about 10 minutes.", flush=True)
-        run([sys.executable, "-m", "tools.testbed", "build"], purpose="Building the testbed", cwd=CHECKOUT)
+        run([*TESTBED, "build"], purpose="Building the testbed", cwd=CHECKOUT)
 
 
-def run_suites(suites: Sequence[Suite], passes: Passes) -> list[Result]:
-    print(f"Running the suites: {', '.join(suite.name for suite in suites)}", flush=True)
-    for suite in suites:
-        passes.forget(suite)
-    parts = plan_parts(suites)
+def prepare_promises() -> None:
+    """Install what the tests of the promises need."""
+    if os.geteuid() != 0:
+        raise SetupError("The tests of the promises need root for a Kubernetes API server. `make test` needs no root.")
+    set_up("promises")
+
+
+def run_and_read(parts: Sequence[Part]) -> list[Result]:
+    """Run the parts at once, and print the output of those that fail."""
+    print(f"Running the suites: {', '.join(dict.fromkeys(name for it in parts for name in it.selection))}", flush=True)
     results = list(map(read_result, parts, run_parts(parts)))
-    failed = [result.part for result in results if result.failures]
-    for part in failed:
-        print(part.log.read_text(errors="replace"))
-    for suite in suites:
-        if suite is not QUICK and not any(suite in part.suites for part in failed):
-            passes.record(suite)
+    for result in results:
+        if result.failures:
+            print(result.part.log.read_text(errors="replace"))
     return results
 
 

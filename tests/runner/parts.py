@@ -16,47 +16,107 @@ from pathlib import Path
 from embedded.environment import TEST_KUBECONFIG
 from embedded.processes import ignore_interrupts
 from embedded.setup import CHECKOUT
-from tests.runner.suites import KUBERNETES, Suite, select
+from tests.runner.promises import PROMISES, PROMISES_ON_KUBERNETES, list_entries
+from tests.runner.suites import FURTHER, KUBERNETES, QUICK, Suite, select
+from tests.sources import list_sources
+from tools.testbed.bed import DEFAULT_HOME
 
 PYTEST = (sys.executable, "-m", "pytest")
 ON_BENCH = (sys.executable, "-m", "tools.testbench", "--")
-ON_TESTBED = (sys.executable, "-m", "tools.testbed", "around", "--")
+TESTBED = (sys.executable, "-m", "tools.testbed")
+ENGINE = CHECKOUT / "engine"
 PROGRESS_SECONDS = 30
 
 
 @dataclass(frozen=True)
 class Part:
-    """One run of pytest. Its output goes to a log, because parts run at the same time."""
+    """One run of pytest. Its output goes to a log, because parts run at the same time.
+
+    With `entries`, which are files or test functions below `folder`, it runs only those tests of its suites.
+    """
 
     name: str
     suites: Sequence[Suite]
     command: Sequence[str]
     folder: Path = CHECKOUT
     reports: Path = CHECKOUT / "build" / "test-reports"
+    entries: Sequence[str] = ()
+
+    @property
+    def selection(self) -> list[str]:
+        """The names of its suites, as `make test-NAME` takes them."""
+        return ["promises"] if self.entries else [suite.name for suite in self.suites]
 
     @property
     def report(self) -> Path:
-        return self.reports / f"{'-'.join(suite.name for suite in self.suites)}.{self.name.replace(' ', '-')}.xml"
+        return self.reports / f"{'-'.join(self.selection)}.{self.name.replace(' ', '-')}.xml"
 
     @property
     def log(self) -> Path:
         return self.report.with_suffix(".log")
 
 
+def plan_quick_parts() -> list[Part]:
+    """Return the runs of the quick suite, each with its own share of the files.
+
+    With pytest-xdist, every worker would import and collect every file, which costs a sixth of this suite's CPU time.
+    The long suites have few and unequal files, so they need its scheduler.
+    """
+    cores = _count_cores()
+    # Many tests wait for processes, so there are more runs than cores.
+    workers = int(os.environ.get("WORKERS") or cores + 1)
+    return [
+        *(
+            Part(f"control plane {number}", [QUICK], (*ON_BENCH, *PYTEST, *files))
+            for number, files in enumerate(share_out_files(CHECKOUT, workers), 1)
+        ),
+        *(
+            Part(f"engine {number}", [QUICK], (*PYTEST, *files), ENGINE)
+            for number, files in enumerate(share_out_files(ENGINE, cores), 1)
+        ),
+    ]
+
+
+def share_out_files(folder: Path, count: int) -> list[list[str]]:
+    """Deal the test files below `folder`/tests into lists of about the same size in bytes."""
+    paths = [CHECKOUT / name for name in list_sources(CHECKOUT)]
+    files = [path for path in paths if path.is_relative_to(folder / "tests") and path.match("test_*.py")]
+    files.sort(key=lambda path: (path.stat().st_size, path))
+    return [sorted(str(path.relative_to(folder)) for path in files[first::count]) for first in range(count)]
+
+
 def plan_parts(suites: Sequence[Suite]) -> list[Part]:
-    """Return the runs for these suites. Suites share a run, and with it their servers."""
+    """Return the runs for these long suites. Suites share a run, and with it their servers."""
     parts = []
-    # Many tests wait for processes, so there are more workers than cores.
-    cores = min(len(os.sched_getaffinity(0)), 8)
+    cores = _count_cores()
     if local := [suite for suite in suites if suite is not KUBERNETES]:
+        # Many tests wait for processes, so there are more workers than cores.
         workers = os.environ.get("WORKERS") or cores + 1
         parts.append(Part("control plane", local, (*ON_BENCH, *PYTEST, f"-n{workers}")))
     if of_engine := [suite for suite in local if suite.name != "browser"]:
-        parts.append(Part("engine", of_engine, (*PYTEST, f"-n{cores}"), CHECKOUT / "engine"))
+        parts.append(Part("engine", of_engine, (*PYTEST, f"-n{cores}"), ENGINE))
     if KUBERNETES in suites:
-        cluster = () if os.environ.get(TEST_KUBECONFIG) else ON_TESTBED
+        cluster = () if os.environ.get(TEST_KUBECONFIG) else (*TESTBED, "around", "--")
         parts.append(Part("Kubernetes", [KUBERNETES], (*cluster, *ON_BENCH, *PYTEST)))
     return parts
+
+
+def plan_promises() -> list[Part]:
+    """Return the runs for the tests that guard the promises."""
+    entries = list_entries(PROMISES)
+    of_engine = [entry.removeprefix("engine/") for entry in entries if entry.startswith("engine/")]
+    of_control_plane = [entry for entry in entries if not entry.startswith("engine/")]
+    # In a folder of its own, this testbed leaves alone one that a developer has started.
+    testbed = (*TESTBED, "--home", f"{DEFAULT_HOME}-packaged", "around", "--tier", "packaged", "--")
+    return [
+        Part("control plane", FURTHER, (*ON_BENCH, *PYTEST, f"-n{_count_cores()}"), entries=of_control_plane),
+        Part("engine", FURTHER, PYTEST, ENGINE, entries=of_engine),
+        Part("Kubernetes", FURTHER, (*testbed, *ON_BENCH, *PYTEST), entries=list_entries(PROMISES_ON_KUBERNETES)),
+    ]
+
+
+def _count_cores() -> int:
+    return min(len(os.sched_getaffinity(0)), 8)
 
 
 def run_parts(parts: Sequence[Part]) -> list[int]:
@@ -84,7 +144,7 @@ def run_parts(parts: Sequence[Part]) -> list[int]:
 def _start(part: Part) -> subprocess.Popen[bytes]:
     part.reports.mkdir(parents=True, exist_ok=True)
     part.report.unlink(missing_ok=True)
-    command = [*part.command, "--quiet", "-m", select(part.suites), f"--junit-xml={part.report}"]
+    command = [*part.command, "--quiet", "-m", select(part.suites), f"--junit-xml={part.report}", *part.entries]
     with part.log.open("wb") as log:
         # In a session of its own, it gets exactly one interrupt, and has time to stop its servers. Linux may also
         # share the CPU among sessions, and every server has one.

@@ -24,12 +24,15 @@ class Result:
 
 
 def read_result(part: Part, status: int) -> Result:
-    """Read a part's report. A skipped test, a crash and a run without tests all count as failures."""
+    """Read a part's report. A skipped test, a crash, and a run or an entry without tests all count as failures."""
     result = Result(part)
+    entries_run = set()
     prefix = "" if part.folder == CHECKOUT else f"{part.folder.name}/"
     for case in ElementTree.parse(part.report).iter("testcase") if part.report.exists() else ():
         module = (case.get("classname") or case.get("name", "")).partition(".Test")[0]
-        file = f"{prefix}{module.replace('.', '/')}.py"
+        path = f"{module.replace('.', '/')}.py"
+        entries_run |= {path, f"{path}::{case.get('name', '').partition('[')[0]}"}
+        file = f"{prefix}{path}"
         result.seconds[file] += float(case.get("time", 0))
         if any(child.tag in ("failure", "error", "skipped") for child in case):
             result.failures.append(f"{file}::{case.get('name')}")
@@ -37,6 +40,7 @@ def read_result(part: Part, status: int) -> Result:
             result.passed += 1
     if (status or not result.passed) and not result.failures:
         result.failures.append(f"the run itself, with exit status {status}")
+    result.failures += (f"{prefix}{entry}, of which no test ran" for entry in part.entries if entry not in entries_run)
     return result
 
 
@@ -47,7 +51,7 @@ def describe_results(results: Sequence[Result]) -> Iterator[str]:
     yield from (f"{seconds:6.0f} s  {file}" for file, seconds in slowest)
     yield "Results:"
     for result in results:
-        suites = ", ".join(suite.name for suite in result.part.suites)
+        suites = ", ".join(result.part.selection)
         yield f"  {result.part.name} ({suites}): {count([result])}"
         yield from (f"    FAILED {name}" for name in result.failures)
         if result.failures:

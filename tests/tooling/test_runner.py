@@ -4,9 +4,11 @@ import subprocess
 from itertools import combinations
 
 import pytest
+import yaml
 
+from embedded.setup import CHECKOUT
 from tests.runner.__main__ import without_heavy_tools
-from tests.runner.parts import PYTEST, Part, run_parts
+from tests.runner.parts import ENGINE, PYTEST, Part, run_parts, share_out_files
 from tests.runner.suites import FURTHER, QUICK, SUITES, select
 from tests.runner.summary import count, describe_results, describe_time, read_result
 
@@ -39,6 +41,42 @@ def test_the_summary_of_a_real_run(tmp_path, monkeypatch, source, counted, named
 
     assert count(results) == counted
     assert named in "\n".join(describe_results(results))
+
+
+@pytest.mark.parametrize(
+    ("entry", "failures"),
+    [
+        ("test_it.py", []),
+        ("test_it.py::test_long", []),
+        ("test_it.py::test_slow", ["test_it.py::test_slow, of which no test ran"]),
+    ],
+)
+def test_a_promise_whose_test_has_left_the_long_suites_fails_the_run(tmp_path, monkeypatch, entry, failures):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
+    source = "import pytest\n@pytest.mark.product\ndef test_long(): pass\n@pytest.mark.chaos\ndef test_slow(): pass"
+    (tmp_path / "test_it.py").write_text(source)
+    part = Part("sample", FURTHER, PYTEST, tmp_path, tmp_path, entries=["test_it.py::test_long", entry])
+
+    result = read_result(part, *run_parts([part]))
+
+    assert [failure.removeprefix(f"{tmp_path.name}/") for failure in result.failures] == failures
+
+
+@pytest.mark.parametrize("folder", [CHECKOUT, ENGINE], ids=["control plane", "engine"])
+def test_every_test_file_is_in_exactly_one_share(folder):
+    shares = share_out_files(folder, 3)
+
+    expected = sorted(str(path.relative_to(folder)) for path in (folder / "tests").rglob("test_*.py"))
+    assert sorted(name for share in shares for name in share) == expected
+    assert all(shares)
+
+
+def test_the_workflow_has_a_job_for_every_suite():
+    jobs = yaml.safe_load((CHECKOUT / ".github/workflows/test.yml").read_text())["jobs"]
+
+    named = {*jobs, *jobs["suite"]["strategy"]["matrix"]["suite"]}
+    assert named >= {"promises", *(suite.name for suite in SUITES)}
 
 
 def test_an_interrupted_run_names_what_has_failed(tmp_path, monkeypatch, capsys):

@@ -1,4 +1,7 @@
-"""`make bench-billing`: measures the invoice run and the storage of usage. The argument is the number of invoices."""
+"""`make bench NAME=billing`: measures the invoice run and the storage of usage.
+
+The argument is the number of invoices.
+"""
 
 from __future__ import annotations
 

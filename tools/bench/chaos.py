@@ -1,4 +1,4 @@
-"""`make chaos`: kill random processes while several customers keep working, then check consistency.
+"""`make chaos NAME=product`: kill random processes while several customers keep working, then check consistency.
 
     python -m tools.bench.chaos [--operations 300] [--kills 1000] [--seed 1] [--customers 4]
 

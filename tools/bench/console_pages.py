@@ -1,6 +1,7 @@
 """The time and the SQL statements of each console page, through the real web process and a durable PostgreSQL.
 
-`python -m tools.bench.console_pages` measures only this part of `make bench-view`. `--statements` adds each page's SQL.
+`python -m tools.bench.console_pages` measures only this part of `make bench NAME=view`.
+`--statements` adds each page's SQL.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""`make bench-engine`: measures what needs the control plane, then runs the engine's benchmark on its release.
+"""`make bench NAME=engine`: measures what needs the control plane, then runs the engine's benchmark on its release.
 
 With options, which are those of `engine/benchmark`, only that benchmark runs.
 """

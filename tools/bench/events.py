@@ -1,4 +1,4 @@
-"""`make bench-events`: runs the benchmark of outside events and traces on the engine's release.
+"""`make bench NAME=events`: runs the benchmark of outside events and traces on the engine's release.
 
 The options are those of `engine/benchmark/events`.
 """

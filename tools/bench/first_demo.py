@@ -1,4 +1,4 @@
-"""`make bench-first-demo`: a newcomer's first `make demo ONCE=1`, beside that of Flowplane 0.2.0."""
+"""`make bench NAME=first-demo`: a newcomer's first `make demo ONCE=1`, beside that of Flowplane 0.2.0."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`make bench-first-work`: from sign-up to a completed instance with a decision and a user task, in a browser."""
+"""`make bench NAME=first-work`: from sign-up to a completed instance with a decision and a user task, in a browser."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Memory and CPU of a hundred idle clusters in one local region. `make bench-engine` includes a short run.
+"""Memory and CPU of a hundred idle clusters in one local region. `make bench NAME=engine` includes a short run.
 
 python -m tools.bench.idle_clusters --stage prod --minutes 15     with archived logs, and one restore point each
 """

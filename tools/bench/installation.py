@@ -1,4 +1,4 @@
-"""`make bench-installation`: time backup and restore of Flowplane's database, for 100 clusters and for N.
+"""`make bench NAME=installation`: time backup and restore of Flowplane's database, for 100 clusters and for N.
 
 Seeds a dedicated, durable PostgreSQL and runs each operator command as a separate process. Plain pg_dump and pg_restore
 on the same database are the baseline. Prints a Markdown table. Peak memory is that of the largest process among the

@@ -1,4 +1,4 @@
-"""`make bench-k8s`: compare provisioning on Kubernetes with Helm, a bare client and a kopf operator.
+"""`make bench NAME=k8s`: compare provisioning on Kubernetes with Helm, a bare client and a kopf operator.
 
     python -m tools.bench.k8s [--figure one|healthy|burst|fleet|fair ...] [--tenants 300] [--pairs 9] [--minutes 2]
                         [--steps 10 100] [--regions 1]

@@ -1,4 +1,4 @@
-"""`make bench-operator`: compares the operator site's pages at 100 and at 10,000 clusters.
+"""`make bench NAME=operator`: compares the operator site's pages at 100 and at 10,000 clusters.
 
 Both installations run at once and are asked alternately, so that other load on the machine slows both alike.
 """

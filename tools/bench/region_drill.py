@@ -1,4 +1,4 @@
-"""`make drill-region`: lose a local region under load, and recover it with one request to the operator API.
+"""`make chaos NAME=region`: lose a local region under load, and recover it with one request to the operator API.
 
 The region's engines are killed and its folder is taken away. Its backup store survives, and the other region has its
 own. Each cluster has one client, which keeps its address and token, and starts an instance every second. Times count

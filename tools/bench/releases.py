@@ -1,4 +1,4 @@
-"""`make bench-releases`: measures the engine's release beside that of Flowplane 0.2.0.
+"""`make bench NAME=releases`: measures the engine's release beside that of Flowplane 0.2.0.
 
 The options are those of `engine/benchmark/releases.py`.
 """

@@ -1,4 +1,4 @@
-"""`make bench-view`: measures the console's pages, then runs the benchmark of the engine's view on its release.
+"""`make bench NAME=view`: measures the console's pages, then runs the benchmark of the engine's view on its release.
 
 With options, which are those of `engine/benchmark/view`, only that benchmark runs: `--only tasks` times the task lists.
 """

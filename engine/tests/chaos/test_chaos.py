@@ -2,8 +2,8 @@
 
 Delays are 100 ms, and clocks an hour off, except the log server's. A run fails after 200 s without progress.
 
-`make chaos-engine KILLS=100` and, in pods, `make chaos-k8s-histories` also check events, settings, deliveries and
-history, delete each node's folder, and restore a backup.
+`make chaos NAME=engine KILLS=100` and, in pods, `make chaos NAME=k8s-histories` also check events, settings,
+deliveries and history, delete each node's folder, and restore a backup.
 """
 
 import os

@@ -25,6 +25,20 @@ def cluster(tmp_path):
         yield cluster
 
 
+def test_a_leaders_machine_is_killed_under_load_and_every_acknowledged_order_goes_on(cluster):
+    with (load := Load(cluster)).running():
+        load.advance()
+        leader = cluster.leaders()[1]
+        cluster.kill_machine(leader)
+        load.advance()
+        cluster.wait_until(lambda: cluster.leaders()[1] not in (leader, None))
+        cluster.start(leader)
+        load.advance()
+
+    load.check()
+    cluster.wait_until_equal()
+
+
 @pytest.mark.parametrize("rolled_back", sample([1, 3], in_ci=[1]))
 def test_growing_shrinking_and_a_rolling_upgrade_and_back_under_load(cluster, rolled_back):
     def replace(node_id, program=()):

@@ -1,4 +1,4 @@
-"""Each collection that a user can grow, as work on so many items. `make bench-growth` measures them."""
+"""Each collection that a user can grow, as work on so many items. `make bench NAME=growth` measures them."""
 
 import json
 

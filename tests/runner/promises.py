@@ -1,0 +1,39 @@
+"""The tests from the long suites that every change must pass. `make test-promises` runs them, and `.ci/run` calls it.
+
+An entry is a file or one of its test functions. Its quick tests are left to `make test`, and those with the marker
+`chaos` to `make chaos`. An entry without any other test fails the run, so a promise cannot lose its guard unnoticed.
+
+Add the cheapest test of a new feature or a serious fault, unless a quick test can show the same.
+"""
+
+from __future__ import annotations
+
+PROMISES = {
+    "The shared database never holds workflow state.": ("tests/e2e/test_no_workflow_state.py",),
+    "Every route admits only those who have its rights.": ("tests/architecture/test_access.py",),
+    "What a release has stored opens whole.": (
+        "tests/released/test_account_data.py",
+        "engine/tests/formats/test_formats.py",
+        "engine/tests/formats/test_releases.py",
+        "engine/tests/backup/test_recorded_backups.py",
+    ),
+    "Stock clients work unchanged.": (
+        "engine/tests/clients/test_sdk_history.py",
+        "engine/tests/testing/test_process_test.py",
+    ),
+    "Three nodes lose nothing when one is killed.": (
+        "engine/tests/cluster/test_faults.py"
+        "::test_a_leaders_machine_is_killed_under_load_and_every_acknowledged_order_goes_on",
+    ),
+    "A newcomer gets from sign-up to a completed instance in a browser.": (
+        "tests/e2e/test_browser_work.py::test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task",
+    ),
+}
+# These run on the testbed's tier `packaged`, which has a real API server and simulated pods.
+PROMISES_ON_KUBERNETES = {
+    "A cluster is provisioned through Kubernetes.": ("tests/provisioning/backends/faults/test_lifecycle.py",),
+}
+
+
+def list_entries(promises: dict[str, tuple[str, ...]]) -> list[str]:
+    return [entry for entries in promises.values() for entry in entries]
