@@ -1,4 +1,4 @@
-"""A pytest plugin for parallel runs: each worker gets its own servers, and slow files start first."""
+"""A pytest plugin for runs with pytest-xdist: each worker gets its own servers, and slow files start first."""
 
 from __future__ import annotations
 
@@ -8,10 +8,11 @@ import pytest
 
 from tools.testbench import Testbench
 
-# A slow file that starts last would run alone at the end. `make test` prints the slowest files.
+# A slow file that starts last would run alone at the end. Every run prints its slowest files.
 FIRST = (
     "tests/config/test_installation.py",
     "tests/embedded/test_demo.py",
+    "tests/architecture/test_access.py",
     "tests/command/test_wheel.py",
     "tests/provisioning/test_kills.py",
     "tests/provisioning/backends/test_contract.py",

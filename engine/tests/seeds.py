@@ -6,7 +6,7 @@ CHAOS = pytest.mark.chaos
 
 
 def seeds(count):
-    """Return seeds of which `make test` runs the first twentieth, CI the first sixth, and `make chaos` the others."""
+    """Return seeds of which `make test` runs the first twentieth, `make test-all` the first sixth, and `make chaos` all."""
     return [
         pytest.param(seed, marks=() if seed * 20 < count else pytest.mark.product if seed * 6 < count else CHAOS)
         for seed in range(count)

@@ -1,1 +1,1 @@
-"""Runs test suites, and decides which of them CI needs. docs/develop/testing.md is the manual."""
+"""Runs test suites, and the tests that guard the promises. docs/develop/testing.md is the manual."""

@@ -22,8 +22,7 @@ PROMISES = {
         "engine/tests/testing/test_process_test.py",
     ),
     "Three nodes lose nothing when one is killed.": (
-        "engine/tests/cluster/test_faults.py"
-        "::test_a_leaders_machine_is_killed_under_load_and_every_acknowledged_order_goes_on",
+        "engine/tests/cluster/test_faults.py::test_a_leader_is_killed_under_load_and_no_order_is_lost",
     ),
     "A newcomer gets from sign-up to a completed instance in a browser.": (
         "tests/e2e/test_browser_work.py::test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task",

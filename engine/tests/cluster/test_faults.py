@@ -25,7 +25,7 @@ def cluster(tmp_path):
         yield cluster
 
 
-def test_a_leaders_machine_is_killed_under_load_and_every_acknowledged_order_goes_on(cluster):
+def test_a_leader_is_killed_under_load_and_no_order_is_lost(cluster):
     with (load := Load(cluster)).running():
         load.advance()
         leader = cluster.leaders()[1]
