@@ -38,9 +38,18 @@ list_group = awk -F ':.* \043: ' '/^$(1)-[a-z0-9-]+:.* \043: / { sub(/^$(1)-/, "
 # Runs the target of a group that NAME chooses, or else lists the names.
 define run_chosen
 $(if $(filter-out $(call names_in,$(1)),$(CHOSEN)),\
-	@$(call list_group,$(1)); $(if $(filter list,$(CHOSEN)),,echo "There is no NAME=$(CHOSEN). Choose one of these names." >&2; exit 2),\
+	@$(call list_group,$(1)); $(if $(filter-out list,$(CHOSEN)),echo "There is no NAME=$(CHOSEN). Choose one of these names." >&2; exit 2),\
 	+@$(MAKE) --no-print-directory $(addprefix $(1)-,$(CHOSEN)))
 endef
+
+# Without these two checks, a slip would start hours of the wrong work.
+ifneq ($(and $(CHOSEN),$(filter test test-engine test-promises coverage,$(MAKECMDGOALS))),)
+$(error Only test-all, bench and chaos take a NAME. For one suite, use `make test-all NAME=$(CHOSEN)`)
+endif
+WITHOUT_NAME := $(filter-out $(DESCRIBED),$(filter list $(call names_in,bench) $(call names_in,chaos) $(call names_in,test),$(MAKECMDGOALS)))
+ifneq ($(WITHOUT_NAME),)
+$(error There is no target $(WITHOUT_NAME). Did you mean NAME=$(firstword $(WITHOUT_NAME))?)
+endif
 
 .DEFAULT_GOAL := help
 .PHONY: $(DESCRIBED) setup test-changed testbed-build drill-region static-stability
@@ -144,11 +153,11 @@ test-browser: #: Run the tests of the console in Chromium
 test-promises test-product test-faults test-servers test-browser: setup-development
 	@$(refuse_args)$(RUN_SUITES) $(@:test-%=%)
 
-test-all: setup-development ## Run all suites (root; NAME=quick, promises, product, faults, servers, browser or kubernetes: only these)
+test-all: setup-development ## Run the quick tests and all long suites (root; NAME=product, faults, servers, browser or kubernetes: only that suite)
 	@$(refuse_args)$(RUN_SUITES) $(or $(CHOSEN),all)
 
 test-changed: setup-development
-	@echo "Warning: test-changed no longer remembers earlier runs, and runs all long suites. Use \`make test-all\`." >&2
+	@echo "Warning: test-changed no longer remembers earlier runs, and runs all long suites." >&2
 	@$(refuse_args)$(RUN_SUITES) product faults servers browser kubernetes
 
 test-kubernetes: setup-kubernetes #: Run the Kubernetes tests on the testbed (root)
@@ -195,7 +204,7 @@ chaos-k8s-histories: setup-kubernetes setup-faults #: Run the third part of NAME
 testbed-build: setup-kubernetes
 	$(TESTBED) build
 
-testbed-up: setup-kubernetes #: Start the Kubernetes testbed (TIER=control, simulated, node or all)
+testbed-up: setup-kubernetes #: Start the Kubernetes testbed (TIER=control, simulated, node, all or packaged)
 	@exec $(TESTBED) up $(TIER)
 
 testbed-down: setup-development #: Stop the testbed and delete its state
@@ -207,7 +216,7 @@ testbed-status: setup-development #: Show the testbed's running components, thei
 chaos-engine: setup-faults setup-servers #: Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
 
-chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the slow crash tests (three hours; SEED=1; NAME=engine: one of them; NAME=list: the names)
+chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
 ifeq ($(CHOSEN),)
 	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
 else
@@ -252,7 +261,7 @@ chaos-static-stability: setup-development #: Test engines with the control plane
 screenshots: setup-browser #: Regenerate the screenshots in docs/images
 	$(BIN)/python -m tools.screenshots.tour
 
-bench: $(if $(CHOSEN),,bench-product bench-queue bench-engine bench-doors) ## Run the four main benchmarks (two idle cores; 90 minutes; NAME=view: one benchmark; NAME=list: the names)
+bench: $(if $(CHOSEN),,bench-product bench-queue bench-engine bench-doors) ## Run the four main benchmarks (two idle cores; 90 minutes; NAME=view: one benchmark; NAME=list: all names)
 ifneq ($(CHOSEN),)
 	$(call run_chosen,bench)
 endif
@@ -299,7 +308,7 @@ bench-doors: setup-development #: Compare the REST API with a minimal baseline, 
 bench-installation: setup-development #: Time the backup and restore of Flowplane's database (N=10000: clusters)
 	$(BIN)/python -m tools.bench.installation $(N)
 
-bench-k8s: setup-bench #: Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; minutes with ARGS='--figure ...' burst 15, fair 1, fleet of N=1000 over 30)
+bench-k8s: setup-bench #: Compare provisioning on Kubernetes with `helm install` (root; 2 minutes; ARGS='--figure burst' takes 15, `fair` 1, and `fleet` with N=1000 over 30)
 	$(BIN)/python -m tools.bench.k8s $(if $(N),--tenants $(N)) $(ARGS)
 
 bench-k8s-fleet: setup-bench #: Measure 8,000 idle tenants in two regions (root; an hour and a half)

@@ -49,6 +49,9 @@ class SharedDatabase:
         with self._connect() as superuser:
             # These tables are small, so the search for the best order of joins would take longer than the queries.
             superuser.execute("ALTER DATABASE flowplane SET join_collapse_limit = 1")
+            # Autovacuum commits at random times, and each commit would cost a copy.
+            superuser.execute("ALTER SYSTEM SET autovacuum = off")
+            superuser.execute("SELECT pg_reload_conf()")
             self.seed()
             self._first_state = superuser.execute(_READ_STATE).fetchone()
 

@@ -53,7 +53,7 @@ jobs:
       - uses: actions/checkout@v5
         with: {persist-credentials: false}
       - run: git config --global --add safe.directory "$PWD"
-      - run: make test-all NAME=${{ matrix.suite }}
+      - run: make test-${{ matrix.suite }}
 
   kubernetes:
     runs-on: ubuntu-24.04

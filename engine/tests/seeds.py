@@ -6,7 +6,7 @@ CHAOS = pytest.mark.chaos
 
 
 def seeds(count):
-    """Return seeds of which `make test` runs the first twentieth, `make test-all` the first sixth, and `make chaos` all."""
+    """Return seeds. `make test` runs the first twentieth, the suites the first sixth, and `make chaos` the rest."""
     return [
         pytest.param(seed, marks=() if seed * 20 < count else pytest.mark.product if seed * 6 < count else CHAOS)
         for seed in range(count)

@@ -84,6 +84,12 @@ def read_statements(installation, database):
     return {"\n".join(sorted(line.rstrip(",") for line in statement.splitlines())) for statement in statements}
 
 
+def read_functions(installation, database):
+    """Return the functions' definitions, in which the order of the statements does count."""
+    query = "SELECT pg_get_functiondef(oid) FROM pg_proc WHERE pronamespace = 'public'::regnamespace ORDER BY 1"
+    return installation.query(query, database=database)
+
+
 def read_rows(connection: psycopg.Connection, table, columns):
     listed = sql.SQL(", ").join(map(sql.Identifier, columns))
     query = sql.SQL("SELECT to_jsonb(chosen)::text FROM (SELECT {} FROM {}) AS chosen")
@@ -94,6 +100,7 @@ def test_the_upgraded_schema_equals_that_of_a_new_database(installation, databas
     _stored, restored = databases
 
     assert read_statements(installation, restored) == read_statements(installation, "flowplane")
+    assert read_functions(installation, restored) == read_functions(installation, "flowplane")
 
 
 def test_every_stored_row_keeps_its_values(installation, databases):

@@ -62,17 +62,14 @@ def plan_quick_parts() -> list[Part]:
     With pytest-xdist, every worker would import and collect every file, which costs a sixth of this suite's CPU time.
     The long suites have few and unequal files, so they need its scheduler.
     """
-    cores = _count_cores()
-    # Many tests wait for processes, so there are more runs than cores.
-    workers = int(os.environ.get("WORKERS") or cores + 1)
     return [
         *(
             Part(f"control plane {number}", [QUICK], (*ON_BENCH, *PYTEST, *files))
-            for number, files in enumerate(share_out_files(CHECKOUT, workers), 1)
+            for number, files in enumerate(share_out_files(CHECKOUT, _count_workers()), 1)
         ),
         *(
             Part(f"engine {number}", [QUICK], (*PYTEST, *files), ENGINE)
-            for number, files in enumerate(share_out_files(ENGINE, cores), 1)
+            for number, files in enumerate(share_out_files(ENGINE, _count_cores()), 1)
         ),
     ]
 
@@ -90,9 +87,7 @@ def plan_parts(suites: Sequence[Suite]) -> list[Part]:
     parts = []
     cores = _count_cores()
     if local := [suite for suite in suites if suite is not KUBERNETES]:
-        # Many tests wait for processes, so there are more workers than cores.
-        workers = os.environ.get("WORKERS") or cores + 1
-        parts.append(Part("control plane", local, (*ON_BENCH, *PYTEST, f"-n{workers}")))
+        parts.append(Part("control plane", local, (*ON_BENCH, *PYTEST, f"-n{_count_workers()}")))
     if of_engine := [suite for suite in local if suite.name != "browser"]:
         parts.append(Part("engine", of_engine, (*PYTEST, f"-n{cores}"), ENGINE))
     if KUBERNETES in suites:
@@ -117,6 +112,14 @@ def plan_promises() -> list[Part]:
 
 def _count_cores() -> int:
     return min(len(os.sched_getaffinity(0)), 8)
+
+
+def _count_workers() -> int:
+    """Return the number of the control plane's processes. As for pytest-xdist, WORKERS=0 means one process."""
+    if (chosen := os.environ.get("WORKERS", "")).isdecimal():
+        return max(1, int(chosen))
+    # Many tests wait for processes, so there are more workers than cores.
+    return _count_cores() + 1
 
 
 def run_parts(parts: Sequence[Part]) -> list[int]:

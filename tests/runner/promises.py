@@ -1,7 +1,7 @@
 """The tests from the long suites that every change must pass. `make test-promises` runs them, and `.ci/run` calls it.
 
 An entry is a file or one of its test functions. Its quick tests are left to `make test`, and those with the marker
-`chaos` to `make chaos`. An entry without any other test fails the run, so a promise cannot lose its guard unnoticed.
+`chaos` to `make chaos`. An entry without any other test fails the run, so name each function that must not go missing.
 
 Add the cheapest test of a new feature or a serious fault, unless a quick test can show the same.
 """
@@ -9,10 +9,17 @@ Add the cheapest test of a new feature or a serious fault, unless a quick test c
 from __future__ import annotations
 
 PROMISES = {
-    "The shared database never holds workflow state.": ("tests/e2e/test_no_workflow_state.py",),
-    "Every route admits only those who have its rights.": ("tests/architecture/test_access.py",),
-    "What a release has stored opens whole.": (
-        "tests/released/test_account_data.py",
+    "The shared database never holds workflow state.": (
+        "tests/e2e/test_no_workflow_state.py::test_workflow_data_is_stored_only_in_the_engine",
+    ),
+    "Every route admits only those who have its rights.": (
+        "tests/architecture/test_access.py::test_every_route_admits_those_in_the_table",
+        "tests/architecture/test_access.py::test_every_route_hides_the_organization_from_outsiders",
+        "tests/architecture/test_access.py::test_the_operator_site_is_closed_to_customers",
+    ),
+    "Data from earlier releases still opens completely.": (
+        "tests/released/test_account_data.py::test_the_upgraded_schema_equals_that_of_a_new_database",
+        "tests/released/test_account_data.py::test_every_stored_row_keeps_its_values",
         "engine/tests/formats/test_formats.py",
         "engine/tests/formats/test_releases.py",
         "engine/tests/backup/test_recorded_backups.py",

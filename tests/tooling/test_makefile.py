@@ -50,5 +50,16 @@ def test_an_unknown_name_fails_with_the_list_of_names():
     assert "make bench NAME=view " in refused.stdout
 
 
+@pytest.mark.parametrize(
+    ("arguments", "advice"),
+    [("bench view", "NAME=view"), ("chaos list", "NAME=list"), ("test NAME=faults", "make test-all NAME=faults")],
+)
+def test_a_misplaced_name_starts_nothing(arguments, advice):
+    refused = make("--dry-run", *arguments.split())
+
+    assert (refused.returncode, refused.stdout) == (2, "")
+    assert advice in refused.stderr
+
+
 def test_the_machines_name_in_the_environment_chooses_nothing():
     assert make("--dry-run", "test-all", NAME="laptop").stdout.endswith("tests.runner all\n")

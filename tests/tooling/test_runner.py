@@ -8,7 +8,7 @@ import yaml
 
 from embedded.setup import CHECKOUT
 from tests.runner.__main__ import without_heavy_tools
-from tests.runner.parts import ENGINE, PYTEST, Part, run_parts, share_out_files
+from tests.runner.parts import ENGINE, PYTEST, Part, plan_quick_parts, run_parts, share_out_files
 from tests.runner.suites import FURTHER, QUICK, SUITES, select
 from tests.runner.summary import count, describe_results, describe_time, read_result
 
@@ -70,6 +70,13 @@ def test_every_test_file_is_in_exactly_one_share(folder):
     expected = sorted(str(path.relative_to(folder)) for path in (folder / "tests").rglob("test_*.py"))
     assert sorted(name for share in shares for name in share) == expected
     assert all(shares)
+
+
+@pytest.mark.parametrize("workers", ["0", "1", "auto"])
+def test_no_number_of_workers_leaves_out_the_control_plane(monkeypatch, workers):
+    monkeypatch.setenv("WORKERS", workers)
+
+    assert any("tests/tooling/test_runner.py" in part.command for part in plan_quick_parts())
 
 
 def test_the_workflow_has_a_job_for_every_suite():

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -11,7 +12,7 @@ import yaml
 from common import __version__
 from embedded.setup import CHECKOUT
 from provisioning.domain.releases import CURRENT_RELEASE, version_order
-from tests.engine_releases import LATER_RELEASE
+from tests.engine_releases import LAST_COMMITS, LATER_RELEASE
 from tests.released.commits import RELEASED_COMMITS
 from tools.testbed import engine_image, product
 from tools.testbed.recipe import VERSION_LABEL, read_recipe
@@ -54,9 +55,18 @@ def read_changelog() -> list[tuple[str, str, str]]:
     return re.findall(pattern, (CHECKOUT / "CHANGELOG.md").read_text(), re.MULTILINE)
 
 
+def is_release_commit() -> bool:
+    """Return whether no commit follows the one that removed "(unreleased)". A copy without history has none."""
+    command = ["git", "show", "--format=", "HEAD", "--", "CHANGELOG.md"]
+    last_change = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, check=False)
+    command = ["git", "diff", "HEAD", "--", "CHANGELOG.md"]
+    uncommitted = subprocess.run(command, cwd=CHECKOUT, capture_output=True, text=True, check=False)
+    return last_change.returncode != 0 or f"\n+## {__version__}\n" in last_change.stdout + uncommitted.stdout
+
+
 def test_changelog_starts_with_these_versions_and_lists_every_release() -> None:
     headings = find_all(r"^## (.+)", "CHANGELOG.md")
-    assert headings[0] in (__version__, f"{__version__} (unreleased)")
+    assert headings[0] == f"{__version__} (unreleased)" or (headings[0] == __version__ and is_release_commit())
     assert headings[1:] == sorted(RELEASED_COMMITS, key=version_order, reverse=True)
     assert read_changelog()[0] == (__version__, ENGINE_VERSION, read_chart("engine-cluster")["version"])
 
@@ -76,3 +86,9 @@ def test_version_is_later_than_the_last_released(column: int, version: str) -> N
     last_released = max(RELEASED_COMMITS, key=version_order)
     (released,) = (section for section in read_changelog() if section[0] == last_released)
     assert version_order(version) > version_order(released[column])
+
+
+def test_the_last_released_engine_is_recorded_for_the_upgrade_tests() -> None:
+    flowplane, engine, _chart = read_changelog()[1]
+    assert LAST_COMMITS[engine] == RELEASED_COMMITS[flowplane]
+    assert (CHECKOUT / f"engine/tests/formats/release-{engine}.tar.xz").exists()

@@ -19,7 +19,8 @@ from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
 from tests.view.settings import OPTIONS, add_draft, change, set_up
 
-RECORDED_RELEASES = ("1.7.0",)
+# Releases before 1.7.0 cannot keep their history for as long as a recording must last.
+RECORDED_RELEASES = list(LAST_COMMITS)[list(LAST_COMMITS).index("1.7.0") :]
 # The recorded webhook, export and source point to this port of the loopback address, on which nothing listens.
 CLOSED_PORT = 1
 # The fields of each list that do not depend on the time of the question.

@@ -6,15 +6,11 @@ import subprocess
 import pytest
 from tests.cluster.client import Client
 from tests.formats.application import INSTANCES, assert_application_finishes
-from tests.formats.recorded import LAST_COMMITS, assert_orders_finish
+from tests.formats.recorded import assert_orders_finish
 from tests.formats.recorded_releases import RECORDED_RELEASES, archive_of, read_answers
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.settings import OPTIONS
-
-
-def test_the_last_release_has_a_recording():
-    assert RECORDED_RELEASES[-1] == list(LAST_COMMITS)[-1]
 
 
 @pytest.mark.product
