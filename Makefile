@@ -46,7 +46,7 @@ endef
 ifneq ($(and $(CHOSEN),$(filter test test-engine test-promises coverage,$(MAKECMDGOALS))),)
 $(error Only test-all, bench and chaos take a NAME. For one suite, use `make test-all NAME=$(CHOSEN)`)
 endif
-WITHOUT_NAME := $(filter-out $(DESCRIBED),$(filter list $(call names_in,bench) $(call names_in,chaos) $(call names_in,test),$(MAKECMDGOALS)))
+WITHOUT_NAME := $(filter-out $(DESCRIBED) static-stability,$(filter list $(call names_in,bench) $(call names_in,chaos) $(call names_in,test),$(MAKECMDGOALS)))
 ifneq ($(WITHOUT_NAME),)
 $(error There is no target $(WITHOUT_NAME). Did you mean NAME=$(firstword $(WITHOUT_NAME))?)
 endif
