@@ -4,12 +4,16 @@ from __future__ import annotations
 
 import io
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any
 
 import django
 from django.core.handlers.wsgi import WSGIHandler, WSGIRequest
+from django.http.response import HttpResponseBase
 from django.utils.http import parse_header_parameters
+
+from common import pools
+from common.pools.current import repeatable
 
 if TYPE_CHECKING:
     from _typeshed.wsgi import StartResponse, WSGIEnvironment
@@ -48,6 +52,20 @@ class Application(WSGIHandler):
             yield from response
         finally:
             response.close()
+
+    def make_view_atomic(self, view: Callable[..., HttpResponseBase]) -> Callable[..., HttpResponseBase]:
+        """Let the pools defer a view while its transaction can still roll back."""
+        if getattr(view, "_non_atomic_requests", None):
+            return view
+
+        def run_view(*args: Any, **kwargs: Any) -> HttpResponseBase:
+            with repeatable():
+                response = view(*args, **kwargs)
+                if getattr(response, "streaming", False):
+                    pools.enter(pools.DOWNLOADS)
+                return response
+
+        return super().make_view_atomic(run_view)
 
 
 def _measure_body(environ: WSGIEnvironment) -> None:

@@ -14,6 +14,7 @@ from uuid import UUID
 from django.db import connection, models
 from django.db.models import Q
 
+from common import pools
 from tenants.actor import Actor
 from tenants.limits import Limits
 
@@ -58,6 +59,8 @@ def scope(*, organization_id: UUID | None = None, user_id: UUID | None = None, p
     Omitted settings are unchanged. `presented` is the client id or invitation digest that the caller supplied, and
     gives access to only that row.
     """
+    if organization_id is not None:
+        pools.charge_to(organization_id)
     settings: dict[str, Any] = {
         "flowplane.organization": organization_id,
         "flowplane.user": user_id,

@@ -33,15 +33,17 @@ from billing.pricing.money import format_money
 from billing.pricing.parties import list_countries
 from billing.pricing.periods import start_of
 from billing.pricing.tax import Party, TaxRule
+from common import pools
 from common.errors import Temporary
 
 _TIMEOUT_SECONDS = 120
-# Each child takes about 100 MB, and exports do not wait in the web server's queue for PDFs.
+# Each child takes about 100 MB, and an export writes its PDFs with a download's slot.
 _one_child = Lock()
 
 
 def write_pdf(invoice: Invoice) -> Download:
     """Return the PDF, with the XML inside if there is one. Raises `PdfUnavailable` or `Temporary`."""
+    pools.enter(pools.PDFS, is_read=True)
     created_at = start_of(invoice.issued_on) if invoice.issued_on else invoice.created_at.astimezone(UTC)
     html = render_to_string("billing/documents/invoice.html", _describe_invoice(invoice, created_at))
     xml = "" if explain_missing_xml(invoice) else write_xml(invoice).content.decode()

@@ -28,6 +28,7 @@ from billing.providers.base import (
     ProviderAccount,
     SignedEvent,
 )
+from common import pools
 from common.errors import Conflict, InvalidRequest
 
 # The version that stripe-mock checks our requests against. The library's types describe a later one.
@@ -57,7 +58,10 @@ stripe.enable_telemetry = False
 @contextmanager
 def _calling() -> Iterator[None]:
     try:
+        pools.enter(pools.PAYMENTS)
         yield
+    except pools.NoSlot as error:
+        raise ProviderUnavailable(error.message) from error
     except stripe.StripeError as error:
         # Stripe's own message may quote a part of the key.
         reason = " ".join(str(part) for part in (type(error).__name__, error.http_status, error.code) if part)

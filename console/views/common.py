@@ -22,7 +22,7 @@ from console.views.links import follow_link, follow_named
 from provisioning import services
 from provisioning.selectors.costs import SizeOffers, size_offers
 from tenants.actor import Actor
-from tenants.auth import actor_of, raise_unmet_requirement
+from tenants.auth import actor_of, raise_unmet_requirement, take_slot
 from tenants.errors import RequirementUnmet
 
 _P = ParamSpec("_P")
@@ -52,7 +52,9 @@ def user_page(view: ActorView[_P]) -> PlainView[_P]:
     @wraps(view)
     def wrapper(request: HttpRequest, /, *args: _P.args, **kwargs: _P.kwargs) -> HttpResponse:
         try:
-            response = _call_as(view, request, actor_of(request), *args, **kwargs)
+            actor = actor_of(request)
+            take_slot(actor)
+            response = _call_as(view, request, actor, *args, **kwargs)
         except RequirementUnmet as unmet:
             response = render(request, "console/requirement.html", {"requirement": unmet}, status=unmet.http_status)
         if not response.has_header("Cache-Control"):

@@ -16,6 +16,7 @@ from django.db.models import DurationField, ExpressionWrapper, F, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import NotFound, Permanent, Temporary
+from common.pools.errors import ShareUsedUp
 from provisioning import executor, policy
 from provisioning.backends.engine.archive import Counts, DamagedManifest, LogArchive, NearestTimes, RestorePoint
 from provisioning.backends.engine.manifests import MILLISECOND
@@ -174,6 +175,8 @@ def open_archive(source: ArchiveSource) -> Iterator[LogArchive]:
             internal=f"{error.message} {error.internal}",
             field="as_of",
         ) from error
+    except ShareUsedUp:
+        raise
     except (Temporary, Permanent) as error:
         raise Temporary(
             "The backup store is not available. Nothing was changed, and the cluster is not affected. Try again, and "

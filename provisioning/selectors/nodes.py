@@ -7,6 +7,7 @@ from typing import Any
 
 from django.conf import settings
 
+from common import pools
 from provisioning import trust
 from provisioning.backends.engine.client import RequestTimeouts
 from provisioning.backends.engine.view import NoResponse, ViewClient
@@ -24,9 +25,9 @@ def query_any_node(actor: Actor, row: Cluster, target: str) -> dict[str, Any] | 
     authority = trust.read_certificates(settings.CA_CERT_FILE)
     if not (row.endpoint_grpc and row.lifecycle == Lifecycle.RUNNING and authority):
         return None
-    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=_TIMEOUTS)
+    client = ViewClient(row.endpoint_grpc, authority=authority, timeouts=_TIMEOUTS, region=row.region_id, part=target)
     try:
         response = client.request("GET", target, token=tokens.issue_view_token(actor, row.audience_id))
-    except NoResponse:
+    except (NoResponse, pools.NoSlot):
         return None
     return answer if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict) else None

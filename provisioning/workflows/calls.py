@@ -119,7 +119,7 @@ def send(
         raise ViewUnreachable(_UNREACHABLE, internal="this process cannot read FLOWPLANE_CA_CERT_FILE")
     token = (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
     try:
-        response = ViewClient(row.endpoint_grpc, authority=authority).request(
+        response = ViewClient(row.endpoint_grpc, authority=authority, region=row.region_id).request(
             route.method, target, token=token, body=body
         )
     except NoResponse as error:

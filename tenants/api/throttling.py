@@ -11,6 +11,7 @@ from rest_framework.permissions import SAFE_METHODS
 from rest_framework.request import Request
 from rest_framework.throttling import SimpleRateThrottle
 
+from common import pools
 from common.errors import Temporary
 from tenants.actor import Actor
 
@@ -77,6 +78,8 @@ class OrganizationThrottle(SimpleRateThrottle):
         """Return the counter's key, or None if the request is anonymous or belongs to the other throttle."""
         actor = request.auth
         if not isinstance(actor, Actor) or (request.method in SAFE_METHODS) is not self.is_for_reads:
+            return None
+        if pools.is_repeated():  # its first run was counted
             return None
         return f"{self.scope}:{actor.organization_id or actor.principal_id}"
 

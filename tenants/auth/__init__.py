@@ -15,6 +15,7 @@ from rest_framework.exceptions import AuthenticationFailed
 from rest_framework.permissions import BasePermission
 from rest_framework.request import Request
 
+from common import pools
 from common.errors import NotFound
 from tenants.actor import Actor, PrincipalKind
 from tenants.auth import gate, logins, required_factor, support_session
@@ -56,6 +57,11 @@ def actor_of(request: HttpRequest | Request) -> Actor:
     if isinstance(authenticated, Actor):
         return authenticated
     return _user_actor(request, request.META.get(REQUEST_ORGANIZATION_KEY) or request.session.get(ORGANIZATION_KEY, ""))
+
+
+def take_slot(actor: Actor) -> None:
+    """Count the request against its organization's share of the web process. Raises `NoSlot`."""
+    pools.admit(actor.organization_id or actor.principal_id)
 
 
 def act_in(request: HttpRequest, organization: UUID | str) -> Actor:
@@ -184,6 +190,7 @@ class BearerAuthentication(BaseAuthentication):
             actor = _token_actor(request, token.strip())
         except InvalidToken as error:
             raise AuthenticationFailed(error.message, code=error.code) from error
+        take_slot(actor)
         return AnonymousUser(), actor
 
     def authenticate_header(self, request: Request) -> str:
@@ -205,6 +212,7 @@ class ConsoleSessionAuthentication(SessionAuthentication):
         actor = _user_actor(request._request, chosen, is_strict=bool(requested))
         if not _ACCOUNT_ROUTES.fullmatch(request.path):
             raise_unmet_requirement(request._request)
+        take_slot(actor)
         return user, actor
 
 

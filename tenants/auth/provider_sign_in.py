@@ -16,6 +16,7 @@ from django.core import signing
 from django.core.cache import cache
 from django.http import HttpRequest, HttpResponse
 
+from common import pools
 from tenants.auth import ORGANIZATION_KEY, actor_for, gate, sign_up
 from tenants.federation import oidc, saml
 from tenants.federation.claims import address_in
@@ -74,6 +75,7 @@ def take_attempt(request: HttpRequest, provider: IdentityProvider) -> Attempt | 
 
 def finish(request: HttpRequest, provider: IdentityProvider, attempt: Attempt, member_limit: MemberLimit) -> None:
     """Check the provider's answer, and replace the browser's session. Raises `ControlPlaneError`."""
+    pools.charge_to(provider.organization_id)
     claims = _PROTOCOLS[provider.protocol].read_answer(provider, attempt.state, (request.POST or request.GET).dict())
     member = admit(
         provider=provider,

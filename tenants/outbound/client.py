@@ -21,7 +21,7 @@ import certifi
 from django.conf import settings
 from requests.utils import get_environ_proxies
 
-from common import __version__
+from common import __version__, pools
 from common.errors import InvalidRequest, Temporary
 from common.proxy import UNREACHABLE, Proxy, ProxyFailed, check_tunnel
 from tenants.outbound.addresses import Target, check_url, parse_url, resolve_allowed
@@ -89,6 +89,7 @@ def send(
         target = check_url(url, _networks(), allows_http=True)
     except ValueError as error:
         raise OutboundFailed(str(error)) from None
+    pools.enter(pools.OUTSIDE_SERVERS)
     deadline = time.monotonic() + seconds
     fields = {"Host": target.authority, "User-Agent": f"flowplane/{__version__}", "Connection": "close"}
     fields = {name: value for name, value in fields.items() if name.lower() not in (headers or {})}

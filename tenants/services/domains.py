@@ -8,6 +8,7 @@ from uuid import UUID
 import idna
 from django.db import transaction
 
+from common import pools
 from common.errors import Conflict, InvalidRequest, NotFound
 from tenants import audit
 from tenants.actor import Actor
@@ -122,6 +123,7 @@ def delete_domain(*, actor: Actor, domain_id: UUID) -> None:
 def _read_records(name: str) -> set[str]:
     from dns import exception, resolver  # noqa: PLC0415 - slow to import, and rarely needed
 
+    pools.enter(pools.OUTSIDE_SERVERS, is_read=True)
     try:
         answer = resolver.resolve(f"{name}.", "TXT", lifetime=DNS_SECONDS)
     except (resolver.NXDOMAIN, resolver.NoAnswer):

@@ -9,6 +9,7 @@ from django.db import transaction
 from django.db.models import QuerySet
 from django.db.models.functions import Now
 
+from common import pools
 from common.errors import Conflict, NotFound
 from tenants import audit, tokens
 from tenants.actor import Actor, PrincipalKind
@@ -82,6 +83,7 @@ def authenticate(secret: str, *, is_write: bool, source_address: str, request_id
     if (row := ScimToken.objects.filter(digest=digest).first()) is None:
         raise InvalidToken("Send a SCIM token as “Authorization: Bearer”. The owner creates one under Access, SCIM.")
     scope(organization_id=row.organization_id)
+    pools.admit(row.organization_id)
     organization = lock_organization(row.organization_id) if is_write else row.organization
     stale = ScimToken.objects.filter(pk=row.pk).exclude(last_used_at__gt=Now() - timedelta(minutes=1))
     stale.update(last_used_at=Now())

@@ -13,6 +13,7 @@ from typing import Any
 from joserfc.errors import JoseError
 from joserfc.jwk import import_key
 
+from common import pools
 from common.errors import Temporary
 from tenants import outbound
 
@@ -26,8 +27,6 @@ STALE_SECONDS = 3600
 _FETCH_SECONDS = 3
 _MIN_MODULUS_LENGTH = 342  # 2,048 bits in Base64
 _MEMBERS = ("kty", "kid", "n", "e", "crv", "x", "y")
-# Slow issuers must leave the web process's other threads free.
-_waiting = threading.BoundedSemaphore(2)
 
 
 @dataclass(slots=True)
@@ -37,6 +36,10 @@ class _Known:
     tried_at: float = float("-inf")
     error: str = "Flowplane is still fetching them."
     lock: threading.Lock = field(default_factory=threading.Lock)
+
+    @property
+    def is_expired(self) -> bool:
+        return monotonic() - self.fetched_at > STALE_SECONDS
 
     def needs_fetch(self, kid: object) -> bool:
         has_key = any(kid in (None, it.get("kid")) for it in self.keys)
@@ -62,14 +65,14 @@ def read_key_set(document: Any) -> list[dict[str, str]]:
 def fetch_keys(issuer: str, kid: object) -> list[dict[str, str]]:
     """Return an issuer's keys, which each process remembers. Raises `Temporary`."""
     known = _known_of(issuer)
-    if known.needs_fetch(kid) and _waiting.acquire(timeout=0.5):
-        try:
+    if known.needs_fetch(kid):
+        with suppress(pools.NoSlot):
+            # The wait for another request's fetch needs a slot too.
+            pools.enter(pools.OUTSIDE_SERVERS, is_read=True, may_wait=known.is_expired)
             with known.lock:
                 if known.needs_fetch(kid):
                     _refresh(issuer, known)
-        finally:
-            _waiting.release()
-    if monotonic() - known.fetched_at > STALE_SECONDS:
+    if known.is_expired:
         raise Temporary(f"The issuer's keys are not available. {known.error} A trust rule can also hold the key set.")
     return known.keys
 

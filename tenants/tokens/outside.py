@@ -10,6 +10,7 @@ from joserfc import jws
 from joserfc.errors import JoseError
 from joserfc.jwk import import_key
 
+from common import pools
 from tenants.db_time import database_now
 from tenants.errors import InvalidClient
 from tenants.models import CredentialSecret, TrustRule
@@ -41,6 +42,7 @@ def authenticate(client_id: str, token: str) -> tuple[CredentialSecret, str]:
     signed, claims = _parse(token)
     _require_current(claims)
     for secret in _secrets_with_rules(client_id):
+        pools.charge_to(secret.organization_id)
         # The claims come first, so that only somebody who knows the rule can cause a request to its issuer.
         if _matches(secret.rule, claims) and _is_signed(secret.rule, signed):
             scope(organization_id=secret.organization_id)

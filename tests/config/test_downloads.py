@@ -4,9 +4,11 @@ import asyncio
 from itertools import repeat
 
 import pytest
-from hypercorn.middleware import AsyncioWSGIMiddleware
+from hypercorn.app_wrappers import WSGIWrapper
 
+from common import pools
 from config import asgi
+from config.web import sending
 
 
 @pytest.mark.parametrize("has_left", [True, False])
@@ -15,6 +17,7 @@ def test_an_endless_download_ends_with_its_reader(monkeypatch, has_left):
     sent = []
 
     def endless(_environ, start_response):
+        pools.enter(pools.DOWNLOADS)
         start_response("200 OK", [])
         yield from repeat(b"row")
 
@@ -26,8 +29,8 @@ def test_an_endless_download_ends_with_its_reader(monkeypatch, has_left):
         if not has_left:
             await asyncio.Future()
 
-    monkeypatch.setattr(asgi, "_django", AsyncioWSGIMiddleware(endless))
-    monkeypatch.setattr(asgi, "_STALLED_SECONDS", 600 if has_left else 0.01)
+    monkeypatch.setattr(asgi, "_django", WSGIWrapper(endless, 0))
+    monkeypatch.setattr(sending, "STALLED_SECONDS", 600 if has_left else 0.01)
     scope = {"type": "http", "http_version": "2", "method": "GET", "headers": [], "query_string": b""}
     asyncio.run(asgi.application(scope | {"path": "/api/v1/me/export"}, receive, send))
     assert sent[0]["status"] == 200

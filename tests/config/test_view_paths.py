@@ -1,9 +1,7 @@
 """A path below a cluster's `view/` reaches no log and no session, and a slow view stalls no other request."""
 
-import asyncio
 import io
 import logging
-import threading
 from urllib.parse import parse_qs, urlsplit
 from uuid import uuid4
 
@@ -11,10 +9,8 @@ import pytest
 from django.contrib.auth.decorators import login_required
 from django.http import HttpResponse
 from django.urls import include, path
-from hypercorn.middleware import AsyncioWSGIMiddleware
 
 from common.errors import Temporary
-from config import asgi
 from config.urls import handler404, handler500
 from config.web.observability import LineFormatter
 
@@ -124,32 +120,3 @@ def test_only_the_browser_remembers_the_page_during_a_sign_in(client, alice):
 
 def test_a_polled_fragment_is_not_returned_to(client):
     assert "return_to" not in client.get(f"{CLUSTER}/view/page/a", headers={"HX-Request": "true"}).cookies
-
-
-def test_a_view_that_hangs_leaves_threads_for_other_requests(monkeypatch):
-    may_finish = threading.Event()
-
-    def django(environ, start_response):
-        if environ["PATH_INFO"].startswith(CLUSTER):
-            may_finish.wait()
-        start_response("200 OK", [])
-        return [b""]
-
-    async def receive():
-        return {"type": "http.request", "body": b""}
-
-    def send(address):
-        scope = {"type": "http", "http_version": "2", "method": "GET", "scheme": "http", "path": address}
-        return asgi.application(scope | {"headers": [], "query_string": b""}, receive, lambda _: asyncio.sleep(0))
-
-    async def burst():
-        hanging = asyncio.gather(*(send(f"{CLUSTER}/view/stalls") for _ in range(40)))
-        try:
-            await asyncio.wait_for(asyncio.gather(send("/healthz"), send(f"/clusters/{uuid4()}/view/stalls")), 60)
-            assert not hanging.done()
-        finally:
-            may_finish.set()
-            await hanging
-
-    monkeypatch.setattr(asgi, "_django", AsyncioWSGIMiddleware(django))
-    asyncio.run(burst())

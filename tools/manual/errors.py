@@ -17,7 +17,7 @@ _PLAIN_HTTP = {
     406: "The route has none of the types in `Accept`.",
     413: "The body is too large.",
     415: "The body is not JSON.",
-    429: "A rate limit is reached.",
+    429: "A rate limit is reached, or the organization has too many requests of one kind in progress.",
 }
 
 

@@ -7,9 +7,7 @@ depend on the length of the archive.
 from __future__ import annotations
 
 import json
-import threading
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 from uuid import UUID
@@ -32,21 +30,6 @@ from provisioning.backends.engine.manifests import (
 )
 
 __all__ = ["ArchiveRange", "Counts", "DamagedManifest", "LogArchive", "NearestTimes", "RestorePoint"]
-
-# Web requests read archives. A hanging store must leave most of a process's few threads to other requests.
-MAX_READERS = 2
-READER_WAIT_SECONDS = 1.0
-_readers = threading.BoundedSemaphore(MAX_READERS)
-
-
-@contextmanager
-def _limit_readers() -> Iterator[None]:
-    if not _readers.acquire(timeout=READER_WAIT_SECONDS):
-        raise Temporary("The backup store is responding slowly. Clusters are not affected. Try again in a moment.")
-    try:
-        yield
-    finally:
-        _readers.release()
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +68,6 @@ class LogArchive:
     def __init__(self, bucket: Bucket, cluster_id: UUID) -> None:
         self._bucket, self._cluster_id = bucket, cluster_id
 
-    @_limit_readers()
     def range(self, *, not_before: datetime) -> ArchiveRange | None:
         """Return the range of times that can be restored, or None if there is none. At most about eight requests."""
         points = _Points(self._bucket, self._cluster_id)
@@ -99,7 +81,6 @@ class LogArchive:
             since = min(first.taken_at + MILLISECOND, last.taken_at)
         return ArchiveRange(max(since, not_before), last.taken_at)
 
-    @_limit_readers()
     def find(self, at: datetime, *, not_before: datetime) -> RestorePoint | NearestTimes:
         """Return the restore point for a time, or else the nearest times that have one. About as many requests."""
         points = _Points(self._bucket, self._cluster_id)
@@ -114,7 +95,6 @@ class LogArchive:
         previous = points.last_before(at) if at > not_before else None
         return NearestTimes(previous.taken_at if previous and previous.taken_at >= not_before else None, after)
 
-    @_limit_readers()
     def extend_last(self, at: datetime, *, ends: object) -> RestorePoint | None:
         """Return the last restore point for a later time, if it has the logs up to `ends`, where they still end."""
         if (point := _Points(self._bucket, self._cluster_id).last_before(at)) is None:
@@ -125,7 +105,6 @@ class LogArchive:
         counts = manifest.counts[-1] if manifest.counts else None
         return RestorePoint(_whole_milliseconds(at), manifest.release, manifest.partitions, counts, point)
 
-    @_limit_readers()
     def find_last(self) -> RestorePoint | None:
         """Return the newest restore point that can be read, or None if there is none."""
         points = _Points(self._bucket, self._cluster_id)
@@ -137,7 +116,6 @@ class LogArchive:
             point = points.last_before(point.taken_at)
         return None
 
-    @_limit_readers()
     def pin(self, point: RestorePoint, number: int) -> None:
         """Store a time as the backup with this new number. The cleanup then keeps its segments. Two requests."""
         document = json.loads(self._read(point.source)[0]) | {"until": (point.at - EPOCH) // MILLISECOND}
@@ -152,18 +130,15 @@ class LogArchive:
         if later := [it for it in found if (point := parse_point(it.key)) and point.taken_at > at]:
             self._bucket.delete(later)
 
-    @_limit_readers()
     def has_erasures(self) -> bool:
         """Return whether the engine has stored erasures, which every restore must apply. One request."""
         return any(self._bucket.keys(f"{self._cluster_id}/erasures/"))
 
-    @_limit_readers()
     def find_oldest_start(self) -> datetime | None:
         """Return when the chain of the oldest restore point began, even an expired one. None if there is no point."""
         point = _Points(self._bucket, self._cluster_id).first_from(EPOCH)
         return (chain_began_at(point.chain) or EPOCH) if point else None
 
-    @_limit_readers()
     def find_backup_start(self, number: int) -> datetime:
         """Return when a backup's chain began, or `EPOCH` if its manifest does not say. One request."""
         content = self._bucket.read(f"{self._cluster_id}/1/{number}/manifest.json", max_bytes=MAX_MANIFEST_BYTES + 1)

@@ -21,6 +21,7 @@ from minio.signer import sign_v4_sts
 from minio.time import to_amz_date, utcnow
 
 from common.errors import Temporary
+from provisioning.backends.engine.store_connections import StoreConnections
 
 _TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
 _TOKEN_FILE = "AWS_WEB_IDENTITY_TOKEN_FILE"  # noqa: S105
@@ -31,7 +32,7 @@ class KeyRefused(Temporary):
     """The token service has answered, and does not issue this key."""
 
 
-class _TokenPool(urllib3.PoolManager):
+class _TokenPool(StoreConnections):
     """Raises errors without the URL. The library's own would quote it, with the identity token."""
 
     def __init__(self, signer: tuple[Credentials, str] | None = None) -> None:

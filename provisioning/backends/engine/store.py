@@ -26,6 +26,7 @@ from urllib3.exceptions import HTTPError, SSLError
 from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning.backends.engine.bucket import MAX_REMOVALS, PART_BYTES, Version
 from provisioning.backends.engine.names import parse_id
+from provisioning.backends.engine.store_connections import StoreConnections
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef
 
@@ -384,7 +385,7 @@ class StoreClient:
             credentials=None if self._settings.access_key else shared_provider(self._settings.token_service),
             region=self._settings.region,
             secure=address.scheme == "https",
-            http_client=urllib3.PoolManager(timeout=self._timeout, retries=False, maxsize=32),
+            http_client=StoreConnections(timeout=self._timeout, retries=False, maxsize=32),
         )
         if not self._settings.path_style:
             client.enable_virtual_style_endpoint()  # type: ignore[no-untyped-call]

@@ -8,12 +8,14 @@ from __future__ import annotations
 import http.client
 import time
 from contextlib import closing
+from http import HTTPStatus
 from typing import Final
 
 from urllib3 import BaseHTTPResponse
 from urllib3.connection import HTTPSConnection
 from urllib3.exceptions import HTTPError
 
+from common import pools
 from provisioning.backends.engine.client import NodeResponse, RequestTimeouts
 from provisioning.backends.engine.endpoint import connect
 
@@ -22,6 +24,8 @@ TIMEOUTS: Final = RequestTimeouts(connect=3.0, read=12.0)
 # The view sends at most 6 MiB.
 MAX_RESPONSE_BYTES: Final = 8 * 1024 * 1024
 
+# A node gives up on its view shortly before this client would, and that counts as a timeout too.
+_TIMED_OUT_FRACTION: Final = 0.75
 _CHUNK_BYTES: Final = 64 * 1024
 _NETWORK_ERRORS: Final = (OSError, HTTPError, http.client.HTTPException)
 
@@ -37,14 +41,48 @@ class NoResponse(Exception):
 class ViewClient:
     """A client of one endpoint. It follows no redirect, uses no proxy, and never sends a request twice."""
 
-    def __init__(self, address: str, *, authority: str, timeouts: RequestTimeouts = TIMEOUTS) -> None:
-        """`address` is host:port, and `authority` the PEM certificates that may have signed the engine's."""
+    def __init__(
+        self,
+        address: str,
+        *,
+        authority: str,
+        timeouts: RequestTimeouts = TIMEOUTS,
+        region: str = "",
+        part: str = "view",
+    ) -> None:
+        """`address` is host:port, and `authority` the PEM certificates that may have signed the engine's.
+
+        Each `part` of a cluster has its own slots and circuit breaker, because a node responds while its view hangs.
+        """
         self._address = address
         self._authority = authority
         self._timeouts = timeouts
+        self._region = region
+        self._pool_target = f"{address} {part}"
 
     def request(self, method: str, target: str, *, token: str, body: bytes | None = None) -> NodeResponse:
-        """Send a request to `target`, which is quoted and relative to /view/v1/. Raises `NoResponse`."""
+        """Send a request to `target`, which is quoted and relative to /view/v1/. Raises `NoResponse`, `NoSlot`."""
+        try:
+            pools.enter(pools.CLUSTERS, target=self._pool_target, region=self._region, is_read=method == "GET")
+        except pools.NotResponding:
+            raise NoResponse(f"{self._address} was not called, because it has just timed out", was_sent=False) from None
+        started = time.monotonic()
+        try:
+            response = self._send(method, target, token, body)
+        except NoResponse as error:
+            self._record_failure(started, self._timeouts.read if error.was_sent else self._timeouts.connect)
+            raise
+        if response.status >= HTTPStatus.INTERNAL_SERVER_ERROR:
+            self._record_failure(started, self._timeouts.read)
+        else:
+            pools.record_outcome(self._pool_target, has_timed_out=False)
+        return response
+
+    def _record_failure(self, started: float, timeout_seconds: float) -> None:
+        has_timed_out = time.monotonic() - started >= timeout_seconds * _TIMED_OUT_FRACTION
+        pools.record_outcome(self._pool_target, has_timed_out=has_timed_out)
+
+    def _send(self, method: str, target: str, token: str, body: bytes | None) -> NodeResponse:
         headers = {"Host": self._address, "Authorization": f"Bearer {token}", "Accept": "application/json"}
         if body is not None:
             headers["Content-Type"] = "application/json"

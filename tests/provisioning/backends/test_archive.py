@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import threading
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime, timedelta, timezone
 from pathlib import Path
 from traceback import format_exception
@@ -15,7 +13,6 @@ from uuid import uuid4
 import pytest
 
 from common.errors import Temporary
-from provisioning.backends.engine import archive as archive_module
 from provisioning.backends.engine.archive import ArchiveRange, DamagedManifest, LogArchive, NearestTimes, RestorePoint
 from provisioning.backends.engine.store import BackupStore, StoreClient
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
@@ -143,24 +140,6 @@ def test_a_damaged_point_is_named_and_never_quoted(bucket, content, problem):
     found = LogArchive(bucket, CLUSTER).range(not_before=LONG_AGO)
     assert found is not None
     assert isinstance(find(bucket, found.earliest), RestorePoint), "the rest of the archive is still offered"
-
-
-def test_a_hanging_store_occupies_only_two_threads(bucket, monkeypatch):
-    monkeypatch.setattr(archive_module, "READER_WAIT_SECONDS", 0.01)
-    entered, answer = threading.Semaphore(0), threading.Event()
-
-    def hang() -> None:
-        entered.release()
-        answer.wait(60)
-
-    bucket.on_request = hang
-    with ThreadPoolExecutor() as pool:
-        hanging = [pool.submit(find, bucket, minute(3)) for _ in range(2)]
-        assert all(entered.acquire(timeout=60) for _ in hanging)
-        with pytest.raises(Temporary, match="responding slowly"):
-            find(bucket, minute(3))
-        answer.set()
-    assert hanging[0].result() == find(bucket, minute(3))
 
 
 @pytest.fixture
