@@ -10,7 +10,7 @@ from functools import cache
 from typing import Any, cast
 from uuid import UUID
 
-from django.db.models import Exists, OuterRef, Q, QuerySet
+from django.db.models import Exists, F, OuterRef, Q, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import NotFound
@@ -214,8 +214,7 @@ def _build_operation(values: Sequence[Any]) -> Operation:
         cast(Any, sql.read_instance(model, rest)) for _, model in _OPERATION_TABLES
     )
     row.cluster, cluster.region, cluster.drill_of = cluster, region, drill_of
-    if drill_of is not None:
-        drill_of.cluster = source_cluster
+    row.source_name = source_cluster.name if source_cluster else None
     row.now, row.can_free_capacity, row.open_operation_kind = rest
     return cast(Operation, row)
 
@@ -225,7 +224,8 @@ def _with_steps(rows: QuerySet[Operation]) -> QuerySet[Operation]:
         organization=OuterRef("organization"), region=OuterRef("cluster__region"), lifecycle=Lifecycle.RUNNING
     )
     return (
-        rows.select_related("cluster__region", "cluster__drill_of__cluster")
+        rows.select_related("cluster__region")
+        .annotate(source_name=F("cluster__drill_of__cluster__name"))
         .annotate(now=Now(), can_free_capacity=Exists(others.exclude(pk=OuterRef("cluster"))))
         .annotate(open_operation_kind=open_operation_field("kind", "cluster"))
         .prefetch_related("steps")
@@ -265,7 +265,7 @@ def _operation_detail(
     return OperationDetail(
         id=row.pk,
         cluster_id=row.cluster_id,
-        cluster_name=(row.cluster.drill_of.cluster if row.cluster.drill_of else row.cluster).name,
+        cluster_name=annotated.source_name or row.cluster.name,
         is_cluster_gone=row.cluster.deleted_at is not None,
         drill_of=row.cluster.drill_of_id,
         kind=kind,

@@ -112,9 +112,11 @@ def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | Non
     related = rows.select_related(
         "audience", "region", "size", "release", "previous_release", "channel", "data_source"
     ).annotate(now=Now())
-    row = related.filter(pk=cluster_id).first()
-    if row is None:
-        raise NotFound("There is no such cluster in this organization.")
+    try:
+        # `first` would order the query, which Django compiles slowly for so many columns.
+        row = related.get(pk=cluster_id)
+    except Cluster.DoesNotExist:
+        raise NotFound("There is no such cluster in this organization.") from None
     if expected_generation is not None and expected_generation != row.spec_generation:
         raise StaleGeneration(
             f"The cluster has changed since you read it: it is at generation {row.spec_generation}, "
