@@ -32,6 +32,7 @@ unexport PYTHONDONTWRITEBYTECODE
 CHOSEN := $(if $(filter command,$(origin NAME)),$(NAME))
 # `make help` lists the targets with ##. Those with #: are in `make help ALL=1`, or in the list of their group.
 DESCRIBED := $(shell sed -n 's/^\([a-z0-9-]*\):.* .[\x23:] .*/\1/p' Makefile)
+UNLISTED := setup test-changed testbed-build drill-region static-stability
 names_in = $(patsubst $(1)-%,%,$(filter $(1)-%,$(DESCRIBED)))
 list_group = awk -F ':.* \043: ' '/^$(1)-[a-z0-9-]+:.* \043: / { sub(/^$(1)-/, ""); printf "  make $(1) NAME=%-18s %s\n", $$1, $$2 }' Makefile
 
@@ -46,13 +47,13 @@ endef
 ifneq ($(and $(CHOSEN),$(filter test test-engine test-promises coverage,$(MAKECMDGOALS))),)
 $(error Only test-all, bench and chaos take a NAME. For one suite, use `make test-all NAME=$(CHOSEN)`)
 endif
-WITHOUT_NAME := $(filter-out $(DESCRIBED) static-stability,$(filter list $(call names_in,bench) $(call names_in,chaos) $(call names_in,test),$(MAKECMDGOALS)))
+WITHOUT_NAME := $(filter-out $(DESCRIBED) $(UNLISTED),$(filter list $(call names_in,bench) $(call names_in,chaos) $(call names_in,test),$(MAKECMDGOALS)))
 ifneq ($(WITHOUT_NAME),)
 $(error There is no target $(WITHOUT_NAME). Did you mean NAME=$(firstword $(WITHOUT_NAME))?)
 endif
 
 .DEFAULT_GOAL := help
-.PHONY: $(DESCRIBED) setup test-changed testbed-build drill-region static-stability
+.PHONY: $(DESCRIBED) $(UNLISTED)
 
 help: ## List the common targets (ALL=1: also the others)
 	@awk -F ':.* #[#:] ' '/^[a-z0-9-]+:.* $(if $(ALL),#[#:],##) / && !/^(bench|chaos)-/ { printf "  make %-$(if $(ALL),20,13)s %s\n", $$1, $$2 }' Makefile

@@ -59,7 +59,7 @@ class Part:
 def plan_quick_parts() -> list[Part]:
     """Return the runs of the quick suite, each with its own share of the files.
 
-    With pytest-xdist, every worker would import and collect every file, which costs a sixth of this suite's CPU time.
+    With pytest-xdist, every worker would import and collect every file, which takes longer than most files' tests.
     The long suites have few and unequal files, so they need its scheduler.
     """
     return [

@@ -5,12 +5,10 @@ from __future__ import annotations
 import statistics
 import sys
 import time
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from embedded.environment import base_environment
 from embedded.processes import run, run_as_command
-from embedded.setup import CHECKOUT
+from tools.bench.clones import fresh_clone
 
 BASELINE = "d73873f"
 PAIRS = 2
@@ -29,13 +27,8 @@ def main() -> int:
 
 
 def _time_demo(commit: str) -> float:
-    with TemporaryDirectory() as folder:
-        # The service user must reach the state and the cache.
-        Path(folder).chmod(0o755)
-        clone = Path(folder, "clone")
-        run(["git", "clone", CHECKOUT, clone], purpose="Cloning")
-        run(["git", "checkout", commit], purpose=f"Checking out {commit}", cwd=clone)
-        environment = base_environment() | {name: f"{folder}/{name.lower()}" for name in EMPTY_FOLDERS}
+    with fresh_clone(commit) as clone:
+        environment = base_environment() | {name: f"{clone.parent}/{name.lower()}" for name in EMPTY_FOLDERS}
         started = time.perf_counter()
         run(["make", "demo", "ONCE=1"], purpose=f"The demo of {commit}", cwd=clone, env=environment)
         seconds = time.perf_counter() - started

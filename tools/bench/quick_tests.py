@@ -16,12 +16,11 @@ import time
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from embedded.environment import base_environment
 from embedded.errors import SetupError
 from embedded.processes import run, run_as_command
-from embedded.setup import CHECKOUT
+from tools.bench.clones import fresh_clone
 from tools.bench.pairs import interleaved
 
 BASELINE = "6452211"
@@ -56,13 +55,8 @@ def main() -> int:
 
 
 def _measure(commit: str) -> Cost:
-    with TemporaryDirectory() as folder:
-        # The service user must reach the cache.
-        Path(folder).chmod(0o755)
-        clone = Path(folder, "clone")
-        run(["git", "clone", CHECKOUT, clone], purpose="Cloning")
-        run(["git", "checkout", commit], purpose=f"Checking out {commit}", cwd=clone)
-        environment = base_environment() | {"FLOWPLANE_CACHE": f"{folder}/cache"}
+    with fresh_clone(commit) as clone:
+        environment = base_environment() | {"FLOWPLANE_CACHE": f"{clone.parent}/cache"}
         run(["make", "setup-development", f"PYTHON={sys.executable}"], purpose="Setup", cwd=clone, env=environment)
         run([clone / ".venv/bin/python", "-c", DOWNLOAD], purpose="Downloading the servers", cwd=clone, env=environment)
         cost = _run_tests(clone, environment)

@@ -78,6 +78,11 @@ class Programs:
     packaged_etcd: Path | None = None
 
     @property
+    def is_packaged(self) -> bool:
+        """Whether these are the programs of the tier `packaged`."""
+        return self.packaged_etcd is not None
+
+    @property
     def stages(self) -> Path:
         return self.folder / "stages.yaml"
 

@@ -46,7 +46,7 @@ def start(plane: Plane, *, audited: str = "") -> None:
         plane.wait_for(
             "the default service account exists", "-n", "default", "get", "serviceaccount", "default", seconds=60
         )
-    if not plane.programs.packaged_etcd:
+    if not plane.programs.is_packaged:
         plane.start("folder-volumes", *format_flags(kubeconfig=str(plane.kubeconfig), root=str(plane.volumes)))
     apply_manifest(plane, "cluster.yaml", MARKER=MARKER, NAME=plane.name, DOMAIN=plane.domain)
 
@@ -59,7 +59,7 @@ def apply_manifest(plane: Plane, name: str, **values: str) -> None:
 def _start_etcd(plane: Plane) -> None:
     clients, peers = (f"http://127.0.0.1:{plane.port(number)}" for number in (1, 2))
     # Before 3.6, etcd called this option experimental.
-    prefix = "experimental-" if plane.programs.packaged_etcd else ""
+    prefix = "experimental-" if plane.programs.is_packaged else ""
     plane.start(
         "etcd",
         "--unsafe-no-fsync",  # the data is disposable

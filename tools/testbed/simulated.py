@@ -33,7 +33,7 @@ SIZE = {"cpu": "64", "memory": "512Gi", "pods": "1000"}
 def start(plane: Plane, nodes: int) -> None:
     """Start the simulator and ensure that this many nodes exist. Takes about 1 s."""
     with step(f"{nodes} simulated nodes"):
-        if plane.programs.packaged_etcd:
+        if plane.programs.is_packaged:
             plane.start("stand-in", plane.server, str(plane.pki), SIMULATED_NETWORK)
         else:
             _start_kwok(plane)
