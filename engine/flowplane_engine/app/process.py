@@ -121,7 +121,14 @@ def connect_parts(
         handlers = serve_history_deletions(view.presence.watch(handlers), view.request)
         handlers = hold_downloads(handlers, view.request, erasures.may_be_undone)
     handlers = warn_while_off(handlers, view.runs_connectors)
-    rest = RestService(handlers, node, authorize, view.request if settings.has_view else None, is_test=settings.is_test)
+    rest = RestService(
+        handlers,
+        node,
+        authorize,
+        view.request if settings.has_view else None,
+        is_test=settings.is_test,
+        token_versions=tuple(settings.token_versions),
+    )
     http = ViewRoutes(
         view,
         ControlRoutes(node, resources, handlers, view.runs_connectors, view.request if settings.has_view else None),

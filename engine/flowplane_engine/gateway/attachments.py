@@ -30,9 +30,11 @@ if TYPE_CHECKING:
 _SECONDS_FOR_MEMORY_LIMIT: Final = 20
 
 
-def sign_link(attachment: Attachment, expires_at: int) -> str:
-    """Return the part of a link that nobody can guess."""
-    return hmac.digest(attachment.link_secret, str(expires_at).encode(), "sha256").hex()
+def sign_link(attachment: Attachment, expires_at: int, token_version: int) -> str:
+    """Return the part of a link that nobody can guess. The link ends with the tokens of its version."""
+    # Release 1.7.0 signed no version, so its links count as those of the first one.
+    signed = f"{expires_at}/{token_version}" if token_version > 1 else str(expires_at)
+    return hmac.digest(attachment.link_secret, signed.encode(), "sha256").hex()
 
 
 def no_attachment(attachment_id: str) -> CommandRejected:
@@ -100,7 +102,10 @@ class AttachmentCalls:
     async def _follow_link(self, link: AttachmentLink) -> AttachmentFound:
         """A refusal does not wait for the disk. In a cluster that appends to the log, and anybody can send this."""
         found = self._get(link.key)
-        is_signed = found and hmac.compare_digest(sign_link(found, link.expires_at), link.signature)
+        is_signed = found and any(
+            hmac.compare_digest(sign_link(found, link.expires_at, version), link.signature)
+            for version in link.token_versions
+        )
         if not (found and is_signed and self._partition.read_ms() < link.expires_at):
             raise invalid_link()
         await self._partition.wait_for_disk()

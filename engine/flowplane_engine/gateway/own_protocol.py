@@ -203,11 +203,12 @@ class AttachmentLookup(OwnMessage):
 
 
 class AttachmentLink(OwnMessage):
-    """The parts of a link."""
+    """The parts of a link, and the token versions that the client's node accepts."""
 
     key: int
     expires_at: int
     signature: str
+    token_versions: tuple[int, ...] = (0,)
 
 
 class AttachmentFound(OwnMessage):

@@ -31,6 +31,7 @@ class RestRequest:
         keys, names: the path's `{key}` and `{name}` segments.
         parameters: those of the query (`WithParameters`).
         scopes: the token's, which have admitted it to the route. None allows everything.
+        token_versions: those that the node accepts.
     """
 
     route: str
@@ -44,6 +45,7 @@ class RestRequest:
     view: AskView | None
     is_test: bool = False
     scopes: frozenset[str] | None = None
+    token_versions: tuple[int, ...] = (0,)
 
     @property
     def key(self) -> int:

@@ -80,6 +80,7 @@ class RestService:
         view: AskView | None = None,
         *,
         is_test: bool = False,
+        token_versions: tuple[int, ...] = (0,),
     ) -> None:
         """`authorize` checks the authorization header; None allows all."""
         self._handlers = handlers
@@ -88,6 +89,7 @@ class RestService:
         self._view = view
         self._transfers = asyncio.Semaphore(attachments.TRANSFERS_AT_ONCE)
         self._is_test = is_test
+        self._token_versions = token_versions
         self._router = RestRouter(ROUTES)
 
     def route(self, head: HttpHead) -> Responder:
@@ -131,7 +133,16 @@ class RestService:
         route = found.route
         try:
             request = RestRequest(
-                *found, parameters, head, content, self._handlers, self._topology, self._view, self._is_test, scopes
+                *found,
+                parameters,
+                head,
+                content,
+                self._handlers,
+                self._topology,
+                self._view,
+                self._is_test,
+                scopes,
+                self._token_versions,
             )
             result = await ROUTES[route](request)
             if result is None:

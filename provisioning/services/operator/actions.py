@@ -114,7 +114,7 @@ _TARGET = ActionArgument(
 )
 _NEW_TOKENS = (
     "Each engine concerned restarts, and then rejects all earlier tokens and sender keys. Senders of events need new "
-    "keys from a member."
+    "keys from a member. From engine release 1.8.0 on, earlier links to documents stop working too."
 )
 
 ACTIONS = (

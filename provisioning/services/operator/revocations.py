@@ -45,7 +45,7 @@ def _revoke(run: ActionRun, credentials: QuerySet[Credential], clusters: QuerySe
             # A leaked secret must not stay valid for that.
             run.notes.append(
                 f"The tokens already issued for “{cluster.name}” stay valid. {error.message} "
-                "Its sender keys stay valid too. You can repeat this revocation later."
+                "Its sender keys and links to documents stay valid too. You can repeat this revocation later."
             )
         else:
             if rollout:
