@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from uuid import UUID
@@ -37,6 +38,7 @@ class Actor:
         withheld: the role's permissions that the suspension or the closure takes away.
         operator_roles: empty outside the operator site and the operator API.
         limits: the clusters that exist for this actor, or None for all.
+        reload: authenticates the request's caller again, for a response that outlasts its transaction.
     """
 
     kind: PrincipalKind
@@ -53,6 +55,7 @@ class Actor:
     withheld: frozenset[Permission] = frozenset()
     operator_roles: frozenset[OperatorRole] = frozenset()
     limits: Limits | None = None
+    reload: Callable[[], Actor] | None = field(default=None, compare=False, repr=False)
 
     def __post_init__(self) -> None:
         """Take the permissions over the whole organization from a limited actor, however it was authenticated."""

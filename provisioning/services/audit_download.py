@@ -14,6 +14,7 @@ from provisioning.selectors.audit_trail import audit_events_of
 from tenants.actor import Actor
 from tenants.paging import Page
 from tenants.scoping import scope
+from tenants.services.downloads import stream_while_permitted
 
 PAGE_ROWS = 1000
 _TEXTS = {
@@ -30,9 +31,14 @@ _TEXTS = {
 
 def download_audit_trail(actor: Actor, filters: Mapping[str, Any]) -> HttpResponse:
     """Return all events that match the filters of `audit_events_of`. Raises `InvalidRequest`, `NotPermitted`."""
+
+    def authorize(reader: Actor) -> None:
+        audit_events_of(reader, Page(1, "", filters))
+
     # Once the file has begun, an error can only cut it off.
-    audit_events_of(actor, Page(1, "", filters))
-    return csv_response("audit-events", ("Time", *_TEXTS, "Changes"), _read_rows(actor, filters))
+    authorize(actor)
+    rows = stream_while_permitted(actor=actor, parts=_read_rows(actor, filters), authorize=authorize)
+    return csv_response("audit-events", ("Time", *_TEXTS, "Changes"), rows)
 
 
 def _read_rows(actor: Actor, filters: Mapping[str, Any]) -> Iterator[tuple[str, ...]]:

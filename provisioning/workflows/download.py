@@ -18,6 +18,7 @@ from billing.documents.download import csv_response
 from billing.documents.exports import Cell
 from common.errors import ControlPlaneError, NotFound, NotPermitted
 from common.zip_stream import stream_zip
+from provisioning import selectors
 from provisioning.domain.releases import is_at_least
 from provisioning.errors import SearchTooBroad
 from provisioning.selectors import ClusterDetail
@@ -27,8 +28,11 @@ from tenants import audit
 from tenants.actor import Actor
 from tenants.roles import Permission
 from tenants.scoping import scope
+from tenants.services.downloads import stream_while_permitted
 
 PAGE_ITEMS = 200
+# These decide what a download includes.
+_CONTENT_PERMISSIONS = frozenset({Permission.WORKFLOWS_READ, Permission.VARIABLES_READ, Permission.WORKFLOWS_WRITE})
 _LISTS = (
     *("incidents", "jobs", "timers", "subscriptions", "messages", "events", "repairs", "alerts", "erasures"),
     *("webhooks", "exports", "sources", "monitors", "secrets", "documents", "sender-keys"),
@@ -53,7 +57,8 @@ def download(actor: Actor, cluster: ClusterDetail) -> Iterator[bytes]:
     actor.require(Permission.VARIABLES_READ)
     processes = query(actor, cluster, "processes")
     audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
-    return _Reader(actor, cluster).stream(processes)
+    reader = _Reader(actor, cluster)
+    return stream_while_permitted(actor=actor, parts=reader.stream(processes), authorize=reader.authorize)
 
 
 def download_instances(actor: Actor, cluster: ClusterDetail, wanted: Json) -> HttpResponse:
@@ -62,7 +67,9 @@ def download_instances(actor: Actor, cluster: ClusterDetail, wanted: Json) -> Ht
     audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
     variables = (f"Variable {path}" for path in wanted.get("column", ()))
     columns = (*_INSTANCE_COLUMNS, "Current steps (up to 3)", "First error message", "Link", *variables)
-    return csv_response("instances", columns, _Reader(actor, cluster).list_rows(wanted))
+    reader = _Reader(actor, cluster)
+    rows = stream_while_permitted(actor=actor, parts=reader.list_rows(wanted), authorize=reader.authorize)
+    return csv_response("instances", columns, rows)
 
 
 def _to_cell(column: Json) -> Cell:
@@ -90,6 +97,11 @@ class _Reader:
     cluster: ClusterDetail
     cut_off_values: int = 0
     forbidden_items: int = 0
+
+    def authorize(self, present: Actor) -> None:
+        """Raise unless the caller still sees the cluster, and may read all that this download includes."""
+        present.require_all(self.actor.permissions & _CONTENT_PERMISSIONS)
+        selectors.cluster(present, self.cluster.row.pk)
 
     def stream(self, processes: Json) -> Iterator[bytes]:
         with _aborting_quietly():

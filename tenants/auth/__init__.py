@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import math
 import re
 from contextlib import suppress
 from dataclasses import replace
-from typing import TYPE_CHECKING
+from functools import partial
+from typing import TYPE_CHECKING, Any
 from uuid import UUID
 
+from django.contrib.auth import get_user
 from django.contrib.auth.models import AnonymousUser
 from django.http import HttpRequest
 from rest_framework.authentication import BaseAuthentication, SessionAuthentication
@@ -114,7 +117,17 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
     if actor.organization_id is None and is_strict:
         raise unmet or NotFound("You are not a member of this organization, or it does not exist.")
     scope(organization_id=actor.organization_id)
-    return actor
+    return replace(actor, reload=partial(_reload_user_actor, request, str(actor.organization_id or "")))
+
+
+def _reload_user_actor(request: HttpRequest | Request, organization: str) -> Actor:
+    """Read the session and its user again. The request itself remembers both."""
+    fresh = HttpRequest()
+    fresh.session = type(request.session)(request.session.session_key)
+    fresh.user = get_user(fresh)
+    if gate.provider_session(fresh) and not gate.are_providers_allowed():
+        raise SignInNeeded("Sign in first.")
+    return _user_actor(fresh, organization)
 
 
 def _load_memberships(request: HttpRequest | Request, user: User) -> list[Membership]:
@@ -168,6 +181,12 @@ def actor_for(request: HttpRequest | Request, user: User, membership: Membership
 
 def _token_actor(request: Request, token: str) -> Actor:
     claims, kid = verified_claims(token)
+    # A download may take longer than its token lasts. Only a revocation ends it.
+    reload = partial(_load_token_actor, request, claims | {"exp": math.inf}, kid)
+    return replace(_load_token_actor(request, claims, kid), reload=reload)
+
+
+def _load_token_actor(request: Request, claims: dict[str, Any], kid: str) -> Actor:
     if claims["client_id"] != LOGIN_CLIENT_ID:
         return load_credential_actor(
             claims, kid, source_address=source_address_of(request), request_id=request_id_of(request)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from functools import partial
 from typing import Literal, TypeAlias
 from uuid import UUID
 
@@ -19,6 +20,7 @@ from tenants.actor import Actor, PrincipalKind
 from tenants.errors import OrganizationSuspended
 from tenants.models import Membership, Organization, User
 from tenants.roles import Permission, Role
+from tenants.services.downloads import stream_while_permitted
 
 SubjectKind: TypeAlias = Literal["organization", "account"]
 
@@ -69,7 +71,7 @@ def export(*, actor: Actor, kind: SubjectKind) -> Iterator[bytes]:
     actor = _authorize(actor, kind)
     subject = get_subject(actor, kind)
     audit.record(actor, action="account.exported" if kind == "account" else "organization.exported", target=subject)
-    return stream_export(subject)
+    return stream_while_permitted(actor=actor, parts=stream_export(subject), authorize=partial(_authorize, kind=kind))
 
 
 def _authorize(actor: Actor, kind: SubjectKind) -> Actor:
