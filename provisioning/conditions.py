@@ -6,6 +6,7 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, fields, replace
+from datetime import timedelta
 from typing import Any
 
 from provisioning.domain.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
@@ -15,6 +16,12 @@ from provisioning.planner import Action, RepairDrift
 # The reason of `Available` while the engine serves but cannot archive its log.
 ARCHIVE_FAILING = "ArchiveFailing"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
+# Teams are promised that a revoked token stops working within this time.
+MAX_REVOCATION_DELAY = timedelta(minutes=1)
+REVOCATION_UNDELIVERED = (
+    "A revocation has not reached every node, so revoked tokens may still work. Flowplane keeps trying. "
+    "“Revoke access” restarts the nodes and ends all tokens. If this lasts, an operator must act."
+)
 _NAMES = tuple(field.name for field in fields(Condition))
 # A condition's status, reason and message.
 _Entry = tuple[ConditionStatus, str, str]
@@ -45,6 +52,8 @@ TEXTS = {
     ConditionType.UP_TO_DATE: ConditionText("Up to date", "Yes", "No"),
     ConditionType.STALLED: ConditionText("Stalled", "Yes", "No", is_negative=True),
     ConditionType.DELETING: ConditionText("Deletion", "Requested", "Not requested", is_negative=True),
+    ConditionType.MANAGEABLE: ConditionText("Management port", "Reachable", "Unreachable"),
+    ConditionType.REVOCATIONS_DELIVERED: ConditionText("Revocations", "Delivered", "Not delivered"),
 }
 
 
@@ -58,6 +67,7 @@ def derive(
     unobserved_reason: str = "region_unreachable",
     held_reason: str = "",
     message: str = "",
+    is_revocation_overdue: bool = False,
 ) -> tuple[Condition, ...]:
     """Return the current conditions, without transition times.
 
@@ -83,8 +93,23 @@ def derive(
         ConditionType.STALLED: _stalled(stalled_reason, message),
         ConditionType.DELETING: _deleting(deletion_requested),
     }
+    if observed is not None and observed.management_failure:
+        entries[ConditionType.MANAGEABLE] = (ConditionStatus.FALSE, "PortUnreachable", observed.management_failure)
+    if is_revocation_overdue:
+        entries[ConditionType.REVOCATIONS_DELIVERED] = (ConditionStatus.FALSE, "NotDelivered", REVOCATION_UNDELIVERED)
     return tuple(
         Condition(kind, *entry, observed_generation=desired.spec_generation) for kind, entry in entries.items()
+    )
+
+
+def as_failing_over(conditions: Sequence[Condition]) -> tuple[Condition, ...]:
+    """Return the conditions of a cluster that stays available while its partitions get new leaders."""
+    message = "The nodes are choosing new leaders. Requests may be delayed for a few seconds."
+    return tuple(
+        replace(condition, status=ConditionStatus.TRUE, reason="FailingOver", message=message)
+        if condition.type is ConditionType.AVAILABLE
+        else condition
+        for condition in conditions
     )
 
 
@@ -129,6 +154,11 @@ def is_engine_healthy(conditions: Sequence[Condition]) -> bool:
     return is_cut_off or is_true(conditions, ConditionType.AVAILABLE)
 
 
+def message_of(conditions: Sequence[Condition], kind: ConditionType) -> str:
+    """Return the message of one condition, or "" if the cluster does not have that condition."""
+    return next((condition.message for condition in conditions if condition.type is kind), "")
+
+
 def archive_warning(conditions: Sequence[Condition]) -> str:
     """Return the message that says why the engine cannot archive its log, or ""."""
     return next((condition.message for condition in conditions if condition.reason == ARCHIVE_FAILING), "")
@@ -146,7 +176,7 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
     if desired.lifecycle is not Lifecycle.RUNNING:
         return ConditionStatus.FALSE, _camel_case(desired.lifecycle), message
     if observed.sealed_for:
-        return ConditionStatus.FALSE, "Moving", "The engine pauses for a move to another region."
+        return ConditionStatus.FALSE, "Moving", f"The engine pauses for a move to another region. {message}".strip()
     if not observed.available:
         return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning", message
     if observed.client_failure:

@@ -39,8 +39,13 @@ def cluster_badges(row: Cluster) -> SafeString:
     """Return badges for the phase and anything that blocks workers. `row` must come from `selectors.with_operation`."""
     phase = selectors.phase_of(row)
     badges = [badge(label_of(phase), _PHASE_TONES.get(phase, "neutral"))]
-    if conditions.archive_warning(conditions.from_json(row.conditions)):
+    stored = conditions.from_json(row.conditions)
+    if conditions.archive_warning(stored):
         badges.append(badge("Archive behind", "bad"))
+    if conditions.message_of(stored, ConditionType.MANAGEABLE):
+        badges.append(badge("Management port unreachable", "bad"))
+    if conditions.message_of(stored, ConditionType.REVOCATIONS_DELIVERED):
+        badges.append(badge("Revocation not delivered", "bad"))
     if row.is_suspended_by_operator:
         badges.append(badge("Operator’s suspension", "warning"))
     if row.pause_reason:

@@ -22,6 +22,9 @@ class ConditionType(StrEnum):
     UP_TO_DATE = "UpToDate"
     STALLED = "Stalled"
     DELETING = "Deleting"
+    # A cluster has these two only while they are False.
+    MANAGEABLE = "Manageable"
+    REVOCATIONS_DELIVERED = "RevocationsDelivered"
 
 
 class ConditionStatus(StrEnum):
@@ -329,6 +332,7 @@ def summarize(
     operation: OperationKind | None,
     is_observed: bool = True,
     is_deleted: bool = False,
+    is_down: bool = False,
     undo_window_open: bool = False,
 ) -> Phase:
     """Return the cluster's phase.
@@ -337,6 +341,7 @@ def summarize(
         operation: the kind of the open operation, if any.
         was_healthy: the cluster has been available at some time.
         is_observed: the latest generation has been observed. Otherwise the conditions describe an older one.
+        is_down: it is unavailable, and no planned pause explains that.
     """
     current = tuple(conditions)
     is_converged = is_true(current, ConditionType.UP_TO_DATE) and (is_observed or operation is None)
@@ -351,6 +356,8 @@ def summarize(
     # A new engine may serve before its creation is complete.
     if not was_healthy or operation is OperationKind.CREATE:
         return Phase.CREATING
+    if is_down and not is_true(current, ConditionType.AVAILABLE):
+        return Phase.UNHEALTHY
     if operation in (OperationKind.RESUME, OperationKind.UNDO_DELETION):
         return Phase.RESUMING
     # An available engine is never shown as unhealthy, even with actions pending.

@@ -229,6 +229,7 @@ class ObservedNode:
         healthy: it serves, and it and its log server have caught up.
         has_desired_data: its data belongs to the desired timeline, or it has no data yet.
         lacks_memory: it rejects work for lack of memory.
+        has_fault: it reports a problem of its own, such as a full disk, and does not just wait for other nodes.
         has_caught_up: it would be healthy if it had enough memory and disk.
         sealed_for: the number of the move for which it takes no clients, or 0.
         is_sealed: the whole cluster has come to rest for that move.
@@ -246,6 +247,7 @@ class ObservedNode:
     is_single: bool = False
     has_desired_data: bool = True
     lacks_memory: bool = False
+    has_fault: bool = False
     has_caught_up: bool = False
     sealed_for: int = 0
     is_sealed: bool = False
@@ -277,6 +279,7 @@ class ObservedCluster:
         healthy_partitions: the number of such partitions.
         open_partitions: how many take instances, which added ones do only once all nodes run them; 0 if unknown.
         client_failure: why clients cannot connect although the engine is `available`, or "". No restart cures that.
+        management_failure: why Flowplane cannot manage a node that takes clients, or "".
         release: the region's progress in preparing the desired release.
         release_detail: a progress or error message for `release`.
         data: DONE if the desired data is ready in the region, otherwise the state of its restore.
@@ -307,6 +310,7 @@ class ObservedCluster:
     healthy_partitions: int = 0
     open_partitions: int = 0
     client_failure: str = ""
+    management_failure: str = ""
     release: ReleaseState = ReleaseState.ABSENT
     release_detail: str = ""
     data: TaskState = TaskState.DONE

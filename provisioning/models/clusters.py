@@ -276,6 +276,10 @@ class Cluster(OwnedByOrganization):
     # What webhooks were told last.
     is_announced_unhealthy = models.BooleanField(default=False, db_default=False, editable=False)
     was_healthy = models.BooleanField(default=False)
+    # Unlike the condition's own time, this leaves out the cluster's creation and any suspension.
+    unavailable_since = models.DateTimeField(null=True, editable=False)
+    # The first failed attempt to bring the current revocations to all nodes.
+    revocation_undelivered_since = models.DateTimeField(null=True, editable=False)
     endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="address (gRPC)")
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")
     # The latest `NodeExit`s with their times, oldest first.

@@ -27,6 +27,10 @@ class Move(OwnedByOrganization):
     target = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="+", db_index=False)
     step = models.CharField(max_length=16, choices=choices_of(StepKind))
     step_since = models.DateTimeField(db_default=Now())
+    # When the first of the steps began during which clients wait.
+    sealed_since = models.DateTimeField(null=True, editable=False)
+    # The first error of the current step while clients wait.
+    failing_since = models.DateTimeField(null=True, editable=False)
     # What the target downloads first. A move's final backup has the next number.
     backup = models.ForeignKey(Backup, null=True, blank=True, on_delete=models.CASCADE, related_name="+")
     reads_second_site = models.BooleanField(default=False)

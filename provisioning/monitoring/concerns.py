@@ -9,13 +9,14 @@ from typing import Any
 
 from django.db.models import DateTimeField, Exists, F, Model, OuterRef, Q, QuerySet, Subquery
 from django.db.models.fields.json import KT
-from django.db.models.functions import Cast, Now
+from django.db.models.functions import Cast, Coalesce, Now
 from django.utils.timesince import timesince
 
 from billing.models import Invoice, NumberSeries, Payer
 from billing.selectors.holds import select_for_operators
 from provisioning import conditions, selectors, workqueue
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
+from provisioning.domain.availability import MAX_PLANNED_PAUSE
 from provisioning.domain.enums import (
     OPEN_STATES,
     BackupState,
@@ -32,6 +33,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.releases import version_order
 from provisioning.domain.spec import Lifecycle
 from provisioning.domain.verdicts import Verdict
+from provisioning.errors import InMaintenance
 from provisioning.models import (
     HAS_REMAINS,
     IS_MANAGED,
@@ -60,6 +62,8 @@ RELEASE_CHANGES = (OperationKind.UPGRADE, OperationKind.DOWNGRADE)
 MAX_VERDICTS = 200
 RESTARTS_PER_HOUR = 3
 FAILURES_IN_A_ROW = 3
+# A rolling restart lacks one node by design. After this time, that node is probably not coming back.
+MAX_ROLLING_RESTART = timedelta(minutes=5)
 _HOUR, _DAY = timedelta(hours=1), timedelta(days=1)
 
 _REGION_PATHS: dict[type[Model], str] = {
@@ -100,21 +104,31 @@ def problem_of(row: Cluster) -> str:
 
 def _pending_action_of(row: Cluster) -> str:
     """Return what the reconciler does or waits for, or "" if the cluster is up to date."""
-    stored = conditions.from_json(row.conditions)
-    return next((condition.message for condition in stored if condition.type is ConditionType.UP_TO_DATE), "")
+    return conditions.message_of(conditions.from_json(row.conditions), ConditionType.UP_TO_DATE)
 
 
 _STALLED = [{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}]
 _AVAILABLE = [{"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE}]
+IS_UNMANAGEABLE = Q(conditions__contains=[{"type": ConditionType.MANAGEABLE, "status": ConditionStatus.FALSE}])
 _AWAITS_NODE = Q(conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "AwaitHealthy"}]) | Q(
     conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "StartEngine"}]
 )
 
 
+def _open_operation() -> QuerySet[Operation]:
+    return Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
+
+
 def expected_to_serve(rows: ClusterQuerySet) -> ClusterQuerySet:
-    """Select running clusters that have been healthy. Those with an open operation are reported through it."""
-    changing = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
-    return rows.managed().filter(~Exists(changing), lifecycle=Lifecycle.RUNNING, was_healthy=True)
+    """Select running clusters that have been healthy. Only the start of a planned pause is an exception.
+
+    Without that exception, the overlapping restarts of a fleet upgrade would look like one long outage.
+    """
+    # A cluster that is being resumed has no `unavailable_since` until a worker has observed it.
+    pause_start = Coalesce(OuterRef("unavailable_since"), "created_at", output_field=DateTimeField())
+    pausing = _open_operation().alias(pause_start=pause_start).filter(pause_start__gt=Now() - MAX_PLANNED_PAUSE)
+    is_expected = Q(conditions__contains=_AVAILABLE) | Q(is_announced_unhealthy=True) | ~Exists(pausing)
+    return rows.managed().filter(is_expected, lifecycle=Lifecycle.RUNNING, was_healthy=True)
 
 
 def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
@@ -123,7 +137,19 @@ def _unhealthy(rows: ClusterQuerySet) -> ClusterQuerySet:
 
 def _degraded(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select clusters that serve without one of their nodes. The next failure may stop them."""
-    return expected_to_serve(rows).filter(_AWAITS_NODE, conditions__contains=_AVAILABLE)
+    recent = _open_operation().filter(created_at__gt=Now() - MAX_ROLLING_RESTART)
+    is_rolling = Q(conditions__contains=[{"type": ConditionType.UP_TO_DATE, "reason": "RollBrokers"}])
+    lacks_node = _AWAITS_NODE | (is_rolling & ~Exists(recent))
+    return expected_to_serve(rows).filter(lacks_node, conditions__contains=_AVAILABLE)
+
+
+def _revocation_overdue(rows: ClusterQuerySet) -> ClusterQuerySet:
+    """Select by the columns instead of the condition, so that the alert needs no worker."""
+    return rows.managed().filter(
+        lifecycle=Lifecycle.RUNNING,
+        audience__delivery_due_at__isnull=False,
+        revocation_undelivered_since__lte=Now() - conditions.MAX_REVOCATION_DELAY,
+    )
 
 
 def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
@@ -135,11 +161,15 @@ def _behind_channel(rows: ClusterQuerySet) -> ClusterQuerySet:
     return rows.counted().filter(is_behind)
 
 
-def _failing(rows: ClusterQuerySet) -> ClusterQuerySet:
-    """Select serving clusters whose upkeep fails. Without an operation, no error stalls them."""
-    return expected_to_serve(rows).filter(
-        failures__gte=FAILURES_IN_A_ROW, pause_reason="", conditions__contains=_AVAILABLE
+def _failing(rows: ClusterQuerySet) -> QuerySet[Cluster]:
+    """Select serving clusters whose upkeep or open operation keeps failing."""
+    failing = expected_to_serve(rows).filter(
+        ~Exists(_open_operation().filter(error_code=InMaintenance.code)),
+        failures__gte=FAILURES_IN_A_ROW,
+        pause_reason="",
+        conditions__contains=_AVAILABLE,
     )
+    return failing.annotate(operation_error=Subquery(_open_operation().values("error_message")[:1]))
 
 
 def _restarting(rows: ClusterQuerySet) -> QuerySet[Cluster]:
@@ -195,13 +225,29 @@ CONCERNS = {
     "stalled": Concern(
         "Stalled", Cluster, lambda rows: rows.managed().filter(conditions__contains=_STALLED), problem_of
     ),
-    "failing": Concern("Repairs failing", Cluster, _failing, _pending_action_of),
+    "failing": Concern(
+        "Repairs failing", Cluster, _failing, lambda row: row.operation_error or _pending_action_of(row)
+    ),
     "restarting": Concern("Restarting often", Cluster, _restarting, lambda row: row.exits[-1]["cause"]),
     "archive": Concern(
         "Archive behind",
         Cluster,
         lambda rows: rows.managed().filter(conditions__contains=[{"reason": conditions.ARCHIVE_FAILING}]),
         problem_of,
+        is_urgent=True,
+    ),
+    "management": Concern(
+        "Management port unreachable",
+        Cluster,
+        lambda rows: rows.managed().filter(IS_UNMANAGEABLE),
+        lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.MANAGEABLE),
+        is_urgent=True,
+    ),
+    "revocation": Concern(
+        "Revocations not delivered",
+        Cluster,
+        _revocation_overdue,
+        lambda _row: conditions.REVOCATION_UNDELIVERED,
         is_urgent=True,
     ),
     "certificate": Concern("Certificate expiring", Cluster, _certificate_due, _pending_action_of),

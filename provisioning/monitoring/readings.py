@@ -17,9 +17,11 @@ from django.db.models import F, Q, Sum
 from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
-from provisioning import executor, workqueue
+from provisioning import conditions, executor, workqueue
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.domain.enums import ConditionType, is_true
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, ClusterReading
 from tenants import audit
@@ -106,8 +108,16 @@ def _read_figures(row: Cluster) -> None:
     found = [_backend_of(row).read_figures(row.pk, node_id) for node_id in range(row.size.nodes)]
     _record(row, found)
     # A reconciliation collects them, and the next one may be hours away.
-    if any(node.unaudited_changes for node in found):
+    if any(node.unaudited_changes for node in found) or _has_reachability_changed(row, found):
         workqueue.enqueue(row.pk)
+
+
+def _has_reachability_changed(row: Cluster, found: list[NodeFigures]) -> bool:
+    """Return whether an idle cluster's conditions are wrong about its management port. No watch reports that."""
+    stored = conditions.from_json(row.conditions)
+    is_unreachable = any(node.status == NodeStatus.NO_RESPONSE for node in found)
+    is_shown = bool(conditions.message_of(stored, ConditionType.MANAGEABLE))
+    return is_true(stored, ConditionType.UP_TO_DATE) and is_unreachable != is_shown
 
 
 def _record(row: Cluster, found: list[NodeFigures]) -> None:

@@ -11,17 +11,18 @@ import time
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
-from datetime import timedelta
+from datetime import datetime, timedelta
 from uuid import uuid5
 
 from django.db.models import Q, QuerySet
 from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
-from provisioning import executor
+from provisioning import conditions, executor, workqueue
 from provisioning.backends.base import ClusterBackend
 from provisioning.backends.engine.access import EngineChange, delete_changes, read_changes, send_revocations
 from provisioning.backends.engine.client import NodeClient
+from provisioning.domain.enums import ConditionType
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Lifecycle, ObservedCluster
 from provisioning.models import Cluster
@@ -37,8 +38,9 @@ logger = logging.getLogger(__package__)
 
 BATCH = 16
 RETRY_AFTER = timedelta(seconds=10)
-# A node that is away for longer is left to the reconciliation that sees it again.
-RETRY_FOR_SECONDS = 3600
+# The attempts never end, because a node that Flowplane cannot reach may still take clients.
+FAST_RETRIES_FOR = timedelta(hours=1)
+SLOW_RETRY_AFTER = timedelta(minutes=1)
 # No further request begins after this, because the lease must last.
 SYNC_SECONDS = 3.0
 # A later release may have further operations.
@@ -48,7 +50,7 @@ _SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure", "
 
 def _due() -> QuerySet[Cluster]:
     # A later time than a retry's means that the clock has gone back.
-    is_due = Q(audience__delivery_due_at__lte=Now()) | Q(audience__delivery_due_at__gt=Now() + RETRY_AFTER)
+    is_due = Q(audience__delivery_due_at__lte=Now()) | Q(audience__delivery_due_at__gt=Now() + SLOW_RETRY_AFTER)
     return Cluster.objects.filter(is_due)
 
 
@@ -69,12 +71,34 @@ def deliver_due() -> None:
                 sent.append([pool.submit(_deliver, row, node_id, revocations) for node_id in range(nodes)])
         now = database_now()
         for row, outcomes in zip(rows, sent, strict=True):
-            number = row.audience.revocation_number
-            is_awaited = row.lifecycle == Lifecycle.RUNNING and now.timestamp() - number / 1000 < RETRY_FOR_SECONDS
-            due_at = now + RETRY_AFTER if is_awaited and any(it.exception() for it in outcomes) else None
-            if due_at:
-                logger.warning("a revocation has not reached every node yet", extra={"cluster_id": row.pk})
-            Audience.objects.filter(pk=row.audience_id, revocation_number=number).update(delivery_due_at=due_at)
+            has_failed = any(outcome.exception() for outcome in outcomes)
+            _record_delivery(row, now, has_failed=has_failed)
+
+
+def _record_delivery(row: Cluster, now: datetime, *, has_failed: bool) -> None:
+    """Schedule the next attempt, and have the cluster's conditions updated if they are out of date."""
+    since = (row.revocation_undelivered_since or now) if has_failed else None
+    if since != row.revocation_undelivered_since:
+        Cluster.objects.filter(pk=row.pk).update(revocation_undelivered_since=since)
+    due_at = None
+    is_overdue = False
+    if since is not None and row.lifecycle == Lifecycle.RUNNING:
+        logger.warning("a revocation has not reached every node yet", extra={"cluster_id": row.pk})
+        due_at = now + (RETRY_AFTER if now - since < FAST_RETRIES_FOR else SLOW_RETRY_AFTER)
+        is_overdue = now - since >= conditions.MAX_REVOCATION_DELAY
+    unchanged = Audience.objects.filter(pk=row.audience_id, revocation_number=row.audience.revocation_number)
+    unchanged.update(delivery_due_at=due_at)
+    is_shown = bool(conditions.message_of(conditions.from_json(row.conditions), ConditionType.REVOCATIONS_DELIVERED))
+    if is_shown != is_overdue:
+        workqueue.enqueue(row.pk)
+
+
+def _resume_delivery(row: Cluster) -> None:
+    """Send what was revoked during a suspension. A node with an unreachable port cannot show that it lacks this."""
+    is_interrupted = row.revocation_undelivered_since is not None and row.audience.delivery_due_at is None
+    if is_interrupted and row.lifecycle == Lifecycle.RUNNING:
+        Cluster.objects.filter(pk=row.pk).update(revocation_undelivered_since=Now())
+        Audience.objects.filter(pk=row.audience_id).update(delivery_due_at=Now())
 
 
 def _deliver(row: Cluster, node_id: int, revocations: Sequence[tuple[str, int]]) -> None:
@@ -83,6 +107,7 @@ def _deliver(row: Cluster, node_id: int, revocations: Sequence[tuple[str, int]])
 
 def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
     """Serve the nodes that need it. Otherwise this takes neither a statement nor a request."""
+    _resume_delivery(row)
     deadline, number = time.monotonic() + SYNC_SECONDS, row.audience.revocation_number
     behind = [it.node_id for it in observed.nodes if number and it.revoked_through not in (None, number)]
     revocations = list_revocations(row.audience_id) if behind else []

@@ -17,6 +17,7 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import conditions, sql
 from provisioning.conditions import archive_warning
+from provisioning.domain.availability import MAX_PLANNED_PAUSE
 from provisioning.domain.enums import (
     Condition,
     ConditionType,
@@ -188,6 +189,12 @@ def with_operation(rows: QuerySet[Cluster]) -> QuerySet[Cluster]:
     )
 
 
+def _is_down(row: Cluster, now: datetime) -> bool:
+    if row.unavailable_since is None:
+        return False
+    return row.is_announced_unhealthy or now - row.unavailable_since >= MAX_PLANNED_PAUSE
+
+
 def phase_of(row: Cluster) -> Phase:
     """Return the phase of a row that `with_operation` annotated. No query."""
     annotated: Any = row  # the annotations are invisible to the type checker
@@ -205,6 +212,7 @@ def phase_of(row: Cluster) -> Phase:
         operation=OperationKind(annotated.open_operation_kind) if annotated.open_operation_kind else None,
         is_observed=row.observed_generation >= row.spec_generation,
         is_deleted=row.deleted_at is not None,
+        is_down=_is_down(row, annotated.now),
         undo_window_open=row.delete_after is not None and row.delete_after > annotated.now,
     )
 

@@ -15,7 +15,8 @@ from django.db.models.functions import Now
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.conditions import derive, from_json, to_json, with_transitions
+from provisioning.conditions import MAX_REVOCATION_DELAY, as_failing_over, derive, from_json, to_json, with_transitions
+from provisioning.domain.availability import MAX_FAILOVER, MAX_PLANNED_PAUSE, can_fail_over
 from provisioning.domain.enums import (
     OPEN_STATES,
     PASSED_STEPS,
@@ -39,6 +40,8 @@ from tenants import services as tenancy
 from tenants.actor import SYSTEM
 
 MAX_EXITS = 20
+# No watch reports the end of a failover, so the cluster is observed again after this time.
+FAILOVER_POLL_SECONDS = 1.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -138,9 +141,12 @@ def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
 def _write_observed(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
     """Write only the fields that changed since the claim. Most reconciliations find no change."""
     row = inputs.row
-    changed = {name: value for name, value in _observed_fields(inputs, result).items() if value != getattr(row, name)}
+    fields = _observed_fields(inputs, result)
+    changed = {name: value for name, value in fields.items() if value != getattr(row, name)}
     changed |= result.extra_fields
     due = result.due_in_seconds
+    if fields["unavailable_since"] and _is_failing_over(inputs, result):
+        due = FAILOVER_POLL_SECONDS if due is None else min(due, FAILOVER_POLL_SECONDS)
     is_unhealthy = changed.get("is_announced_unhealthy")
     with nullcontext() if is_unhealthy is None else transaction.atomic():
         if not Cluster.objects.release_lease(row, due_in_seconds=due, is_deleted=result.finishes_deletion, **changed):
@@ -149,12 +155,33 @@ def _write_observed(inputs: read.ReconcileInput, result: ReconcileResult) -> Non
             announce_health(row, is_unhealthy=is_unhealthy)
 
 
+def _start_of_pause(inputs: read.ReconcileInput) -> datetime:
+    """Return since when a cluster that does not serve now has not served. The clock may have gone back since."""
+    return min(inputs.row.unavailable_since or inputs.now, inputs.now)
+
+
+def _is_failing_over(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
+    """Return whether it is too early to report a cluster that does not serve in this observation."""
+    if result.observed is None or not can_fail_over(inputs.desired.size, result.observed):
+        return False
+    was_available = is_true(from_json(inputs.row.conditions), ConditionType.AVAILABLE)
+    return was_available and inputs.now - _start_of_pause(inputs) < MAX_FAILOVER
+
+
 def _is_unhealthy(inputs: read.ReconcileInput, result: ReconcileResult, *, is_available: bool) -> bool:
-    """Return whether the cluster has stopped serving with no change to explain that, and has not served since."""
+    """Return whether the cluster has stopped serving beyond a planned pause, and has not served since."""
     row = inputs.row
     is_changing = inputs.situation.operation not in (None, OperationKind.BACK_UP) and not result.is_stall
-    should_serve = row.was_healthy and row.lifecycle == Lifecycle.RUNNING and not is_changing
+    is_planned = is_changing and inputs.now - _start_of_pause(inputs) < MAX_PLANNED_PAUSE
+    should_serve = row.was_healthy and row.lifecycle == Lifecycle.RUNNING and not is_planned
     return not is_available and (should_serve or row.is_announced_unhealthy)
+
+
+def _is_revocation_overdue(inputs: read.ReconcileInput) -> bool:
+    row = inputs.row
+    since = row.revocation_undelivered_since
+    is_being_sent = row.lifecycle == Lifecycle.RUNNING and row.audience.delivery_due_at is not None
+    return is_being_sent and since is not None and inputs.now - since >= MAX_REVOCATION_DELAY
 
 
 def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> dict[str, Any]:
@@ -169,7 +196,12 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         unobserved_reason=result.error_code,
         held_reason=result.error_code if result.error_code == InMaintenance.code else "",
         message=result.error_message or result.waits_for,
+        is_revocation_overdue=_is_revocation_overdue(inputs),
     )
+    should_serve = row.was_healthy and row.lifecycle == Lifecycle.RUNNING
+    is_interrupted = should_serve and not is_true(derived, ConditionType.AVAILABLE)
+    if is_interrupted and _is_failing_over(inputs, result):
+        derived = as_failing_over(derived)
     conditions = with_transitions(derived, previous, now=inputs.now.isoformat())
     is_available = is_true(conditions, ConditionType.AVAILABLE)
     # Some clients may reach an engine that Flowplane cannot, so its data counts from then on too.
@@ -177,6 +209,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     fields: dict[str, Any] = {
         "conditions": to_json(conditions),
         "was_healthy": row.was_healthy or has_served,
+        "unavailable_since": _start_of_pause(inputs) if is_interrupted else None,
         "is_announced_unhealthy": _is_unhealthy(inputs, result, is_available=is_available),
         "is_recovering": row.is_recovering and not has_served,
         "is_lost": row.is_lost and (observed is None or row.region.unreachable_since is not None),

@@ -47,7 +47,7 @@ MESSAGES = {
     "provisioning/backends/engine/tls.py": {"authority"},
     # Any other error of a backend is recorded in the cluster's conditions and in its operation.
     "provisioning/backends/": {"stalled", "failing", "operations"},
-    "provisioning/conditions.py": {"archive"},
+    "provisioning/conditions.py": {"archive", "revocation"},
     "provisioning/errors.py": {"held", "stalled"},
     "provisioning/monitoring/": {"held"},
     "provisioning/policy/": {"held", "stalled"},
@@ -91,6 +91,8 @@ def break_rows(person):
     fields = {
         "cleanup": {"cleanup_error": "Refused.", "lifecycle": "deleted", "deleted_at": Now()},
         "stalled": {"conditions": [{"type": "Stalled", "status": "True", "reason": "DataMissing"}]},
+        "management": {"conditions": [{"type": "Manageable", "status": "False", "reason": "PortUnreachable"}]},
+        "revocation": {"revocation_undelivered_since": EARLIER},
         "overdue": {"due_at": EARLIER},
         "held": {"pause_reason": PauseReason.STALE_DATABASE},
         "backup": {"backup_every_hours": 1, "created_at": EARLIER},
@@ -102,6 +104,7 @@ def break_rows(person):
     }
     other, *clusters = make_clusters(person.organization, len(fields) + 1)
     rows = {name: update(row, **fields[name]) for name, row in zip(fields, clusters, strict=True)}
+    update(rows["revocation"].audience, delivery_due_at=Now())
     rows["operations"] = rows["upgrade_failed"] = other.operations.create(
         organization=person.organization, kind="upgrade", state="failed", spec_generation=1, finished_at=Now()
     )

@@ -127,6 +127,7 @@ class FakeRegion:
     faults: dict[str, list[Exception]] = field(default_factory=dict)
     faults_after: dict[str, list[Exception]] = field(default_factory=dict)
     slow: bool = False
+    has_leaders: bool = True
     writes_backups: bool = False
     crash_on_start: bool = False
     crashing_release: str = ""
@@ -135,6 +136,7 @@ class FakeRegion:
     restore_failure: str = "The backup cannot be read."
     archive_failure: str = ""
     client_failure: str = ""
+    management_failure: str = ""
     archived_ends: list[int] | None = None
     attention: int | None = None
     age_seconds: float = 0.0
@@ -164,7 +166,7 @@ class FakeRegion:
             return replace(base, data=data)
         nodes = tuple(self._observe_node(node_id, node, desired) for node_id, node in sorted(cluster.nodes.items()))
         nodes = tuple(
-            replace(node, healthy=False, lacks_memory=cluster.blocked[node.node_id].lacks_memory)
+            replace(node, healthy=False, has_fault=True, lacks_memory=cluster.blocked[node.node_id].lacks_memory)
             if node.node_id in cluster.blocked
             else node
             for node in nodes
@@ -180,7 +182,7 @@ class FakeRegion:
             base,
             exists=True,
             nodes=nodes,
-            available=has_majority and NodeStatus.LOG_LOST_RECORDS not in cluster.blocked.values(),
+            available=has_majority and self.has_leaders and NodeStatus.LOG_LOST_RECORDS not in cluster.blocked.values(),
             waits_for=next((status.message for status in cluster.blocked.values()), ""),
             data=self._data_of(cluster, desired),
             data_detail=self.restore_failure if "restore" in self.failing else "",
@@ -198,6 +200,7 @@ class FakeRegion:
             drift=cluster.drift,
             archive_failure=self.archive_failure,
             client_failure=self.client_failure,
+            management_failure=self.management_failure,
             attention=self.attention,
         )
 

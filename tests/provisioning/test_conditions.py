@@ -10,13 +10,15 @@ from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.planner import next_action
 from tests.provisioning.snapshots import HEALTHY, STOPPED, desired
 
+ONLY_IF_FALSE = {ConditionType.MANAGEABLE, ConditionType.REVOCATIONS_DELIVERED}
+
 
 def conditions_by_type(
     target: DesiredCluster, observed: ObservedCluster | None, *, stalled: str = ""
 ) -> dict[ConditionType, Condition]:
     action = next_action(target, observed) if observed else None
     derived = derive(target, observed, action, deletion_requested=False, stalled_reason=stalled, message="why")
-    assert {condition.type for condition in derived} == set(ConditionType)
+    assert {condition.type for condition in derived} == set(ConditionType) - ONLY_IF_FALSE
     return {condition.type: condition for condition in derived}
 
 
@@ -93,4 +95,4 @@ def test_conditions_survive_a_json_round_trip() -> None:
 def test_every_condition_has_a_text_and_is_normal_on_a_healthy_cluster():
     derived = conditions_by_type(desired(), HEALTHY)
     assert set(TEXTS) == set(ConditionType)
-    assert all(TEXTS[kind].is_normal(derived[kind].status) for kind in ConditionType)
+    assert all(TEXTS[kind].is_normal(derived[kind].status) for kind in derived)

@@ -155,6 +155,22 @@ groups:
           concern: unhealthy
           summary: Clients cannot use {{ $value }} clusters in {{ $labels.region }}.
           runbook: docs/runbook.md#alerts
+      - alert: FlowplaneManagementPortUnreachable
+        expr: max without (instance, pod) (flowplane_concerns{concern="management"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          concern: management
+          summary: Revocations and backups cannot reach {{ $value }} clusters in {{ $labels.region }}, which still serve.
+          runbook: docs/runbook.md
+      - alert: FlowplaneRevocationsUndelivered
+        expr: max without (instance, pod) (flowplane_concerns{concern="revocation"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          concern: revocation
+          summary: Revoked tokens may still work at {{ $value }} clusters in {{ $labels.region }}.
+          runbook: docs/runbook.md
       - alert: FlowplaneClustersDegraded
         expr: max without (instance, pod) (flowplane_concerns{concern="degraded"}) > 0
         for: 10m

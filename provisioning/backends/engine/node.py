@@ -100,6 +100,17 @@ class NodeStatus(StrEnum):
         return _STATUS_MESSAGES[self]
 
 
+# A node passes through these in any start, stop or failover.
+_ORDINARY_STATUSES = frozenset(
+    {
+        NodeStatus.SERVING,
+        NodeStatus.STARTING,
+        NodeStatus.AWAITING_BACKUP,
+        NodeStatus.STOPPING,
+        NodeStatus.LOG_UNAVAILABLE,
+        NodeStatus.NO_RESPONSE,
+    }
+)
 _STATUS_MESSAGES = {
     NodeStatus.SERVING: "",
     NodeStatus.STARTING: "The engine is reading its data.",
@@ -161,7 +172,8 @@ class NodeReport:
     unaudited_changes: int = 0
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
-        """Return an observed node with its part in a move, its revocations and its changes."""
+        """Return an observed node with its fault, its part in a move, its revocations and its changes."""
+        node = replace(node, has_fault=self.status not in _ORDINARY_STATUSES)
         node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
         return replace(node, sealed_for=self.sealed_for, is_sealed=self.is_sealed, awaits_backup=awaits_backup)

@@ -58,7 +58,7 @@ from provisioning.backends.kubernetes.namespaces import extra_metadata
 from provisioning.backends.kubernetes.node_client import PodProxyClient
 from provisioning.backends.kubernetes.observer import ClusterObserver
 from provisioning.backends.kubernetes.pods import Pod
-from provisioning.backends.kubernetes.preflight import check_region
+from provisioning.backends.kubernetes.preflight import check_management_port, check_region
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
@@ -117,9 +117,9 @@ class KubernetesBackend:
         return read_usage(PodProxyClient(self._api, namespace, node_id), find_timeline)
 
     def check_configuration(self) -> list[str]:
-        """Return warnings about the region's values; raise `Permanent` if no engine could start with them."""
+        """Return warnings about the region's values; raise `Permanent` if engines cannot start or be managed."""
         self._settings.require_image()
-        return list(check_region(self._api, self._charts, self._settings))
+        return [*check_region(self._api, self._charts, self._settings), *check_management_port(self._api)]
 
     def reach_node(self, cluster_id: UUID, node_id: int) -> NodeClient:
         """See `ClusterBackend`."""

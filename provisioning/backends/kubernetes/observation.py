@@ -38,8 +38,17 @@ from provisioning.domain.spec import (
     TaskState,
 )
 
-# On some networks the API server cannot reach pods. A pod that has been ready this long counts as healthy anyway.
+# On some networks the API server cannot reach pods. A pod that has been ready this long still serves clients.
 TRUST_READINESS_SECONDS = 30.0
+MANAGEMENT_ADVICE = (
+    "The API server must reach the engines' port 9600. Add the source of its connections to "
+    "networkPolicy.managementFrom: on GKE and AKS, these are the konnectivity-agent pods."
+)
+MANAGEMENT_FAILURE = with_note(
+    "The engine serves, but Flowplane cannot reach its management port. Revocations, backups, usage readings and the "
+    "audit of direct changes need that port. An operator must act.",
+    MANAGEMENT_ADVICE,
+)
 # The edge kinds that expose the cluster's own Service, and the field with the port that clients use.
 SERVICE_EDGES = {"nodePort": "nodePort", "loadBalancer": "port"}
 # A start takes a few seconds, and several times that on a busy machine.
@@ -102,6 +111,7 @@ class Observation:
             exists=True,
             nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims, *self._coming_nodes}))),
             drift=self._objects.drift,
+            management_failure=self._explain_unreachable_port(),
             available=any(report.has_all_leaders(partitions) for report in reports),
             healthy_partitions=min(max((report.healthy_partitions for report in reports), default=0), partitions),
             open_partitions=max((report.open_partitions for report in reports), default=0),
@@ -185,6 +195,15 @@ class Observation:
 
     def _is_healthy(self, node_id: int) -> bool:
         return self._pods[node_id].is_ready and self._status(node_id) is NodeStatus.SERVING
+
+    def _explain_unreachable_port(self) -> str:
+        """Name a node that answers the kubelet's probes, but not Flowplane."""
+        messages = (
+            (node_id, MANAGEMENT_FAILURE)
+            for node_id in self._pods
+            if self._is_healthy(node_id) and self._state(node_id).report.status is NodeStatus.NO_RESPONSE
+        )
+        return choose_message(self._desired.size, messages)
 
     def _list_reports_for_clients(self) -> Iterator[NodeReport]:
         """Yield the report of each node that takes commands. Clients reach only ready pods."""

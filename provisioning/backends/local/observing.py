@@ -177,6 +177,6 @@ def _observe_running(
 
 def _as_lost(state: _NodeState, *, can_rejoin: bool) -> _NodeState:
     """Mark a running node whose data is gone. Without its digest it counts as outdated, so the planner replaces it."""
-    node = replace(state.node, healthy=False, digest="" if can_rejoin else state.node.digest)
+    node = replace(state.node, healthy=False, has_fault=not can_rejoin, digest="" if can_rejoin else state.node.digest)
     message = with_view_warning(node.release, node.node_id, NODE_DATA_MISSING) if can_rejoin else DATA_MISSING
     return replace(state, node=node, available=False, healthy_partitions=0, waits_for=message)

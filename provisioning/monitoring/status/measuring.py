@@ -22,7 +22,7 @@ from provisioning.backends.engine.endpoint import find_client_failure
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.enums import BackupState, ConditionStatus, ConditionType
 from provisioning.models import Backup, Cluster, Region
-from provisioning.monitoring.concerns import expected_to_serve
+from provisioning.monitoring.concerns import IS_UNMANAGEABLE, expected_to_serve
 
 MAX_AGE = timedelta(minutes=5)
 # Shares of a region's clusters. A team that breaks its own cluster must not mark a large region.
@@ -123,6 +123,7 @@ def _count_clusters() -> dict[str, Any]:
         Q(reading__read_at__gt=F("observed_at"), reading__nodes__contains=[{"status": NodeStatus.NO_RESPONSE}])
         & Q(reading__read_at__gt=Now() - MAX_AGE)
         & ~Q(reading__nodes__contains=[{"status": NodeStatus.SERVING}])
+        & ~IS_UNMANAGEABLE
     )
     is_protected = Q(archive_days__gt=0) | Q(backup_every_hours__gt=0)
     finished = Backup.objects.taken().filter(cluster=OuterRef("pk"), finished_at__gt=Now() - timedelta(hours=1))

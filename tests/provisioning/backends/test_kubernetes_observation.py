@@ -8,12 +8,13 @@ from typing import Any
 
 import pytest
 
-from common.errors import Temporary
+from common.errors import Permanent, Temporary
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
 from provisioning.backends.kubernetes.drift import first_difference
 from provisioning.backends.kubernetes.node_states import NodeState, query_nodes
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.pods import Pod, format_message
+from provisioning.backends.kubernetes.preflight import check_management_port
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, Lifecycle, ObservedCluster, TaskState
@@ -68,6 +69,27 @@ def test_health_of_a_ready_pod_follows_the_node_status(status: NodeStatus) -> No
 def test_readiness_is_eventually_trusted_if_the_node_is_unreachable() -> None:
     assert observe(pod=ready(since=300), status=NodeStatus.NO_RESPONSE).available
     assert not observe(pod=ready(since=300), status=NodeStatus.DISK_LOW).available
+
+
+def test_a_ready_pod_that_does_not_answer_is_reported() -> None:
+    assert "managementFrom" in observe(pod=ready(since=300), status=NodeStatus.NO_RESPONSE).management_failure
+    assert not observe(pod=ready(since=300), status=NodeStatus.SERVING).management_failure
+    assert not observe(pod=ready(since=2), status=NodeStatus.NO_RESPONSE).management_failure
+
+
+def test_the_check_of_a_region_asks_its_ready_pods(tmp_path: Path) -> None:
+    listing = Reply(body={"items": [{"metadata": {"name": "engine-0", "namespace": "fp-1"}}]})
+    no_answer = Reply(503, {"kind": "Status"})
+
+    def check(*replies: Reply) -> str:
+        with scripted(*replies) as server:
+            return " ".join(check_management_port(client_of(kubeconfig(tmp_path, server.port))))
+
+    assert check(listing, Reply(body={"state": "serving", "reason": ""})) == ""
+    assert "not tested" in check(Reply(body={"items": []}))
+    assert "not tested" in check(listing, no_answer, Reply(body=pod()))
+    with pytest.raises(Permanent, match=r"fp-1/engine-0.*managementFrom"):
+        check(listing, no_answer, Reply(body=ready()))
 
 
 def test_a_region_without_an_image_has_no_release() -> None:

@@ -1,0 +1,25 @@
+"""Tell an outage from the short pauses that belong to a failover or to a planned restart. Pure."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+
+from provisioning.domain.spec import DesiredSize, ObservedCluster
+
+# The other nodes take over a stopped node's partitions within this time. Clients' retries cover it.
+MAX_FAILOVER = timedelta(seconds=10)
+# An operation may restart a cluster that was serving. A longer pause than this is an outage like any other.
+MAX_PLANNED_PAUSE = timedelta(minutes=1)
+
+
+def can_fail_over(size: DesiredSize, observed: ObservedCluster) -> bool:
+    """Return whether a cluster that was just seen not to serve has all it needs to serve again in a moment."""
+    if size.replication_factor == 1 or observed.sealed_for or observed.damage:
+        return False
+    if any(node.has_fault for node in observed.nodes):
+        return False
+    if observed.client_failure and all(node.healthy for node in observed.nodes):
+        # No node has left, so the failed connection did not go to such a node.
+        return False
+    responding = sum(observed.node(node_id).responds for node_id in range(size.replication_factor))
+    return responding > size.replication_factor // 2
