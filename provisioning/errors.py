@@ -185,6 +185,10 @@ class NoRegionAvailable(Conflict):
     code = "no_place"
 
 
+class StoreUnavailable(Temporary):
+    """A request to a backup store failed. The message is for operators."""
+
+
 class InMaintenance(Temporary):
     """The region is in maintenance. Changes wait until that ends."""
 

@@ -20,6 +20,8 @@ TEAM_TEXTS = {
     "port_taken": "The cluster’s port is in use. The engine starts once an operator has freed it.",
     "release_unavailable": "The region does not have this engine release. Ask an operator for it, or choose another.",
 }
+STORE_TEXT = "The backup store is not available. Flowplane keeps trying."
+_PROMISE_TO_RETRY = re.compile(r" Flowplane (keeps trying|will retry)\.")
 
 
 def with_note(text: str, note: str) -> str:
@@ -35,3 +37,9 @@ def without_notes(message: str) -> str:
 def word_error(code: str, message: str) -> str:
     """Return the message to store for an error. A region's own words become a note, unless it has made one itself."""
     return with_note(TEAM_TEXTS[code], message) if code in TEAM_TEXTS and not _NOTE.search(message) else message
+
+
+def as_final(message: str) -> str:
+    """Return the message of a temporary error for an operation that has ended, and so tries no more."""
+    message = message.replace(TEAM_TEXTS["unavailable"], "The region or the engine did not respond as it should.")
+    return _PROMISE_TO_RETRY.sub("", message)

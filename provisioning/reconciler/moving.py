@@ -22,7 +22,7 @@ from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.copying import copy_backup, copy_cluster
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.domain.enums import MOVE_KINDS, OrphanKind, OrphanState, StepKind
-from provisioning.domain.operator_notes import word_error
+from provisioning.domain.operator_notes import as_final, with_note, word_error
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import Fenced, InMaintenance, MoveFailed, NoCapacity
 from provisioning.models import Backup, Cluster, Move, Orphan
@@ -43,6 +43,7 @@ from provisioning.services.moves import address, progress
 from provisioning.services.points_in_time import choose_pinned_number
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.store_folders import is_changing_store
+from tenants.db_time import database_now
 
 # An engine asks its store for the placement every 10 s, but Flowplane only once a minute while that store answers.
 FENCE_TIME = timedelta(seconds=30)
@@ -51,7 +52,9 @@ EXTRA_TIME_WITHOUT_STORE = timedelta(seconds=45)
 COPY_SECONDS = 5.0
 
 _SEALED_STEPS = (StepKind.SEAL, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
-# Clients wait during the sealed steps, so those give up sooner.
+# An error that lasts or comes back for this long ends a sealed step. The timeouts are for slow progress.
+MAX_SEALED_FAILURE = timedelta(seconds=10)
+# Clients wait during the sealed steps, so those share one short timeout.
 _TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_SEALED_STEPS, timedelta(minutes=5))}
 _COPYING = "The backups are being copied."
 
@@ -77,19 +80,63 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
     if is_source_ready and source.error_code != Fenced.code:
         result = _run_step(_Steps(inputs, move, source.observed))
     if step in _SEALED_STEPS:
+        if move.step == step and not result.error_code:
+            result = _with_known_fault(inputs, step, result)
         result = replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.WAITING_SECONDS))
     if move.step != step:
         return result
-    is_late = not move.is_recovery and inputs.now > move.step_since + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
+    if step in _SEALED_STEPS and _keeps_clients_waiting(inputs, move, result):
+        return give_up(move, result)
+    started_at = min(move.sealed_since or move.step_since, move.step_since)
+    is_late = not move.is_recovery and inputs.now > started_at + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
     is_held = step in _SEALED_STEPS and result.error_code == InMaintenance.code
     return give_up(move, result) if result.is_permanent or is_late or is_held else result
+
+
+def _with_known_fault(inputs: read.ReconcileInput, step: StepKind, result: ReconcileResult) -> ReconcileResult:
+    """Turn a wait into an error if a node of the source or the store has failed."""
+    source = result.observed
+    if step is not StepKind.CATCH_UP and source is not None and _has_failed_node(inputs, source):
+        cause = source.waits_for or source.last_exit or "A node is not healthy."
+        return replace(result, error_code=Temporary.code, error_message=cause)
+    if step is StepKind.SEAL or result.executed:
+        return result
+    try:
+        # An engine waits for minutes before it reports a store that hangs.
+        _probe_store(bucket_of(inputs.row.region), inputs.row)
+    except Temporary as error:
+        return replace(results.temporary_failure(inputs, source, result.action, error), step=step)
+    return result
+
+
+def _has_failed_node(inputs: read.ReconcileInput, source: ObservedCluster) -> bool:
+    return not all(source.node(node_id).healthy for node_id in inputs.desired.node_ids)
+
+
+def _probe_store(bucket: Bucket, row: Cluster) -> None:
+    """Raise `Temporary` unless the store answers. The object need not exist."""
+    bucket.read(f"{row.pk}/owner", max_bytes=1)
+
+
+def _keeps_clients_waiting(inputs: read.ReconcileInput, move: Move, result: ReconcileResult) -> bool:
+    """Record a sealed step's first error, and return whether the step has been failing for too long."""
+    if result.error_code in ("", Fenced.code) or inputs.desired.lifecycle is not Lifecycle.RUNNING:
+        return False
+    if move.step == StepKind.SEAL and result.observed is not None and not result.observed.sealed_for:
+        return False
+    if move.failing_since is None:
+        # Without the lease, this reconciliation's result is discarded anyway.
+        with suppress(Fenced):
+            progress.record_first_error(inputs.row, move, inputs.now)
+    # A request that has timed out may have used up the time by itself.
+    return database_now() - (move.failing_since or inputs.now) >= MAX_SEALED_FAILURE
 
 
 def give_up(move: Move, result: ReconcileResult) -> ReconcileResult:
     """Turn a failure before the switch into a rollback. The ordinary reconciliation then lets the source serve."""
     if move.switched_at is not None:
         return result
-    cause = result.error_message or f"This step took too long. {result.waits_for}".strip()
+    cause = as_final(result.error_message) or f"This step took too long. {result.waits_for}".strip()
     message = f"{cause} The cluster stays in its region{'' if move.is_recovery else ', with all its data'}."
     return replace(result, error_code=MoveFailed.code, error_message=message, is_permanent=False, is_rolled_back=True)
 
@@ -286,7 +333,10 @@ class _Steps:
             return observed.waits_for or "The engine is starting."
         if observed.endpoint is None or observed.endpoint.grpc != row.endpoint_grpc:
             raise MoveFailed("The new region would give the cluster another port.")
-        progress.advance(row, self.move, StepKind.SEAL)
+        # A store that has failed since the first backup must show now, while clients are still served.
+        _probe_store(bucket_of(row.region), row)
+        _probe_store(self._backend.bucket(), row)
+        progress.advance(row, self.move, StepKind.SEAL, sealed_since=Now())
         return None
 
     def _begin_final_backup(self) -> None:
@@ -304,6 +354,9 @@ class _Steps:
         if not self._copy(final):
             return _COPYING
         observed = self._keep_running(target)
+        if observed.failed_starts or any(node.has_fault for node in observed.nodes):
+            cause = f"The engine fails in the new region. {observed.waits_for}"
+            raise Temporary(with_note(cause, f"See the region “{self.move.target_id}”."))
         if not (planner.is_steady(target, observed) and observed.is_sealed_for(self.move.number)):
             return observed.waits_for or "The engine is reading its data."
         progress.switch_region(self._row, self.move, final)

@@ -8,7 +8,7 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
-from provisioning.domain.operator_notes import with_note, without_notes, word_error
+from provisioning.domain.operator_notes import STORE_TEXT, with_note, without_notes, word_error
 from provisioning.domain.placement import format_minute
 from provisioning.domain.spec import ObservedCluster, ReleaseState
 from provisioning.errors import (
@@ -19,10 +19,15 @@ from provisioning.errors import (
     RegionUnreachable,
     ReleaseUnavailable,
     ResizeFailed,
+    StoreUnavailable,
 )
 from provisioning.planner import (
     Action,
+    DiscardPrevious,
     RemoveCluster,
+    RestoreData,
+    SetSeal,
+    TakeBackup,
 )
 from provisioning.reconciler import delays
 from provisioning.services import ReconcileResult
@@ -91,10 +96,24 @@ def temporary_failure(
         if not resumes_smaller and not returns_to_one_node:
             return _failed_resize(inputs, observed, action, error)
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
-    message, unreachable_since = word_error(error.code, error.message), inputs.situation.region.unreachable_since
+    if action is not None and action.step is StepKind.UNSEAL:
+        # Clients wait until the seal is lifted, so earlier failures must not add to the delay.
+        seconds = max(error.retry_after_seconds, delays.WAITING_SECONDS)
+    message = _word_temporary(error, observed, action)
+    unreachable_since = inputs.situation.region.unreachable_since
     if isinstance(error, RegionUnreachable) and unreachable_since is not None:
         message += f" It has been unreachable since {format_minute(unreachable_since)}."
     return ReconcileResult(observed, action, error_code=error.code, error_message=message, due_in_seconds=seconds)
+
+
+def _word_temporary(error: Temporary, observed: ObservedCluster | None, action: Action | None) -> str:
+    """Return the message to store, with the cause in place of the general text where the cause is known."""
+    if isinstance(error, StoreUnavailable):
+        return with_note(STORE_TEXT, error.message)
+    needs_port = isinstance(action, TakeBackup | RestoreData | SetSeal | DiscardPrevious)
+    if needs_port and observed is not None and observed.management_failure and error.code == Temporary.code:
+        return observed.management_failure
+    return word_error(error.code, error.message)
 
 
 def permanent_failure(

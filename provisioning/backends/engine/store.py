@@ -29,6 +29,7 @@ from provisioning.backends.engine.names import parse_id
 from provisioning.backends.engine.store_connections import StoreConnections
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef
+from provisioning.errors import StoreUnavailable
 
 # minio is slow to load and most processes never need it, so it is imported lazily.
 # ruff: noqa: PLC0415
@@ -409,13 +410,13 @@ class StoreClient:
 
 @contextmanager
 def translate_store_errors() -> Iterator[None]:
-    """Raise `Temporary` for any error of the S3 library."""
+    """Raise `StoreUnavailable` for any error of the S3 library."""
     from minio.error import MinioException
 
     try:
         yield
     except (MinioException, HTTPError, OSError, ValueError, KeyError, TypeError, ParseError) as error:
-        raise Temporary(_explain(error), internal=repr(error)[:500]) from error
+        raise StoreUnavailable(_explain(error), internal=repr(error)[:500]) from error
 
 
 def _checksum_of(content: bytes) -> DictType:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from datetime import datetime
 from typing import Any
 
 from django.db import transaction
@@ -30,7 +31,14 @@ def advance(row: Cluster, move: Move, step: StepKind, **fields: Any) -> None:
     # A step that ends in its first reconciliation would otherwise count as skipped.
     move.operation.steps.filter(kind=move.step, started_at=None).update(started_at=move.step_since)
     move.step = step
-    Move.objects.filter(pk=move.pk).update(step=step, **{"step_since": Now(), **fields})
+    Move.objects.filter(pk=move.pk).update(step=step, failing_since=None, **{"step_since": Now(), **fields})
+
+
+@transaction.atomic
+def record_first_error(row: Cluster, move: Move, at: datetime) -> None:
+    """Record when the current step first failed while clients were waiting."""
+    _require_lease(row)
+    Move.objects.filter(pk=move.pk).update(failing_since=at)
 
 
 @transaction.atomic

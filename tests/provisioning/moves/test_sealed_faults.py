@@ -1,0 +1,85 @@
+"""While clients wait for a move, a known error ends it within seconds, and its message names the cause."""
+
+from datetime import timedelta
+
+import pytest
+from django.db.models import F
+
+from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.store import translate_store_errors
+from provisioning.errors import RegionUnreachable
+from provisioning.models import Cluster, Move
+from provisioning.monitoring.concerns import CONCERNS
+from provisioning.services.moves.requests import move_cluster
+from tests.provisioning.helpers import latest_operation, reconcile_now
+from tests.provisioning.moves.conftest import run_until, serves
+
+
+@pytest.fixture
+def operation(alice, cluster):
+    return move_cluster(actor=alice.actor, cluster_id=cluster.pk, region="other")
+
+
+def refuse_connection():
+    with translate_store_errors():
+        raise ConnectionRefusedError
+
+
+@pytest.mark.parametrize(
+    ("step", "fault", "cause"),
+    [
+        ("catch_up", "target’s store", "backup store"),
+        ("final_backup", "source’s store", "backup store"),
+        ("final_backup", "source’s disk", "disk is full"),
+        ("catch_up", "target’s disk", "disk is full"),
+        ("catch_up", "target", "region is not responding"),
+    ],
+)
+def test_a_known_error_lifts_the_seal(alice, cluster, region, other, operation, step, fault, cause):
+    run_until(operation, step)
+    failing = other if "target" in fault else region
+    region.slow = True
+    region.writes_backups = False
+    if "store" in fault:
+        failing.store.on_request = refuse_connection
+    elif "disk" in fault:
+        failing.clusters[cluster.pk].blocked = {0: NodeStatus.DISK_FULL}
+    else:
+        failing.faults["observe"] = [RegionUnreachable("Down.")] * 3
+    reconcile_now(cluster, 2)
+    Move.objects.update(failing_since=F("failing_since") - timedelta(seconds=10))
+    reconcile_now(cluster)
+
+    shown = latest_operation(cluster, alice)
+    assert shown.state == "failed"
+    assert cause in shown.error_message
+    assert "keeps trying" not in shown.error_message
+    region.clusters[cluster.pk].blocked = {}
+    reconcile_now(cluster)
+    assert serves(region, cluster)
+
+
+def test_a_single_error_does_not_end_a_move(other, operation):
+    run_until(operation, "catch_up")
+    other.faults["observe"] = [RegionUnreachable("Down.")]
+    assert run_until(operation).state == "succeeded"
+
+
+def test_a_cluster_is_not_sealed_while_a_store_is_down(cluster, region, other, operation):
+    run_until(operation, "start_target")
+    other.store.on_request = refuse_connection
+    reconcile_now(cluster, 6)
+    assert serves(region, cluster)
+    concern = CONCERNS["failing"]
+    assert "backup store" in concern.explain(concern.select(Cluster.objects.filter(pk=cluster.pk)).get())
+
+    other.store.on_request = lambda: None
+    assert run_until(operation).state == "succeeded"
+
+
+def test_the_sealed_steps_share_their_five_minutes(alice, cluster, region, operation):
+    run_until(operation, "final_backup")
+    region.slow = True
+    Move.objects.update(sealed_since=F("sealed_since") - timedelta(minutes=5))
+    reconcile_now(cluster)
+    assert "took too long" in latest_operation(cluster, alice).error_message
