@@ -189,6 +189,10 @@ class StoreUnavailable(Temporary):
     """A request to a backup store failed. The message is for operators."""
 
 
+class RepairLimitReached(Temporary):
+    """The region accepts the repairs of a cluster's drift, but the drift remains or keeps coming back."""
+
+
 class InMaintenance(Temporary):
     """The region is in maintenance. Changes wait until that ends."""
 

@@ -16,9 +16,11 @@ from provisioning.errors import (
     DataMissing,
     DeletionLimitReached,
     EngineCrashLoop,
+    Fenced,
     InMaintenance,
     ReconcilePaused,
     ReleaseUnavailable,
+    RepairLimitReached,
     ResizeFailed,
     RestoreFailed,
     UpgradeFailed,
@@ -118,6 +120,17 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
         isinstance(action, RepairDrift) or action.step is StepKind.UNSEAL or (is_restart and known.observed.available)
     )
     return is_upkeep and _maintenance_or_pause(known.situation) is None
+
+
+def may_skip_repair(error: ControlPlaneError, situation: Situation) -> bool:
+    """Return whether the open operation goes on although a repair of drift has failed with this error.
+
+    A region that refuses a repair would also refuse to start a node that was stopped. Then only the operations go on
+    that restart nothing.
+    """
+    if situation.operation is None or isinstance(error, Fenced) or _maintenance_or_pause(situation):
+        return False
+    return isinstance(error, RepairLimitReached) or situation.operation in (OperationKind.BACK_UP, OperationKind.MOVE)
 
 
 def rolls_back(known: Reconciliation) -> bool:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import time
 import uuid
+from dataclasses import replace
 from functools import partial
 
 from opentelemetry.trace import Span
@@ -35,6 +36,7 @@ from provisioning.planner import (
     StopEngine,
     Wait,
 )
+from provisioning.policy.actions import may_skip_repair
 from provisioning.reconciler import delays, engine_access, metering, moving, observing, results
 from provisioning.services import ReconcileResult
 from provisioning.services.resizes import begin_growth
@@ -121,6 +123,13 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> Reconcil
             return results.converged(inputs, observed)
         if inputs.stall is not None:
             return _maintain_stalled(inputs, backend, observed, action, inputs.stall)
+        if isinstance(action, RepairDrift):
+            if result := _try_repair(inputs, backend, observed):
+                return result
+            action = observing.next_action(inputs, replace(observed, drift=""))
+            if action is None:
+                # The operation is complete. The next reconciliation reports the drift again.
+                return replace(results.converged(inputs, observed), due_in_seconds=0.0)
         return _check_and_act(inputs, backend, observed, action)
     except Temporary as error:
         return results.temporary_failure(inputs, observed, action, error)
@@ -131,6 +140,19 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> Reconcil
             raise
         logger.exception("reconciliation failed", extra={"cluster_id": inputs.row.pk, "reconcile_id": reconcile_id})
         return results.unexpected_failure(observed, action, reconcile_id)
+
+
+def _try_repair(
+    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster
+) -> ReconcileResult | None:
+    """Repair drift. Return None if that fails, and the open operation goes on without it."""
+    try:
+        return _check_and_act(inputs, backend, observed, RepairDrift())
+    except (Temporary, Permanent) as error:
+        if not may_skip_repair(error, inputs.situation):
+            raise
+        logger.warning("a repair was skipped: %s", error.message, extra={"cluster_id": inputs.row.pk})
+        return None
 
 
 def _check_and_act(

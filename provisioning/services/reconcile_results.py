@@ -213,7 +213,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         "is_announced_unhealthy": _is_unhealthy(inputs, result, is_available=is_available),
         "is_recovering": row.is_recovering and not has_served,
         "is_lost": row.is_lost and (observed is None or row.region.unreachable_since is not None),
-        "failures": row.failures + 1 if result.error_code else 0,
+        "failures": _count_failures(row, result),
         "worker_crashes": row.worker_crashes if result.error_code == ClusterQuarantined.code else 0,
         "observed_at": inputs.now,
         "exits": _with_new_exits(inputs, observed),
@@ -241,6 +241,13 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     if result.finishes_deletion:
         fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
     return fields
+
+
+def _count_failures(row: Cluster, result: ReconcileResult) -> int:
+    if result.error_code:
+        return row.failures + 1
+    # Only the next observation shows whether a repair has worked. A reset would keep interrupting the alert.
+    return row.failures if isinstance(result.action, planner.RepairDrift) else 0
 
 
 def _with_new_exits(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> list[dict[str, Any]]:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Callable, Iterable, Mapping
-from typing import Any
+from collections.abc import Callable, Iterable
+from typing import Any, TypeVar
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
-from provisioning.backends.kubernetes import system
+from provisioning.backends.kubernetes import admission, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import ClusterSecrets
 from provisioning.backends.kubernetes.drift import Key, diff_object, diff_value, key_of
@@ -43,6 +43,8 @@ from provisioning.domain.spec import DesiredCluster
 
 logger = logging.getLogger(__name__)
 
+_Result = TypeVar("_Result")
+
 
 def names_in_certificate(desired: DesiredCluster) -> list[str]:
     """Return the engine's host names: the external one and the one inside the region."""
@@ -74,18 +76,23 @@ def apply_objects(api: Api, fenced: FencedNamespace, finalized: Iterable[Object]
     """
     finalized = tuple(finalized)
     policies = {} if fenced.is_new else _list_policies(api, fenced, finalized)
+    answers: list[tuple[Object, Object]] = []
     for obj in finalized:
         if obj["kind"] == STATEFUL_SET.name:
-            apply_stateful_set(api, fenced, obj)
+            answers.append((obj, apply_stateful_set(api, fenced, obj)))
         elif (live := policies.get(key_of(obj))) is not None:
             if diff_object(obj, live):
                 _replace_policy(api, fenced, obj, live)
         else:
-            _apply_object(api, fenced, obj)
+            answers.append((obj, _apply_object(api, fenced, obj)))
+    admission.record_answers(api, fenced, answers)
 
 
-def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> None:
+def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> Object:
     """Apply an object and overwrite lists that other managers extended. Their map entries are kept.
+
+    Returns:
+        The object as the server has stored it.
 
     Raises:
         ObjectChanged: the object was modified concurrently.
@@ -98,7 +105,8 @@ def _apply_object(api: Api, fenced: FencedNamespace, desired: Object) -> None:
         content["spec"] = {name: part for name, part in content["spec"].items() if name != "volumeClaimTemplates"}
     if diff_value(content, applied):
         change = {"metadata": {"resourceVersion": meta(applied).get("resourceVersion")}, **content}
-        api.merge(kind_of(desired), fenced.namespace, name_in(desired), change)
+        return api.merge(kind_of(desired), fenced.namespace, name_in(desired), change)
+    return applied
 
 
 def _list_policies(api: Api, fenced: FencedNamespace, finalized: Iterable[Object]) -> dict[Key, Object]:
@@ -134,16 +142,18 @@ def _replace_policy(api: Api, fenced: FencedNamespace, desired: Object, live: Ob
     raise Temporary(f"The {kind.name} {name_in(desired)} keeps changing.", retry_after_seconds=1.0)
 
 
-def apply_stateful_set(api: Api, fenced: FencedNamespace, stateful_set: Object) -> None:
+def apply_stateful_set(api: Api, fenced: FencedNamespace, stateful_set: Object) -> Object:
     """Apply the StatefulSet at the version that was read. See `retry_on_conflict`."""
 
-    def write(version: str) -> None:
-        _apply_object(api, fenced, _with_metadata(stateful_set, **({"resourceVersion": version} if version else {})))
+    def write(version: str) -> Object:
+        return _apply_object(
+            api, fenced, _with_metadata(stateful_set, **({"resourceVersion": version} if version else {}))
+        )
 
-    retry_on_conflict(api, fenced, str(meta(stateful_set).get("resourceVersion", "")), write)
+    return retry_on_conflict(api, fenced, str(meta(stateful_set).get("resourceVersion", "")), write)
 
 
-def retry_on_conflict(api: Api, fenced: FencedNamespace, version: str, write: Callable[[str], None]) -> None:
+def retry_on_conflict(api: Api, fenced: FencedNamespace, version: str, write: Callable[[str], _Result]) -> _Result:
     """Write the StatefulSet at a version, and retry on conflict unless a newer reconciliation has taken over.
 
     Kubernetes' own status updates change the version often. After a conflict, the StatefulSet is read first and the
@@ -229,9 +239,3 @@ def _with_metadata(rendered: Object, **overrides: Any) -> Object:
     if "annotations" in overrides:
         metadata["annotations"] = {**annotations_in(rendered), **overrides["annotations"]}
     return {**rendered, "metadata": metadata}
-
-
-def without_version(finalized: Object) -> Mapping[str, Any]:
-    """Return an object without its `resourceVersion`, which matters for applying but not for comparing."""
-    metadata = {name: value for name, value in meta(finalized).items() if name != "resourceVersion"}
-    return {**finalized, "metadata": metadata}

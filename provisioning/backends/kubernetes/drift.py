@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
 from kubernetes.utils import parse_quantity
 
-from provisioning.backends.kubernetes.kinds import POLICY_KINDS, Object, name_in
+from provisioning.backends.kubernetes.kinds import POLICY_KINDS, Object, meta, name_in
 
 Key = tuple[str, str]
 # Compared as one value in every kind, because an extra label changes which pods are selected.
@@ -25,11 +25,11 @@ def key_of(obj: Object, kind: str = "") -> Key:
     return kind or str(obj.get("kind", "")), name_in(obj)
 
 
-def first_difference(rendered: Iterable[Object], live: Mapping[Key, Object]) -> str:
+def first_difference(rendered: Iterable[Object], live: Mapping[Key, Object], admitted: Collection[Key] = ()) -> str:
     """Describe the first object that is missing, changed or extra. Return "" if there is no drift.
 
     Fields, labels and finalizers added by third parties are not drift. The exception is the spec of a policy object,
-    where any addition changes the meaning.
+    where any addition changes the meaning. The objects in `admitted` differ only by what admission control has done.
 
     Users read the description. It names the object and the field, and never a value, which may be secret.
     """
@@ -37,7 +37,7 @@ def first_difference(rendered: Iterable[Object], live: Mapping[Key, Object]) -> 
     for key, obj in desired.items():
         if key not in live:
             return f"{key[0]} {key[1]} is missing"
-        if path := diff_object(obj, live[key]):
+        if key not in admitted and (path := diff_object(obj, live[key])):
             return f"{key[0]} {key[1]} differs at {path}"
     extra = next((key for key in live if key not in desired), None)
     return f"{extra[0]} {extra[1]} is not desired" if extra else ""
@@ -106,3 +106,9 @@ def _normalize(part: Any) -> Any:
 def _comparable(rendered: Object) -> Object:
     """Return an object without `kind` and `apiVersion`, which list items do not include."""
     return {name: value for name, value in rendered.items() if name not in {"kind", "apiVersion"}}
+
+
+def without_version(finalized: Object) -> Mapping[str, Any]:
+    """Return an object without its `resourceVersion`, which matters for applying but not for comparing."""
+    metadata = {name: value for name, value in meta(finalized).items() if name != "resourceVersion"}
+    return {**finalized, "metadata": metadata}

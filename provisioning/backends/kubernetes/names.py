@@ -26,6 +26,8 @@ FENCING_TOKEN = "flowplane.dev/epoch"  # noqa: S105
 REMOVING = "flowplane.dev/removing"
 # Set on a cluster's namespace while it may have placeholder pods; see `reservation`.
 RESERVED = "flowplane.dev/reserved"
+# Set on a cluster's namespace if admission control changes its objects; see `admission`.
+ADMITTED = "flowplane.dev/admitted"
 MANIFEST = "flowplane.dev/card"
 STARTS = "flowplane.dev/starts"
 # Set on the namespace once the owner has stopped the former engine. The new engine may then use the namespace.

@@ -15,11 +15,11 @@ from uuid import UUID
 from provisioning import trust
 from provisioning.backends.engine.endpoint import describe_rejection, find_client_failure
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, Authority, is_reusable
-from provisioning.backends.kubernetes import apply, copies, fence, system
+from provisioning.backends.kubernetes import admission, apply, copies, fence, system
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.cluster_secret import cluster_secret_in
-from provisioning.backends.kubernetes.drift import Key, first_difference, key_of
+from provisioning.backends.kubernetes.drift import Key, first_difference, key_of, without_version
 from provisioning.backends.kubernetes.errors import explaining_unserved
 from provisioning.backends.kubernetes.kinds import (
     CONFIG_MAP,
@@ -161,7 +161,9 @@ class ClusterObserver:
         rendered = self.charts.render(inputs, ClusterSecrets(pair, document, shared, store_key))
         finalized = apply.finalize(rendered, workload, starts=workload.starts)
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
-        drift = first_difference((*copied, *map(apply.without_version, finalized)), live)
+        wanted = (*copied, *map(without_version, finalized))
+        admitted = admission.find_admitted(annotations_in(objects.namespace), wanted, live)
+        drift = first_difference(wanted, live, admitted)
         return UNRECORDED_DATA_DRIFT if drift and workload.has_unrecorded_data(desired) else drift
 
     def _list_owned(self, kind: Kind, namespace: str, desired: DesiredCluster) -> dict[Key, Object]:

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from uuid import UUID
 
-from common.errors import Temporary
+from provisioning.errors import RepairLimitReached
 
 # A person does not edit an object eight times in ten minutes. That many repairs point to automation and are reported.
 MAX_REPAIRS = 8
@@ -31,7 +31,7 @@ class RepairLimit:
         """Count a repair that is about to start.
 
         Raises:
-            Temporary: the limit is reached. The caller must not repair.
+            RepairLimitReached: the limit is reached. The caller must not repair.
         """
         with self._lock:
             now = self.clock()
@@ -40,7 +40,7 @@ class RepairLimit:
             while times and now - times[0] > WINDOW_SECONDS:
                 times.popleft()
             if len(times) >= MAX_REPAIRS:
-                raise Temporary(
+                raise RepairLimitReached(
                     "Something in the region keeps changing this cluster's objects, so repairs are skipped for a "
                     "while. Find out what is changing them.",
                     retry_after_seconds=min(RETRY_SECONDS, WINDOW_SECONDS - (now - times[0])),

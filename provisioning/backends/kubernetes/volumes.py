@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes import apply
 from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.drift import without_version
 from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
 from provisioning.backends.kubernetes.kinds import CLAIM, LIMITS, QUOTA, STATEFUL_SET, Object, meta, name_in
 from provisioning.backends.kubernetes.names import ENGINE
@@ -79,7 +80,7 @@ class VolumeGrowth:
                 require_held(self._api, fenced)
                 spec = finalized["spec"]
                 claims = [{**it, "spec": {**it["spec"], **self._request}} for it in spec["volumeClaimTemplates"]]
-                return {**apply.without_version(finalized), "spec": {**spec, "volumeClaimTemplates": claims}}
+                return {**without_version(finalized), "spec": {**spec, "volumeClaimTemplates": claims}}
         raise Temporary("Waiting to replace the StatefulSet for the larger volumes.", retry_after_seconds=1.0)
 
     @property

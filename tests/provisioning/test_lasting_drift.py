@@ -1,0 +1,53 @@
+"""Drift that a repair cannot change is reported, and holds up no operation."""
+
+import pytest
+
+from common.errors import Permanent
+from provisioning import services
+from provisioning.backends.kubernetes.repair_limit import RepairLimit
+from provisioning.models import Cluster
+from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.helpers import (
+    create_backup,
+    create_healthy,
+    latest_operation,
+    reconcile_now,
+    reconcile_until_idle,
+)
+
+
+@pytest.fixture
+def cluster(alice, region):
+    row = create_healthy(alice, cluster_request())
+    region.clusters[row.pk].drift = "Service gateway differs at .spec"
+    return row
+
+
+def test_operations_go_on_once_repairs_have_changed_nothing(alice, region, cluster):
+    limit = RepairLimit()
+    region.repair = lambda *_, **__: limit.record_repair(cluster.pk)
+    failing = CONCERNS["failing"].select(Cluster.objects.filter(pk=cluster.pk))
+
+    assert create_backup(alice, cluster)
+    reconcile_now(cluster, FAILURES_IN_A_ROW)
+    assert failing.exists()
+
+    limit = RepairLimit()
+    reconcile_now(cluster)
+    assert failing.exists(), "the next round of repairs must not end the alert"
+
+    services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+    reconcile_until_idle(cluster)
+    assert latest_operation(cluster, alice).state == "succeeded"
+
+
+def test_a_region_that_refuses_the_objects_takes_backups_but_stops_no_node(alice, region, cluster):
+    region.faults["repair"] = [Permanent("A policy in the region rejected the Service.")] * 10
+    assert create_backup(alice, cluster)
+    assert latest_operation(cluster, alice).state == "succeeded"
+
+    services.revoke_access(actor=alice.actor, cluster_id=cluster.pk)
+    reconcile_now(cluster)
+    assert latest_operation(cluster, alice).state == "failed"
+    assert region.is_running(cluster.pk)
