@@ -7,7 +7,7 @@ from flowplane_engine.backup.contents import BACKUP_FORMAT
 from tests.backup.store import back_up
 from tests.cluster.client import Client
 from tests.formats.recorded import assert_orders_finish
-from tests.formats.recorded_backups import FIRST_COMMITS, archive_of, layout_of
+from tests.formats.recorded_backups import FIRST_RELEASES, archive_of, layout_of
 from tests.node.process import ROOT, NodeProcess
 from tests.view.client import ViewClient
 from tests.view.settings import read_files, read_settings
@@ -17,7 +17,6 @@ from tests.view.settings import read_files, read_settings
     "version", [*(pytest.param(it, marks=pytest.mark.product) for it in range(1, BACKUP_FORMAT)), BACKUP_FORMAT]
 )
 def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
-    assert f"| {version} | `{FIRST_COMMITS[version]}` |" in (ROOT.parent / "docs/admin/engine.md").read_text()
     with tarfile.open(archive_of(version)) as archive:
         for member in archive:
             prefix.write(member.name, archive.extractfile(member).read())
@@ -33,3 +32,11 @@ def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version,
         assert_orders_finish(Client({0: node}))
 
         assert back_up(node, 3) == "done"
+
+
+def test_the_manual_names_the_release_of_every_backup_format():
+    manual = (ROOT.parent / "docs/admin/engine.md").read_text()
+    table = manual.partition("| backup format |")[2].partition("\n\n")[0]
+
+    for version in range(1, BACKUP_FORMAT + 1):
+        assert f"| {version} | {FIRST_RELEASES[version]} |" in table

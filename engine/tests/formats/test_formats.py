@@ -16,6 +16,7 @@ from tests.formats.recorded import (
     ASKING,
     DECIDING,
     FIRST_COMMITS,
+    FIRST_RELEASES,
     LAST_COMMITS,
     archive_of,
     assert_orders_finish,
@@ -36,13 +37,14 @@ def unpack(version, folder):
     subprocess.run(["tar", "-x", "--no-same-owner", "-f", archive_of(version), "-C", folder], check=True)
 
 
-def test_every_format_has_a_recording_and_a_commit_in_the_manual():
+def test_every_format_has_a_recording_and_a_release_in_the_manual():
     manual = (ROOT.parent / "docs/admin/engine.md").read_text()
+    table = manual.partition("| data format |")[2].partition("\n\n")[0]
 
-    assert list(FIRST_COMMITS) == list(range(1, FORMAT + 1))
-    for version, commit in FIRST_COMMITS.items():
+    assert list(FIRST_COMMITS) == list(FIRST_RELEASES) == list(range(1, FORMAT + 1))
+    for version, release in FIRST_RELEASES.items():
         assert archive_of(version).exists()
-        assert f"| {version} | `{commit}` |" in manual
+        assert f"| {version} | {release} |" in table
 
 
 def test_a_single_node_of_format_1_opens_and_stays_in_that_format(tmp_path):
