@@ -57,6 +57,7 @@ BARE_NAME = re.compile(
 )
 EXTERNAL_NAMES_IN = {
     "client/flowplane_client/cli/clusters.py": {"plan type"},
+    "docs/run/terraform.md": {"plan type"},
     "engine/flowplane_engine/node/background.py": {"wakeup"},
     "engine/tests/bpmn/test_graph.py": {"lane"},
     "provisioning/sql.py": {"deaths"},
