@@ -303,6 +303,9 @@ bench-billing: setup-development #: Measure the invoice run and the storage of u
 bench-operator: setup-development #: Compare the operator site's pages at 100 and 10,000 clusters (2 minutes)
 	@$(BIN)/python -m tools.bench.operator_pages
 
+bench-neighbours: setup-development #: Compare an organization's requests alone and beside hung clusters or a busy organization (4 minutes; ARGS='--rounds 2')
+	@$(BIN)/python -m tools.bench.neighbours $(ARGS)
+
 bench-doors: setup-development #: Compare the REST API with a minimal baseline, at a million clusters (ROWS=1000000; half an hour; ARGS=--beside=COMMIT)
 	$(BIN)/python -m tools.bench.api $(if $(ROWS),--rows $(ROWS)) $(ARGS)
 
