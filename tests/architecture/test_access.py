@@ -8,7 +8,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator
-from functools import cache
 from pathlib import Path
 from typing import Any
 from uuid import uuid4
@@ -25,7 +24,7 @@ from tenants.roles import API_SCOPES, Role
 from tenants.scoping import OrganizationQuerySet
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, fingerprint_rows, rolled_back
-from tests.architecture.forms import FORMS
+from tests.architecture.route_requests import list_requests, send
 from tests.architecture.routes import Route, all_routes
 from tests.closing.steps import read_download
 from tests.conftest import RestClient, WebClient, set_role
@@ -38,11 +37,6 @@ pytestmark = pytest.mark.django_db
 
 TABLE = Path(__file__).with_name("permissions.txt")
 
-# No role decides about these. They are public, a library's, or opened by a link or secret of their own.
-WITHOUT_ROLES = re.compile(
-    r"/(accounts|operator|manual|closures|oauth|stripe|static|scim/v2|metrics|healthz|readyz)\b"
-    r"|/invitations/<str:token>|/api/v1/(openapi|invitations/accept)"
-)
 # Only an engine has the view's objects, and the invoice lacks a country.
 MAY_BE_ABSENT = re.compile("/view/|/xml$")
 CLUSTER_IDS = ("cluster_id", "backup_id", "operation_id")
@@ -51,33 +45,6 @@ REFUSAL = re.compile("This needs the role|Only the organization’s owner|This c
 
 # The client for the API, and that for the console, which a token lacks.
 Clients = tuple[Any, Any]
-
-
-@cache
-def list_requests() -> list[tuple[str, Route]]:
-    """Return each route with each method that it takes."""
-    visitor, found = WebClient(), []
-    for route in sorted(all_routes(), key=lambda route: (not route.is_api, route.pattern)):
-        address = re.sub("<.*?>", "1", re.sub("<uuid:.*?>", str(uuid4()), route.pattern))
-        if not WITHOUT_ROLES.match(route.pattern):
-            allowed = "" if route.is_api else visitor.delete(address).headers.get("Allow", "").lower()
-            found += [(method, route) for method in route.methods if not allowed or method in allowed]
-    return found
-
-
-def send(client: Any, method: str, route: Route, acorns: TenantResources, **other_ids: str) -> Any:
-    """Send a valid request, so that only the caller can be the reason for a refusal."""
-    ids = acorns.ids_for(route.pattern) | other_ids
-    request, address = getattr(client, method), route.address(ids)
-    client.cookies.pop("messages", None)
-    client.raise_request_exception = False
-    if method == "get":
-        return request(address, {"q": "orders"} if "/find" in address else {})
-    if route.is_api:
-        return request(address, body_of(method, route, acorns), format="json")
-    form = {"generation": acorns.cluster.spec_generation, "typed_name": acorns.cluster.name, "add": ids["member_id"]}
-    form |= {"issuer": "https://issuer.test", "audience": "other", "claims": "sub=other"}
-    return request(address, form | FORMS.get(route.pattern, {}))
 
 
 def send_all(

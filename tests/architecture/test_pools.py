@@ -15,7 +15,7 @@ from provisioning.backends.engine import view
 from provisioning.backends.engine.store import BackupStore, StoreClient
 from provisioning.models import Cluster
 from tests.architecture.conftest import rolled_back
-from tests.architecture.test_access import list_requests, send
+from tests.architecture.route_requests import list_requests, send
 from tests.provisioning.rows import make_healthy
 
 pytestmark = [pytest.mark.django_db, pytest.mark.product]

@@ -16,7 +16,7 @@ from provisioning.backends.engine import view
 from provisioning.models import Cluster
 from tenants import tokens
 from tenants.models import AuditEvent
-from tests.config.test_dispatch import wait_for_slots
+from tests.config.slots import wait_for_slots
 from tests.conftest import set_role
 from tests.factories import make_credential, make_person
 from tests.provisioning.conftest import cluster_request
