@@ -31,6 +31,9 @@ PROMISES = {
     "Three nodes lose nothing when one is killed.": (
         "engine/tests/cluster/test_faults.py::test_a_leader_is_killed_under_load_and_no_order_is_lost",
     ),
+    "A cluster that has lost most of its disks never continues by itself.": (
+        "engine/tests/cluster/test_lost_majority.py::test_an_outdated_survivor_continues_only_after_a_decision",
+    ),
     "A newcomer gets from sign-up to a completed instance in a browser.": (
         "tests/e2e/test_browser_work.py::test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task",
     ),

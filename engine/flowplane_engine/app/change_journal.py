@@ -133,7 +133,7 @@ class ChangeJournal:
             if len(self._ended) >= _MAX_WITH_COPIES:
                 return False
             entry.id, entry.is_copy = uuid.UUID(entry.id).hex, True
-            await asyncio.to_thread(self._write, entry)
+            await asyncio.to_thread(self.write, entry)
             self._ended[entry.id] = entry
         return True
 
@@ -181,7 +181,7 @@ class ChangeJournal:
         self._running += 1
         try:
             try:
-                await asyncio.to_thread(self._write, entry)
+                await asyncio.to_thread(self.write, entry)
             except OSError as error:
                 entry.is_refused = True
                 reason = f"Nothing was changed. The change cannot be noted for the audit trail: {error.strerror}."
@@ -189,7 +189,7 @@ class ChangeJournal:
             yield entry
             if entry.is_confirmed:
                 with suppress(OSError):
-                    await asyncio.to_thread(self._write, entry)
+                    await asyncio.to_thread(self.write, entry)
         finally:
             self._running -= 1
             self._ended[entry.id] = entry
@@ -198,7 +198,8 @@ class ChangeJournal:
             elif is_full:
                 self._covered.add((client_id, operation))
 
-    def _write(self, entry: Entry) -> None:
+    def write(self, entry: Entry) -> None:
+        """Write an entry's file, which the next start reads. Raises `OSError`."""
         if not self._folder.exists():
             self._folder.mkdir(mode=0o700, exist_ok=True)
             sync(self._folder.parent)

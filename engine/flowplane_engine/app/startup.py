@@ -11,6 +11,7 @@ from flowplane_engine import __version__
 from flowplane_engine.contract.documents import Mark
 from flowplane_engine.contract.http_connectors import OFF_BY_DEFAULT
 from flowplane_engine.contract.roles import EARLIER_VIEW_NODE, Generation
+from flowplane_engine.storage.continuation import Continuation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.storage.layout import Layout
@@ -56,6 +57,10 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
         if settings.is_from_single_node:
             _convert(folder, versions, settings)
         folder.open()
+        if (decision := Continuation(folder.path).read_decision()) is not None:
+            from flowplane_engine.app.continuation import prepare_continuation  # noqa: PLC0415
+
+            prepare_continuation(folder, versions, settings, decision)
 
 
 def _undo_unwanted_conversion(folder: DataFolder) -> None:

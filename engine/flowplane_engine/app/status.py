@@ -87,6 +87,7 @@ class NodeStatus:
             "format": node.format,
             "state": node.state,
             "reason": node.problem or node.capacity.shortage or "",
+            "data_loss": node.describe_loss(),
             "node_id": node.layout.node_id,
             "nodes": [member.node_id for member in node.members],
             "partitions": partitions,

@@ -30,10 +30,10 @@ from flowplane_engine.storage.new_log import SavedState, create_logs
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import Replay
+from flowplane_engine.storage.salvage import count_keys_since
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
 from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS, SEAL_FILE, Origin
-from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, write_durably, write_privately
 from flowplane_engine.support.sealing import Sealer
@@ -48,10 +48,6 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# No node sustains this rate, and a partition's keys would last 70 years at it.
-_KEYS_PER_MILLISECOND: Final = 1000
-# Allows for clock skew between machines.
-_MIN_AGE_MS: Final = 1000
 
 _FAILURES: Final = {
     Reason.NO_STORE: (Problem.STORE_UNAVAILABLE, "no store is given (--backup-endpoint)"),
@@ -248,9 +244,9 @@ async def _load(
 def _begin_timeline(backup: _Backup) -> None:
     # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
     # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
-    age_ms = max(read_wall_ms() - (backup.manifest.until or backup.manifest.taken_at), _MIN_AGE_MS)
+    skipped_keys = count_keys_since(backup.manifest.until or backup.manifest.taken_at)
     for replay in backup.replays.values():
-        replay.engine.state.last_key += age_ms * _KEYS_PER_MILLISECOND
+        replay.engine.state.last_key += skipped_keys
         replay.engine.state.seal = NO_SEAL
 
 

@@ -53,13 +53,13 @@ class ClusterConnection:
     async def stay_connected(self, first_attempts: int) -> None:
         """Keep a connection. At the start the first server gets several attempts, because it may be starting."""
         for _ in range(first_attempts):
-            if not await self._connect_to_any(self._addresses[:1]):
+            if not await self.connect_to_any(self._addresses[:1]):
                 break
             await asyncio.sleep(_POLL_SECONDS)
         reported = ""
         while True:
             if self.client is None:
-                reason = await self._connect_to_any(self._addresses)
+                reason = await self.connect_to_any(self._addresses)
                 if reason and reason != reported:
                     logger.warning("log_servers_unreachable reason=%s", reason)
                 reported = reason
@@ -89,7 +89,7 @@ class ClusterConnection:
         if self._client is not None:
             await self._client.close()
 
-    async def _connect_to_any(self, addresses: Sequence[Address]) -> str:
+    async def connect_to_any(self, addresses: Sequence[Address]) -> str:
         """Return why no server could be reached, or ""."""
         await self.close()
         reasons = []

@@ -1,4 +1,4 @@
-"""Creates a cluster's logs where those of the single node have ended (ADR 29)."""
+"""Creates a cluster's logs where those of the single node have ended (ADR 29), or after a lost majority (ADR 41)."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.cluster.heartbeats import TICK_SECONDS
 from flowplane_engine.log.errors import LogUnavailable
+from flowplane_engine.storage.continuation import Continuation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -24,7 +25,12 @@ logger = logging.getLogger(__name__)
 
 
 async def create_first_logs(folder: DataFolder, replicas: Collection[ClusterReplica], peers: Peers) -> None:
-    """Finish this node's conversion, if there is one. Its replicas must not run yet. Raises `CannotRun`."""
+    """Finish this node's conversion or continuation, if any. Its replicas must not run yet. Raises `CannotRun`."""
+    await _finish_conversion(folder, replicas, peers)
+    await _finish_continuation(folder, replicas, peers)
+
+
+async def _finish_conversion(folder: DataFolder, replicas: Collection[ClusterReplica], peers: Peers) -> None:
     conversion = Conversion(folder.path)
     while conversion.step:
         await asyncio.sleep(TICK_SECONDS)
@@ -32,16 +38,45 @@ async def create_first_logs(folder: DataFolder, replicas: Collection[ClusterRepl
             for replica in replicas:
                 await replica.log.refresh()
             if conversion.step == "waiting":
-                if not peers.alive.keys() >= set(range(1, folder.layout.replicas)):
+                if not _have_all_joined(folder, peers):
                     continue
                 _check(replicas)
                 conversion.commit()
-            # Partition 1 is last, so that no node serves before all logs exist.
-            for log in (it.log for it in sorted(replicas, key=lambda it: -it.id) if it.log.end is None):
-                log.continue_after(log.known_position)
-                await log.start()
+            await _create_logs(replicas)
             conversion.finish()
             logger.info("conversion_finished")
+
+
+async def _finish_continuation(folder: DataFolder, replicas: Collection[ClusterReplica], peers: Peers) -> None:
+    continuation = Continuation(folder.path)
+    while continuation.is_prepared:
+        await asyncio.sleep(TICK_SECONDS)
+        with explaining_errors(folder.path), suppress(LogUnavailable):
+            for replica in replicas:
+                await replica.log.refresh()
+            if all(replica.log.end is not None for replica in replicas):
+                continuation.finish()
+                logger.warning("continued_after_loss")
+            elif _have_all_joined(folder, peers):
+                # Each partition continues from the survivor that has the most of it. The others copy that snapshot.
+                await _create_logs([replica for replica in replicas if _is_furthest(replica, peers)])
+
+
+def _have_all_joined(folder: DataFolder, peers: Peers) -> bool:
+    joined = {node_id for node_id, peer in peers.alive.items() if not peer.data.lacks_log}
+    return joined | {folder.layout.node_id} >= set(range(folder.layout.replicas))
+
+
+def _is_furthest(replica: ClusterReplica, peers: Peers) -> bool:
+    return all(peer.replica(replica.id).position <= replica.log.known_position for peer in peers.alive.values())
+
+
+async def _create_logs(replicas: Collection[ClusterReplica]) -> None:
+    # Partition 1 is last, so that no node serves before all logs exist.
+    for replica in sorted(replicas, key=lambda it: -it.id):
+        if replica.log.end is None:
+            replica.log.continue_after(replica.log.known_position)
+            await replica.log.start()
 
 
 def _check(replicas: Collection[ClusterReplica]) -> None:

@@ -10,6 +10,7 @@ from typing import Final
 
 import msgspec
 
+from flowplane_engine.cluster.census import DataReport
 from flowplane_engine.contract.protocol import Tracing
 from flowplane_engine.contract.roles import ViewReport
 from flowplane_engine.core.seal import NO_SEAL, Seal
@@ -86,6 +87,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     quiet_for: int = 0
     replaced_by: int = 0
     shares_access: bool = False
+    data: DataReport = DataReport()
 
     def replica(self, partition: int) -> ReplicaReport:
         """Return its replica, which is empty until the node has been restarted with that many partitions."""

@@ -33,6 +33,8 @@ _MAX_EXITS: Final = 3
 _RETRY_SECONDS: Final = 2.0
 # A server notices damage only when it reads the block.
 _SEARCH_SECONDS: Final = 30.0
+# A server writes this file only at its start. It would recreate other files in a folder that was emptied while it runs.
+_FIRST_FILE: Final = "jetstream/SYSTEM/_js_/_meta_/meta.inf"
 
 # A restarted server is refused as a duplicate until the others notice that its old routes are dead, hence the pings.
 # The servers know each other by `routes` alone: an advertised address might be a pod's previous one.
@@ -73,10 +75,11 @@ class ClusterLogServer(LogServer):
         self._next_check = 0.0
         self._exits = 0
         self._had_full_disk = False
-        self._bound = _to_bind(own), _to_bind(settings.log_routes[node_id])
+        self.listens_on = _to_bind(own)
+        self._route = _to_bind(settings.log_routes[node_id])
         routes = (f'"nats://{route}"' for other, route in enumerate(settings.log_routes) if other != node_id)
         self._settings = _CONFIGURATION.format(
-            listen=self._bound[0], route=self._bound[1], routes=", ".join(routes), file=identity.file
+            listen=self.listens_on, route=self._route, routes=", ".join(routes), file=identity.file
         )
 
     @property
@@ -84,14 +87,23 @@ class ClusterLogServer(LogServer):
         """Whether the server keeps exiting."""
         return self._exits >= _MAX_EXITS
 
+    @property
+    def has_files(self) -> bool:
+        """Whether the server has run on this folder before."""
+        return (self.folder / _FIRST_FILE).exists()
+
+    def check_addresses(self) -> None:
+        """Raise `CannotRun` if the server could not listen."""
+        for address in (self.listens_on, self._route):
+            _check_available(address)
+
     def start(self) -> None:
         """Start the server for the first time.
 
         Raises:
             CannotRun: it cannot run.
         """
-        for address in self._bound:
-            _check_available(address)
+        self.check_addresses()
         try:
             self.launch(self._settings, self._identity.password)
         except OSError as error:
@@ -99,7 +111,7 @@ class ClusterLogServer(LogServer):
             raise CannotRun(problem, f"The log server cannot be started: {error}") from error
 
     async def keep_running(self) -> None:
-        """Start the server again whenever it exits. Never returns."""
+        """Start the server again whenever it exits. Return if it has lost its files, and must not simply start."""
         while True:
             await asyncio.sleep(_RETRY_SECONDS if self.has_failed else _POLL_SECONDS)
             if self.is_running:
@@ -107,6 +119,8 @@ class ClusterLogServer(LogServer):
             self.is_current = False
             self._exits += 1
             logger.error("log_server_exited details=%s", self.folder / "server.log")
+            if not self.has_files:
+                return
             try:
                 self.launch(self._settings, self._identity.password)
             except OSError as error:

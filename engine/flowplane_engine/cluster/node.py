@@ -7,13 +7,16 @@ import logging
 import secrets
 import time
 from contextlib import suppress
+from dataclasses import asdict
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine import __version__
 from flowplane_engine.cluster import heartbeats
+from flowplane_engine.cluster.admission import Admission
 from flowplane_engine.cluster.calls import PeerCalls
 from flowplane_engine.cluster.common_time import CommonTime
 from flowplane_engine.cluster.connection import ClusterConnection
+from flowplane_engine.cluster.data_watch import DataWatch
 from flowplane_engine.cluster.first_logs import create_first_logs
 from flowplane_engine.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJECT, TICK_SECONDS, Heartbeat, Peers
 from flowplane_engine.cluster.identity import ClusterIdentity
@@ -29,6 +32,7 @@ from flowplane_engine.node.capacity import Shortage
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.node import Member, Node
 from flowplane_engine.rpc.http import HttpResponse
+from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.support.clock import EngineClock, read_wall_ms
 from flowplane_engine.support.exit_codes import Problem
@@ -82,6 +86,13 @@ class ClusterNode(Node):
         self._served_jobs: frozenset[int] = frozenset()
         self._token = secrets.token_hex(8)
         self._peers = Peers()
+        self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
+        self._has_joined = asyncio.Event()
+        if self._server is not None:
+            # A converted node must see for itself that the others have no logs, and refuses to join them otherwise.
+            self._data.lacks_log = not self._server.has_files and not Conversion(folder.path).step
+            others = {node_id: it for node_id, it in enumerate(cluster.log_servers) if node_id != layout.node_id}
+            self._admission = Admission(self._server, others, identity, self._connection, self._data)
         self._missing_since = {it: read_wall_ms() for it in range(layout.replicas) if it != layout.node_id}
         self._time = CommonTime()
         self._calls = PeerCalls(self._connection, self._token)
@@ -112,6 +123,8 @@ class ClusterNode(Node):
     @property
     def problem(self) -> str:
         """See `Node`."""
+        if self._data.find_loss() is not None:
+            return "majority_lost"
         if any(replica.kept.position is not None for replica in self.replicas.values()):
             return "log_lost_records"
         if self._server is not None and self._server.has_failed:
@@ -130,7 +143,12 @@ class ClusterNode(Node):
     @property
     def routes(self) -> Routes:
         """See `Node`."""
-        return {("POST", "/salvage"): self._salvage}
+        return {("POST", "/salvage"): self._salvage, ("POST", "/continue"): self._data.decide_to_continue}
+
+    def describe_loss(self) -> dict[str, object] | None:
+        """See `Node`."""
+        loss = self._data.find_loss()
+        return None if loss is None else asdict(loss)
 
     def find_leader(self, partition: int) -> int | None:
         """See `Node`."""
@@ -221,8 +239,6 @@ class ClusterNode(Node):
     async def run(self) -> None:
         """See `Node`."""
         assert self.serve_forwarded is not None
-        if self._server is not None:
-            self._server.start()
         handlers = {_CALL_TOPIC: self.serve_forwarded, SNAPSHOT_TOPIC: self._copies.serve}
         if self.serve_view is not None:
             handlers[_VIEW_TOPIC] = self.serve_view
@@ -238,10 +254,12 @@ class ClusterNode(Node):
                 await self._server.stop()
 
     async def _run_tasks(self) -> None:
-        endless = [self._tick(), self._report_news(), self._check_logs()]
-        if self._server is not None:
-            endless.append(self._server.keep_running())
-        endless.append(self._connection.stay_connected(_OWN_SERVER_ATTEMPTS if self._server else 0))
+        endless = [self._tick(), self._report_news(), self._check_logs(), self._data.run()]
+        if self._server is None:
+            self._has_joined.set()
+            endless.append(self._connection.stay_connected(0))
+        else:
+            endless.append(self._run_log_server(self._server))
         replicas = [asyncio.create_task(self._run_replica(replica)) for replica in self.replicas.values()]
         tasks = {*replicas, *map(asyncio.create_task, endless)}
         try:
@@ -257,6 +275,26 @@ class ClusterNode(Node):
                 replica_task.cancel()
             await cancel_all(tasks.difference(replicas))
             await asyncio.wait(replicas)
+
+    async def _run_log_server(self, server: ClusterLogServer) -> None:
+        """Run this node's log server and stay connected. Without its files, the server must be admitted first."""
+        while True:
+            if self._data.lacks_log:
+                await self._admission.wait([replica.log for replica in self.replicas.values()], self.layout.majority)
+                if self._data.take_census().has_founder:
+                    self._creates_logs = False
+                self._data.lacks_log = False
+                await self._send_heartbeat()
+            server.start()
+            self._has_joined.set()
+            work = server.keep_running(), self._connection.stay_connected(_OWN_SERVER_ATTEMPTS)
+            tasks = [asyncio.create_task(it) for it in work]
+            try:
+                done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                done.pop().result()
+            finally:
+                await cancel_all(tasks)
+            self._data.lacks_log = True
 
     async def _run_replica(self, replica: ClusterReplica) -> None:
         await self._replicas_may_run.wait()
@@ -301,6 +339,7 @@ class ClusterNode(Node):
             quiet_for=self.seal.quiet_for,
             replaced_by=self.replaced_by,
             shares_access=self.serve_access is not None,
+            data=self._data.describe(),
         )
 
     async def _tick(self) -> None:
@@ -373,7 +412,9 @@ class ClusterNode(Node):
     # The logs ---------------------------------------------------------------------------------------------------------
 
     async def _check_logs(self) -> None:
+        await self._has_joined.wait()
         await create_first_logs(self._folder, self.replicas.values(), self._peers)
+        self._data.is_founder = False
         self._replicas_may_run.set()
         while True:
             await asyncio.gather(*map(self._check_log, self.replicas.values()))

@@ -132,6 +132,10 @@ class Node(ABC):
         """Whether this node reaches none of the logs, while other nodes might."""
         return False
 
+    def describe_loss(self) -> dict[str, object] | None:
+        """Return what is left if a majority of a cluster's log servers have lost their files, or else None."""
+        return None
+
     @abstractmethod
     def find_leader(self, partition: int) -> int | None:
         """Return the id of the node that accepts a partition's commands, as far as this node knows."""

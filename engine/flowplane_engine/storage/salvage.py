@@ -21,6 +21,7 @@ from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import RecordNotApplied, Replay
 from flowplane_engine.storage.versions import DataVersions
+from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably
 
@@ -30,6 +31,10 @@ if TYPE_CHECKING:
 MAX_KEYS_PER_RECORD: Final = 2**20
 # After a power failure more records may be lost than the folder knows of.
 UNKNOWN_RECORDS: Final = 4096
+# No node sustains this rate, and a partition's keys would last 70 years at it.
+_KEYS_PER_MILLISECOND: Final = 1000
+# Allows for clock skew between machines.
+_MIN_AGE_MS: Final = 1000
 
 
 async def salvage(folder: DataFolder) -> str:
@@ -61,6 +66,19 @@ def count_lost_keys(lost_records: int) -> int:
     return (lost_records + UNKNOWN_RECORDS) * MAX_KEYS_PER_RECORD
 
 
+def count_keys_since(time: int) -> int:
+    """Return how many keys a partition can have given out since a time."""
+    return max(read_wall_ms() - time, _MIN_AGE_MS) * _KEYS_PER_MILLISECOND
+
+
+def apply_stored_records(replay: Replay, folder: DataFolder, partition: int) -> int:
+    """Apply the records in the log server's files, up to the first missing one. Return the last known position."""
+    records = find_records(folder.log, stream_name(partition))
+    while replay.position + 1 in records:
+        replay.apply(records[replay.position + 1])
+    return max(folder.last_positions[partition], replay.position, *records)
+
+
 async def _salvage(folder: DataFolder) -> str:
     snapshots = {partition: folder.snapshots_of(partition) for partition in folder.layout.partition_ids}
     replays = {partition: Paging(it, partition, folder.layout, 0).start_replay() for partition, it in snapshots.items()}
@@ -68,10 +86,7 @@ async def _salvage(folder: DataFolder) -> str:
         return "The data is not damaged. Nothing was changed."
     states, salvaged, known = {}, 0, 0
     for partition, replay in replays.items():
-        records = find_records(folder.log, stream_name(partition))
-        while replay.position + 1 in records:
-            replay.apply(records[replay.position + 1])
-        last_position = max(folder.last_positions[partition], replay.position, *records)
+        last_position = apply_stored_records(replay, folder, partition)
         replay.engine.state.last_key += count_lost_keys(last_position - replay.position)
         state = states[partition] = SavedState(last_position + 1, replay.engine)
         snapshots[partition].set_damaged_aside()

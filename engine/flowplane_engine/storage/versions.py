@@ -15,6 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from flowplane_engine import __version__
+from flowplane_engine.storage.continuation import DECIDED_FILE, PREPARED_FILE
 from flowplane_engine.storage.conversion import CONVERSION_FOLDER, Conversion
 from flowplane_engine.storage.folder import UNPROVEN
 from flowplane_engine.storage.layout import LAYOUT_FILE
@@ -42,6 +43,8 @@ _ENTRIES: Final = (
     "snapshots",
     UNPROVEN,
     CONVERSION_FOLDER,
+    DECIDED_FILE,
+    PREPARED_FILE,
     INHERITED_FILE,
     SEAL_FILE,
     RESTORED_SETTINGS,
@@ -217,6 +220,12 @@ class DataVersions:
             self._keep_history()
         move_current = [] if self.is_empty else [(".", str(self._next_previous().relative_to(self._path)))]
         self._move([*move_current, (f"{folder.parent.name}/{folder.name}", ".")])
+
+    def set_aside(self, path: Path, name: str) -> None:
+        """Keep a part of the current data, if it exists, until `delete_previous`. It is no version to go back to."""
+        if path.exists():
+            self._previous.mkdir(mode=0o700, exist_ok=True)
+            rename_durably(path, self._previous / name)
 
     def delete_previous(self) -> None:
         """Delete all rollback data."""

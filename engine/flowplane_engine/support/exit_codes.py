@@ -22,6 +22,7 @@ class Problem(Enum):
     OUT_OF_MEMORY = "out_of_memory", 13
     PARTITIONS_ADDED = "partitions_added", 14
     REPLACED = "replaced", 15
+    CONTINUING = "continuing", 16
 
     def __init__(self, code: str, exit_code: int) -> None:
         self.code = code

@@ -1,0 +1,87 @@
+"""Which nodes still have their data, and what follows from that for a node whose log server has no files.
+
+Raft relies on each server to remember what it has acknowledged. Empty servers that voted could elect a leader that
+lacks acknowledged records, and no node would notice (ADR 41).
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+import msgspec
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.storage.layout import Layout
+
+
+class DataReport(msgspec.Struct, frozen=True, omit_defaults=True):
+    """What a node has of the cluster's data. The defaults describe a node of a release that does not report this.
+
+    Attributes:
+        lacks_log: its log server has no files, and is not running.
+        has_read_records: it knows that the cluster's current logs have had records.
+        is_founder: it is about to create new logs that continue its snapshots.
+        last_record_at: about when it last got a record, or 0.
+    """
+
+    lacks_log: bool = False
+    has_read_records: bool = True
+    is_founder: bool = False
+    last_record_at: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class DataLoss:
+    """What a person needs to know after a majority of the log servers have lost their files.
+
+    Attributes:
+        absent_nodes: the nodes with a log server that cannot be reached.
+        last_record_at: about when a survivor last got a record. Whatever was acknowledged later is lost.
+        next_node: the survivor that takes the request to continue, or None if the cluster cannot continue now.
+    """
+
+    empty_nodes: list[int]
+    surviving_nodes: list[int]
+    absent_nodes: list[int]
+    last_record_at: int | None
+    next_node: int | None
+
+
+class Census:
+    """The reports of all nodes that one node can reach, with its own."""
+
+    def __init__(self, layout: Layout, reports: Mapping[int, DataReport], *, requires_data: bool) -> None:
+        self._layout = layout
+        self._reports = reports
+        self._requires_data = requires_data
+        self._empty = sorted(node_id for node_id, report in reports.items() if report.lacks_log)
+        self._surviving = sorted(node_id for node_id, report in reports.items() if report.has_read_records)
+        self.absent_nodes = [node_id for node_id in range(layout.replicas) if node_id not in reports]
+        self.has_founder = any(report.is_founder for report in reports.values())
+
+    @property
+    def may_begin(self) -> bool:
+        """Whether the cluster may get new logs. Any absent node might know that it has had logs before."""
+        if self.absent_nodes or self._surviving:
+            return False
+        return self.has_founder or not self._requires_data
+
+    @property
+    def has_majority(self) -> bool:
+        """Whether a majority of the log servers' nodes can be reached, and have their files."""
+        return self._layout.replicas - len(self.absent_nodes) - len(self._empty) >= self._layout.majority
+
+    def find_loss(self) -> DataLoss | None:
+        """Describe the loss, if it is certain that a majority of the log servers have lost their files."""
+        if len(self._empty) < self._layout.majority or self.may_begin:
+            return None
+        if self.absent_nodes and not self._surviving:
+            # The cluster may be new, or its founder may still be preparing its data.
+            return None
+        last_record_at = max(report.last_record_at for report in self._reports.values())
+        # Nodes without a log server go first. They are heard only for as long as a survivor's log server runs.
+        next_node = self._surviving[-1] if self._surviving and not self.absent_nodes else None
+        return DataLoss(self._empty, self._surviving, self.absent_nodes, last_record_at or None, next_node)
