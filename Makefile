@@ -242,8 +242,8 @@ chaos-releases: setup-development #: Upgrade clusters from the engine's previous
 chaos-waves: setup-development #: Kill the clock process during fleet upgrades of simulated and real engines
 	$(PYTEST) -m chaos tests/e2e/test_fleet_upgrade.py tests/provisioning/waves/test_crashes.py $(ARGS)
 
-chaos-samples: setup-servers #: Install each client of the Connect page and run its sample (needs Java, Maven and Node.js)
-	$(PYTEST) -m chaos tests/e2e/test_samples.py $(ARGS)
+chaos-samples: setup-servers #: Install each client, and run its sample and its worker guide (needs Java, Maven and Node.js)
+	$(PYTEST) -m chaos tests/e2e/test_samples.py tests/e2e/test_worker_guides.py $(ARGS)
 
 chaos-product: setup-development #: Kill the product's processes at random, under load (SEED=1)
 	$(BIN)/python -m tools.bench.chaos $(if $(SEED),--seed $(SEED))
