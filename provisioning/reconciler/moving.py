@@ -110,6 +110,9 @@ def _with_known_fault(inputs: read.ReconcileInput, step: StepKind, result: Recon
 
 
 def _has_failed_node(inputs: read.ReconcileInput, source: ObservedCluster) -> bool:
+    if inputs.desired.size.replication_factor == 1:
+        # Ending the move would not bring back a restarting node any sooner.
+        return source.node(0).has_fault
     return not all(source.node(node_id).healthy for node_id in inputs.desired.node_ids)
 
 

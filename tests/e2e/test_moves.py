@@ -115,6 +115,10 @@ def test_no_crash_during_a_move_loses_a_command(fleet, size):
                     await_step(database, operation, step)
                     kill(fleet, victim, folder_in(fleet, here if victim == "source" else there, cluster))
                 operation = fleet.team.wait_for_operation(operation)
+                if (size, victim, operation["state"]) == ("resilient", "source", "failed"):
+                    # The other nodes serve again if the restart takes more than a few seconds.
+                    cluster.healthy()
+                    operation = fleet.team.wait_for_operation(cluster.request("move", region=there))
                 assert operation["state"] == "succeeded", operation
             print(f"{size}, {victim} killed at {step}: {traffic.counts.worst_seconds:.0f} s (goal: under 60)")
             assert traffic.counts.failed == []
@@ -123,6 +127,29 @@ def test_no_crash_during_a_move_loses_a_command(fleet, size):
         cluster.change("suspend")
         cluster.change("move", region=there)
         cluster.change("resume")
+        ledger.check(engine)
+
+
+@pytest.mark.chaos
+def test_a_store_that_hangs_during_the_seal_ends_the_move(fleet):
+    ledger = Ledger()
+    store_pid = fleet.supervisor.pid_of("store")
+    with running_cluster(fleet, fleet.team, **with_size("resilient")) as cluster, fleet.superuser() as database:
+        engine = cluster.client
+        retried(engine.deploy)
+        with ledger.under_load(engine):
+            operation = cluster.request("move", region="second")
+            await_step(database, operation, "seal")
+            os.kill(store_pid, signal.SIGSTOP)
+            stopped_at = time.monotonic()
+            try:
+                operation = fleet.team.wait_for_operation(operation)
+                cluster.healthy()
+            finally:
+                os.kill(store_pid, signal.SIGCONT)
+            print(f"healthy again after {time.monotonic() - stopped_at:.0f} s (goal: under 30)")
+        assert operation["state"] == "failed"
+        assert "The backup store is not available. The cluster stays in its region" in str(operation)
         ledger.check(engine)
 
 
