@@ -15,6 +15,8 @@ from provisioning.planner import Action, RepairDrift
 
 # The reason of `Available` while the engine serves but cannot archive its log.
 ARCHIVE_FAILING = "ArchiveFailing"
+# The reason of `Applied` while a node runs with earlier settings of its region.
+SETTINGS_CHANGED = "RegionSettingsChanged"
 _CLIENTS_CANNOT_CONNECT = "ClientsCannotConnect"
 # Teams are promised that a revoked token stops working within this time.
 MAX_REVOCATION_DELAY = timedelta(minutes=1)
@@ -205,6 +207,8 @@ def _deleting(is_requested: bool) -> _Entry:
 
 def _applied(desired: DesiredCluster, observed: ObservedCluster) -> _Entry:
     if all(observed.node(node_id).digest == desired.digest for node_id in desired.node_ids):
+        if observed.has_outdated_settings:
+            return ConditionStatus.TRUE, SETTINGS_CHANGED, "The region’s new settings apply from the next restart."
         return ConditionStatus.TRUE, "DigestMatches", ""
     return ConditionStatus.FALSE, "DigestDiffers" if observed.exists else "NothingThere", ""
 

@@ -287,6 +287,7 @@ class ObservedCluster:
         backup: the state of the pending backup; ABSENT if there is none.
         backup_detail: a message for `backup`.
         keeps_previous: rollback data from before a restore or an upgrade exists.
+        has_outdated_settings: a running node was started before its region's settings changed.
         has_reservation: the region holds capacity for a restart of this cluster.
         damage: a message about unreadable data that keeps the engine from starting, or "".
         archive_failure: why the engine's last attempt to archive its log failed, or "".
@@ -318,6 +319,7 @@ class ObservedCluster:
     backup: TaskState = TaskState.ABSENT
     backup_detail: str = ""
     keeps_previous: bool = False
+    has_outdated_settings: bool = False
     has_reservation: bool = False
     damage: str = ""
     archive_failure: str = ""

@@ -20,15 +20,13 @@ from provisioning.backends.engine.cleanup import MAX_EXPIRED, StoreFolder
 from provisioning.backends.engine.copying import ERASURES, MANIFEST, CopyUnfinished, FolderCopy, read_manifest
 from provisioning.backends.engine.manifests import MAX_NUMBER, parse_point, parse_segment
 from provisioning.backends.engine.store import BackupStore, StoreClient, require_store
-from provisioning.domain.enums import OPEN_STATES, BackupState, OperationKind
+from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.domain.releases import is_managed
-from provisioning.domain.spec import Lifecycle
-from provisioning.models import Cluster, Operation, Region
+from provisioning.models import Cluster, Region
 from provisioning.models.stores import FolderRole, StoredFolder
-from provisioning.services import clusters, orphans, stale_database, store_cleanup, store_folders
-from tenants.actor import Actor, PrincipalKind
+from provisioning.services import orphans, stale_database, store_cleanup, store_folders
+from provisioning.services.automatic_restarts import NEW_STORE, RESTART_INTERVAL, has_free_slot, request_restart
 from tenants.db_time import database_now
-from tenants.roles import Permission
 
 FOLDERS_PER_PASS = 200
 COPY_SECONDS = 10.0
@@ -37,11 +35,6 @@ CHECK_INTERVAL = timedelta(days=1)
 SOON = timedelta(seconds=10)
 RETRY_AFTER = timedelta(minutes=1)
 REFUSED_RETRY_AFTER = timedelta(minutes=10)
-PARALLEL_RESTARTS = 5
-RESTART_INTERVAL = timedelta(minutes=30)
-# Operations and the audit trail name this as the actor, and so say why.
-ACTOR_LABEL = "Flowplane (new backup store)"
-_IS_OURS = Q(kind=OperationKind.RESTART, actor_label=ACTOR_LABEL)
 _IS_OPEN = Q(state__in=OPEN_STATES)
 
 
@@ -111,7 +104,7 @@ def _fill_home(folder: StoredFolder, store: BackupStore) -> timedelta | None:
     if is_outdated:
         access.require_usable(row.release_id)
     if is_outdated or is_unknown:
-        return SOON if is_outdated and _request_restart(row) else RETRY_AFTER
+        return SOON if is_outdated and request_restart(row, NEW_STORE) else RETRY_AFTER
     if has_copied:
         orphans.request_cleanup(row.pk)
         row.folders.filter(role=FolderRole.SECOND_SITE).update(since=Now(), complete_at=None, due_at=Now())
@@ -124,26 +117,9 @@ def _fill_home(folder: StoredFolder, store: BackupStore) -> timedelta | None:
 def _only_waits_for_restart(folder: StoredFolder) -> bool:
     """Return whether another listing of both stores can wait. An operation may write a backup, or need one."""
     row, copied_at = folder.cluster, folder.current_at
-    if copied_at is None or copied_at + RESTART_INTERVAL <= database_now() or _has_restart_place(row):
+    if copied_at is None or copied_at + RESTART_INTERVAL <= database_now() or has_free_slot(row):
         return False
     return not row.operations.filter(_IS_OPEN | Q(finished_at__gte=copied_at)).exists()
-
-
-def _has_restart_place(row: Cluster) -> bool:
-    return Operation.objects.filter(_IS_OURS, _IS_OPEN, cluster__region=row.region_id).count() < PARALLEL_RESTARTS
-
-
-@transaction.atomic
-def _request_restart(row: Cluster) -> bool:
-    """Restart a cluster that is not changing. Another operation would be superseded."""
-    row = Cluster.objects.select_for_update(no_key=True).get(pk=row.pk)
-    blocking = row.operations.filter(_IS_OPEN | Q(_IS_OURS, created_at__gt=Now() - RESTART_INTERVAL))
-    if row.lifecycle != Lifecycle.RUNNING or blocking.exists() or not _has_restart_place(row):
-        return False
-    permissions = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE})
-    actor = Actor(PrincipalKind.SYSTEM, "", ACTOR_LABEL, row.organization_id, permissions)
-    clusters.restart_cluster(actor=actor, cluster_id=row.pk)
-    return True
 
 
 def _check_site(folder: StoredFolder, store: BackupStore) -> timedelta:

@@ -49,6 +49,7 @@ class FakeNode:
     healthy: bool = False
     timeline: int = 0
     is_single: bool = False
+    settings_digest: str = ""
     # It has served with replicas, so it refuses to run alone.
     has_joined: bool = False
     figures: NodeFigures = field(default_factory=lambda: NodeFigures(NodeStatus.SERVING))
@@ -128,6 +129,7 @@ class FakeRegion:
     faults_after: dict[str, list[Exception]] = field(default_factory=dict)
     slow: bool = False
     has_leaders: bool = True
+    settings_digest: str = ""
     writes_backups: bool = False
     crash_on_start: bool = False
     crashing_release: str = ""
@@ -198,6 +200,7 @@ class FakeRegion:
             if all(node.timeline == desired.data.timeline for node in cluster.nodes.values())
             else "",
             drift=cluster.drift,
+            has_outdated_settings=any(node.settings_digest != self.settings_digest for node in cluster.nodes.values()),
             archive_failure=self.archive_failure,
             client_failure=self.client_failure,
             management_failure=self.management_failure,
@@ -295,6 +298,7 @@ class FakeRegion:
         if node.timeline != desired.data.timeline:
             cluster.blocked = {}
         node.release, node.timeline = current
+        node.settings_digest = self.settings_digest
         node.digest, node.running, node.stopping = desired.digest, not crashes, False
         is_damaged = node.timeline == self.damaged
         node.healthy = not crashes and not self.slow and not is_damaged

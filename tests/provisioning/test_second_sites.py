@@ -14,7 +14,7 @@ from provisioning import executor, services
 from provisioning.models import Cluster, Region, StoredFolder
 from provisioning.monitoring import stores
 from provisioning.reconciler import periodic
-from provisioning.services import store_folders, store_imports, store_sites, store_upkeep
+from provisioning.services import automatic_restarts, store_folders, store_imports, store_sites, store_upkeep
 from tests.provisioning.conftest import cluster_request, make_clusters
 from tests.provisioning.fake_bucket import FakeBucket, manifest_of
 from tests.provisioning.fake_region import FakeRegion
@@ -206,7 +206,7 @@ def test_a_cluster_that_waits_for_its_restart_is_not_listed_again(cluster, regio
     monkeypatch.setattr(type(region.store_access), "uses_other_store", lambda *_: True)
     monkeypatch.setattr(type(region.store_access), "require_usable", lambda *_: None)
     for places, is_listed in ((0, True), (0, False), (1, True)):
-        monkeypatch.setattr(store_upkeep, "PARALLEL_RESTARTS", places)
+        monkeypatch.setattr(automatic_restarts, "PARALLEL_RESTARTS", places)
         buckets["own"].requests = 0
         StoredFolder.objects.update(due_at=Now())
         run_clock(1, minutes=0)

@@ -44,7 +44,10 @@ _RESTORE_EXITS = frozenset({STORE_EXIT, 11, 12})
 
 _RESTART_HINT = "Suspend the cluster and resume it, then try again."
 _TRANSFER_FAILURES = {
-    "no_store": f"The engine was started before its region had a backup store. {_RESTART_HINT}",
+    "no_store": (
+        "The engine was started before its region had a backup store. Flowplane restarts a replicated cluster by "
+        "itself, without downtime: try again after that. Suspend and resume a cluster with a single node."
+    ),
     "store_unreachable": "The engine cannot reach the backup store. Try again when an operator has checked it.",
     "store_busy": "The backup store throttles requests, or times them out. Try again later.",
     "store_refused": with_note(

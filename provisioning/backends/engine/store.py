@@ -129,7 +129,7 @@ def require_store(store: BackupStore | None) -> BackupStore:
         raise NoBackupStore(
             with_note(
                 "The region has no backup store. Ask an operator to set one up.",
-                "Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings, then suspend and resume the cluster.",
+                "Set FLOWPLANE_BACKUP_S3_ENDPOINT and the related settings. Then restart clusters with a single node.",
             )
         )
     return store

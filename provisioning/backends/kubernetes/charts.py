@@ -37,7 +37,7 @@ from provisioning.backends.kubernetes.kinds import (
     Object,
     apply_order,
 )
-from provisioning.backends.kubernetes.names import MANAGER, namespace_of
+from provisioning.backends.kubernetes.names import MANAGER, SETTINGS_DIGEST, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.values import value_at
 from provisioning.domain.releases import Feature, supports
@@ -159,6 +159,7 @@ class Charts:
             "quota": {"inUse": dict(inputs.in_use)},
             # Only the reconciler may restart an engine: the template also changes while it serves.
             "updateStrategy": "OnDelete",
+            "podAnnotations": {SETTINGS_DIGEST: self._settings.start_digest},
         }
         if desired.message_partitions:
             fixed["size"]["messagePartitions"] = desired.message_partitions

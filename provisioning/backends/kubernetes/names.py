@@ -33,6 +33,7 @@ STARTS = "flowplane.dev/starts"
 # Set on the namespace once the owner has stopped the former engine. The new engine may then use the namespace.
 FORMER_STOPPED = "flowplane.dev/former-stopped"
 DIGEST = "flowplane.dev/digest"
+SETTINGS_DIGEST = "flowplane.dev/settings-digest"
 RELEASE = "flowplane.dev/release"
 TIMELINE = "flowplane.dev/data-epoch"
 RESTORE_FROM = "flowplane.dev/restore-from"

@@ -21,6 +21,7 @@ from provisioning.backends.engine.node import (
     NodeStatus,
     explain_failed_restore,
 )
+from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.names import RESERVED
 from provisioning.backends.kubernetes.node_states import NodeState
@@ -120,6 +121,7 @@ class Observation:
             backup=backup,
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
+            has_outdated_settings=any(map(self._has_outdated_settings, self._pods.values())),
             has_reservation=RESERVED in annotations_in(self._objects.namespace),
             damage=DAMAGE_MESSAGE if self._is_damaged else "",
             archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
@@ -181,6 +183,10 @@ class Observation:
 
     def _is_current(self, pod: Pod) -> bool:
         return pod.digest == self._desired.digest and pod.has_data(self._desired.data)
+
+    def _has_outdated_settings(self, pod: Pod) -> bool:
+        misses_store = any(self._workload.template.store) and not any(pod.store)
+        return is_outdated(pod.settings_digest, self._settings.start_digest, misses_store=misses_store)
 
     def _state(self, node_id: int) -> NodeState:
         return self._objects.nodes.get(node_id, NodeState())

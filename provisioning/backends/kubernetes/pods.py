@@ -12,7 +12,7 @@ from typing import Any
 
 from provisioning.backends.engine.node import explain_exit, restore_from
 from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
-from provisioning.backends.kubernetes.names import DIGEST, ENGINE, RELEASE, RESTORE_FROM, TIMELINE
+from provisioning.backends.kubernetes.names import DIGEST, ENGINE, RELEASE, RESTORE_FROM, SETTINGS_DIGEST, TIMELINE
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredData
 
@@ -39,6 +39,10 @@ class Pod:
     @property
     def digest(self) -> str:
         return annotations_in(self.raw).get(DIGEST, "")
+
+    @property
+    def settings_digest(self) -> str:
+        return annotations_in(self.raw).get(SETTINGS_DIGEST, "")
 
     @property
     def release(self) -> str:

@@ -11,6 +11,7 @@ from typing import Any
 import yaml
 
 from common.errors import Permanent
+from provisioning.backends.engine.start_settings import digest_settings
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.kubernetes.names import SYSTEM
 from provisioning.backends.kubernetes.values import value_at
@@ -19,6 +20,32 @@ from provisioning.errors import ReleaseUnavailable
 # The former engine's image. It was the default in earlier Flowplane releases, so installations may still have it set.
 _FORMER_IMAGE = "camunda/zeebe"
 _OWN_NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
+# The values that shape an engine's pod. The others reach a running cluster through a repair of its objects.
+_POD_VALUES = (
+    "backupStore.bucket",
+    "backupStore.enabled",
+    "backupStore.endpoint",
+    "backupStore.existingSecret",
+    "backupStore.pathStyle",
+    "backupStore.region",
+    "backupStore.secretKeys",
+    "caBundle",
+    "commonAnnotations",
+    "commonLabels",
+    "extraEnv",
+    "extraEnvFrom",
+    "extraVolumeMounts",
+    "extraVolumes",
+    "global",
+    "image",
+    "outboundProxy",
+    "podAnnotations",
+    "podLabels",
+    "podSecurityContext",
+    "resources",
+    "scheduling",
+    "size.cpuMillis",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +117,12 @@ class KubernetesSettings:
         """Whether the region's values give all engines one key. That counts only for the shared store."""
         is_named = any(value_at(self.values, f"backupStore.{name}") for name in ("existingSecret", "accessKey"))
         return is_named and (self.store is None or self.store.is_shared)
+
+    @property
+    def start_digest(self) -> str:
+        """A digest of the settings that reach a node only with a new pod."""
+        values = {path: value_at(self.values, path) for path in _POD_VALUES}
+        return digest_settings(self.store, {**values, "engineImage": self.image})
 
     @property
     def edge(self) -> str:

@@ -66,7 +66,7 @@ class LocalBackend:
         cluster = self._region.cluster(desired.cluster_id)
         missing = self._explain_missing(desired.release)
         return replace(
-            self._check_as_client(observe_cluster(desired, cluster, self._settings.address), desired, cluster),
+            self._check_as_client(observe_cluster(desired, cluster, self._settings), desired, cluster),
             exists=cluster.path.exists() or bool(self._region.trash_of(desired.cluster_id)),
             release=ReleaseState.FAILED if missing else ReleaseState.READY,
             release_detail=missing,

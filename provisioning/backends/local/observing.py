@@ -18,9 +18,11 @@ from provisioning.backends.engine.node import (
     NodeStatus,
     explain_failed_restore,
 )
+from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import EngineRecord, read_exit_status
+from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.status import find_report
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, TaskState
@@ -53,8 +55,8 @@ class _NodeState:
     exit: NodeExit | None = None
 
 
-def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: str) -> ObservedCluster:
-    """Return the cluster's observed state. Clients reach this machine at `address`.
+def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: LocalSettings) -> ObservedCluster:
+    """Return the cluster's observed state.
 
     Raises:
         RegionUnreachable: a node's record is damaged.
@@ -75,6 +77,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
     # A node that is down now matters more than an earlier exit of one that runs again.
     down_first = sorted(states, key=lambda state: state.node.running)
     port = next(iter(records.values())).ports.grpc
+    running = [records[folder] for folder, state in zip(folders, states, strict=True) if state.node.running]
     observed = ObservedCluster(
         nodes=tuple(state.node for state in states),
         available=any(state.available for state in states),
@@ -82,6 +85,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         open_partitions=max(state.open_partitions for state in states),
         data=data,
         data_detail=data_detail,
+        has_outdated_settings=any(_has_outdated_settings(record, settings) for record in running),
         keeps_previous=any(folder.keeps_previous for folder in folders),
         damage=DAMAGE_MESSAGE if is_damaged else "",
         archive_failure=max(state.archive_failure for state in states),
@@ -89,11 +93,16 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, address: st
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
         exits=tuple(state.exit for state in states if state.exit),
-        endpoint=Endpoint.of_nodes(f"{address}:{port}", [record.release for record in records.values()]),
+        endpoint=Endpoint.of_nodes(f"{settings.address}:{port}", [record.release for record in records.values()]),
         restarts=max(record.starts for record in records.values()),
         age_seconds=max(state.age_seconds for state in states),
     )
     return _add_backup(observed, desired, cluster)
+
+
+def _has_outdated_settings(record: EngineRecord, settings: LocalSettings) -> bool:
+    misses_store = settings.store is not None and record.store == ""
+    return is_outdated(record.settings_digest, settings.start_digest, misses_store=misses_store)
 
 
 def _explain_wait(desired: DesiredCluster, states: list[_NodeState]) -> str:

@@ -30,7 +30,9 @@ class EngineRecord:
     timeline: int
     restore_from: str
     is_single: bool = False
-    store: str = ""
+    # Empty if it was started without a store, and None if the record is too old to say.
+    store: str | None = None
+    settings_digest: str = ""
 
     @classmethod
     def read(cls, node: NodeFolder) -> EngineRecord | None:
@@ -63,7 +65,8 @@ class EngineRecord:
                 int(record.get("data_epoch", 0)),
                 str(record.get("restore_from", "")),
                 is_single=record.get("replicas") == 1,
-                store=str(record.get("store", "")),
+                store=str(record["store"]) if "store" in record else None,
+                settings_digest=str(record.get("settings_digest", "")),
             )
         except (KeyError, TypeError, ValueError) as error:
             raise _damage_error(node, repr(error)) from error

@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from common.proxy import Proxy
+from provisioning.backends.engine.start_settings import digest_settings
 from provisioning.backends.engine.store import BackupStore
 from provisioning.backends.local.layout import RegionFolder
 
@@ -51,6 +52,16 @@ class LocalSettings:
         """Return the regions on this machine, in the same order for each of them."""
         others = (path.parent for path in self.machine_home.glob("*/engines")) if self.machine_home else ()
         return [RegionFolder(path) for path in sorted({self.region_home, *others})]
+
+    @property
+    def start_digest(self) -> str:
+        """A digest of the settings that reach a node only when it starts."""
+        others = {
+            "private_networks": self.private_networks,
+            "proxy": self.proxy.as_variables() if self.proxy.host else None,
+            "log_server_program": self.log_server_program,
+        }
+        return digest_settings(self.store, others)
 
     @property
     def capacity_lock(self) -> Path:

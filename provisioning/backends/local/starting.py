@@ -199,6 +199,7 @@ class EngineStarter:
             "memory_mib": self.desired.size.memory_mib,
             "replicas": self.desired.size.replication_factor,
             "store": self.settings.store.location if self.settings.store else "",
+            "settings_digest": self.settings.start_digest,
             "starts": previous.starts + 1 if previous else 1,
             "last_exit": previous.describe_exit(node) if previous else "",
         }

@@ -38,6 +38,7 @@ from provisioning.reconciler.periodic import (
 )
 from provisioning.services import (
     alert_mails,
+    automatic_restarts,
     notice_mails,
     release_checks,
     schedules,
@@ -76,6 +77,7 @@ STORE_CLEANUP_EVERY_SECONDS = 10.0
 STORES_EVERY_SECONDS = 10.0
 STORE_WORK_EVERY_SECONDS = 5.0
 SCHEDULES_EVERY_SECONDS = 30.0
+RESTARTS_EVERY_SECONDS = 20.0
 SLEEP_EVERY_SECONDS = 10.0
 MAINTENANCE_EVERY_SECONDS = 10.0
 SUPPORT_EVERY_SECONDS = 300.0
@@ -131,6 +133,7 @@ class Command(BaseCommand):
             (STORE_WORK_EVERY_SECONDS, BackgroundTask(store_upkeep.work_due, is_due=store_upkeep.has_due)),
             (TICK_SECONDS, BackgroundTask(store_sites.update_due, is_due=store_sites.has_due)),
             (ROLLUP_EVERY_SECONDS, BackgroundTask(rollup.roll_up_final_periods, is_due=_may_roll_up)),
+            (RESTARTS_EVERY_SECONDS, automatic_restarts.restart_outdated),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_backups),
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),

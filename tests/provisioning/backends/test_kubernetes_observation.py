@@ -92,6 +92,19 @@ def test_the_check_of_a_region_asks_its_ready_pods(tmp_path: Path) -> None:
         check(listing, no_answer, Reply(body=ready()))
 
 
+@pytest.mark.parametrize(
+    ("values", "is_outdated"),
+    [({"extraEnv": [{"name": "A"}]}, True), ({"extraEnv": []}, False), ({"networkPolicy": {"enabled": False}}, False)],
+)
+def test_a_pod_is_outdated_by_the_values_that_shape_it(values: dict[str, Any], is_outdated: bool) -> None:
+    changed = replace(SETTINGS, values=values)
+    started = ready()
+    assert not Observation(DESIRED, objects_of(started), changed).report().has_outdated_settings
+
+    started["metadata"]["annotations"]["flowplane.dev/settings-digest"] = SETTINGS.start_digest
+    assert Observation(DESIRED, objects_of(started), changed).report().has_outdated_settings == is_outdated
+
+
 def test_a_region_without_an_image_has_no_release() -> None:
     observed = Observation(DESIRED, ObservedObjects(), replace(SETTINGS, image="")).report()
 

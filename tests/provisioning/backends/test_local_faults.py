@@ -87,3 +87,12 @@ def test_a_missing_store_is_a_permanent_error_and_a_hanging_one_is_temporary(har
         store = BackupStore(f"http://127.0.0.1:{hanging.getsockname()[1]}", "local", "backups", "key", "secret")
         with pytest.raises(Temporary, match="The backup store is not responding"):
             harness.with_settings(store=store).back_up(desired, fencing_token=1)
+
+
+def test_a_node_that_was_started_without_the_regions_store_is_outdated(harness):
+    cluster = harness.desired()
+    harness.start(cluster)
+    store = BackupStore("http://store.invalid", "local", "backups", "key", "secret")
+
+    assert not harness.backend.observe(cluster).has_outdated_settings
+    assert harness.with_settings(store=store).observe(cluster).has_outdated_settings
