@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 import logging
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
+import uvloop
 from msgspec.structs import replace
 
 from flowplane_engine.app.change_journal import ChangeJournal, Entry
+from flowplane_engine.backup.restoring import restore_erasures
 from flowplane_engine.contract.roles import Generation
 from flowplane_engine.core.page_rows import PagesFailed
-from flowplane_engine.storage.continuation import Continuation
+from flowplane_engine.storage.continuation import SKIPPED_POSITIONS, Continuation
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord
 from flowplane_engine.storage.replay import RecordNotApplied
@@ -26,10 +28,6 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# Nobody knows how far the lost logs went, and exports name their records by position. Every survivor skips the same
-# number, so the one that has the most records still has the highest position.
-_SKIPPED_POSITIONS: Final = 10**10
-
 
 def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: Settings, decision: Decision) -> None:
     """Move all that is left of the logs into snapshots, and set the log server's files aside. Safe to repeat.
@@ -37,6 +35,7 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
     Raises:
         CannotRun, OSError: the next start tries again.
     """
+    uvloop.run(restore_erasures(versions, settings))
     try:
         for partition in folder.layout.partition_ids:
             _save_what_is_left(folder, partition, settings, decision)
@@ -62,19 +61,19 @@ def _save_what_is_left(folder: DataFolder, partition: int, settings: Settings, d
     paging = Paging(snapshots, partition, folder.layout, settings.memory_limit_bytes)
     replay = paging.start_replay()
     # An interrupted start may have saved this partition already.
-    if replay.position < decision.positions.get(partition, 0) + _SKIPPED_POSITIONS // 2:
-        apply_stored_records(replay, folder, partition)
+    if replay.position < decision.positions.get(partition, 0) + SKIPPED_POSITIONS // 2:
+        known = apply_stored_records(replay, folder, partition)
         kept = folder.kept_states_of(partition).load_newest()
         if kept is not None and kept.position > replay.position:
             replay = paging.start_from(kept)
         state = replay.engine.state
-        logger.warning("continuing_after_loss partition=%d position=%d time=%d", partition, replay.position, state.now)
+        logger.warning("continuing_after_loss partition=%d position=%d known=%d", partition, replay.position, known)
         # Without any record, the keys may have been given out at any time since this folder was created.
         known_until = state.now or int((folder.path / "node.lock").stat().st_mtime * 1000)
         state.last_key += count_keys_since(known_until) + count_lost_keys(0)
         # The gap in the history ends at the snapshot's time, and must cover all that may be lost.
         state.now = max(state.now, decision.at)
-        replay.skip_to(replay.position + _SKIPPED_POSITIONS)
+        replay.skip_to(replay.position + SKIPPED_POSITIONS)
         folder.raise_format(state.format)
         snapshots.set_damaged_aside()
         snapshots.save(replay.position, replay.engine.list_tables)

@@ -93,6 +93,11 @@ class Archive:
             self._check_owner()
             self._bucket.upload(self._keys.erasures, self._folder / ERASURES_FILE)
 
+    def download_erasures(self) -> None:
+        """Copy the erasures into the folder, if the store has any."""
+        if erasures := self._bucket.read(self._keys.erasures, _MAX_ERASURES_BYTES):
+            (self._folder / ERASURES_FILE).write_bytes(erasures)
+
     def _check_owner(self) -> None:
         """A replaced engine's restore points would mix with those of its successor."""
         if self._placement is not None:
@@ -145,8 +150,7 @@ class Archive:
         else:
             self._download_chain(manifest.archive, manifest.file_names, present)
         manifest.write(self._folder)
-        if erasures := self._bucket.read(self._keys.erasures, _MAX_ERASURES_BYTES):
-            (self._folder / ERASURES_FILE).write_bytes(erasures)
+        self.download_erasures()
         sync_tree(self._folder)
 
     def _keep_start_of(self, chain: Chain | None) -> Chain | None:

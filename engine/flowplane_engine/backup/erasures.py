@@ -11,10 +11,9 @@ import msgspec
 
 from flowplane_engine.backup.contents import ERASURES_FILE, Reason, TransferFailed
 from flowplane_engine.backup.outcome import run_transfer
-from flowplane_engine.backup.transfer import StoreErasures, Transfer
+from flowplane_engine.backup.transfer import DownloadErasures, StoreErasures, Transfer
 from flowplane_engine.contract.erasures import Erasure
 from flowplane_engine.contract.protocol import Section
-from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.sealing import Sealer
 
@@ -52,9 +51,10 @@ class ErasureCopy:
         return max((it.clean_at for it in _read(self._file)), default=0)
 
     def may_be_undone(self) -> bool:
-        """Return whether the data comes from a restore, and has erasures."""
-        files = self._settings.data / RESTORED_ERASURES, self._file
-        return bool(self._versions.current.timeline) and any(it.exists() for it in files)
+        """Return whether the data may be older than some of its erasures, as after a restore."""
+        if (self._settings.data / RESTORED_ERASURES).exists():
+            return True
+        return bool(self._versions.current.timeline) and self._file.exists()
 
     def ends(self, chain: Chain | None, *, counts_unfinished: bool) -> bool:
         """Return whether a chain may have erased data. A standby's file lags, so an unfinished one may be clean."""
@@ -101,12 +101,24 @@ def _read(file: Path) -> list[Erasure]:
     return []
 
 
-def open_erasures(fetched: Path, settings: Settings, backup: str) -> bytes | None:
-    """Return the erasures that came with a backup. Raises `TransferFailed` if the view could not apply them."""
+async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> bytes | None:
+    """Return this cluster's erasures from the store, if there are any. Raises `TransferFailed` or `OSError`."""
+    if settings.store is None:
+        return None
+    folder = versions.make_scratch_folder()
+    try:
+        await Transfer(DownloadErasures(), settings.store, str(folder)).run()
+        return open_erasures(folder, settings, settings.store.prefix)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def open_erasures(fetched: Path, settings: Settings, prefix: str) -> bytes | None:
+    """Return the erasures from a store's prefix. Raises `TransferFailed` if the view could not apply them."""
     if not (settings.layout.has_log_server and (fetched / ERASURES_FILE).exists()):
         return None
     content = Sealer(settings.sealing_keys).open(ERASURES_FILE, (fetched / ERASURES_FILE).read_bytes())
-    is_own = settings.store is not None and settings.store.prefix == Source.parse(backup).prefix
+    is_own = settings.store is not None and settings.store.prefix == prefix
     if content is None and not (is_own and _read(settings.data / _LOCAL_FILE)):
         raise TransferFailed(Reason.ERASURES_LOCKED)
     return content

@@ -12,7 +12,7 @@ import msgspec
 from flowplane_engine.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.backup.cut import find_position, read_batches, replay_together
 from flowplane_engine.backup.documents import read_documents
-from flowplane_engine.backup.erasures import open_erasures
+from flowplane_engine.backup.erasures import fetch_own_erasures, open_erasures
 from flowplane_engine.backup.transfer import Download, Transfer
 from flowplane_engine.contract.documents import Document, Restored
 from flowplane_engine.contract.events import SPARE_BYTES_FOR_EVENTS
@@ -141,7 +141,7 @@ async def _download(download: Download, settings: Settings, folder: Path) -> Non
     await Transfer(download, settings.store, str(folder)).run()
     if not Manifest.read(folder).fits(settings.layout):
         raise TransferFailed(Reason.OTHER_PARTITIONS)
-    open_erasures(folder, settings, str(download.source))
+    open_erasures(folder, settings, download.source.prefix)
 
 
 async def restore(
@@ -218,6 +218,17 @@ def _leave_history(
     (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
 
 
+async def restore_erasures(versions: DataVersions, settings: Settings) -> None:
+    """Give data that may have missed erasures the store's list of them. Raises `CannotRun` or `OSError`."""
+    try:
+        erasures = await fetch_own_erasures(versions, settings)
+    except TransferFailed as error:
+        problem, reason = _FAILURES[error.reason]
+        raise CannotRun(problem, f"The cluster needs its erasures from the backup store, but {reason}.") from None
+    if erasures:
+        write_privately(settings.data / RESTORED_ERASURES, erasures)
+
+
 async def _load(
     versions: DataVersions,
     settings: Settings,
@@ -227,7 +238,7 @@ async def _load(
 ) -> _Backup:
     try:
         await fetch(versions, settings, requested, on_prefetched)
-        erasures = open_erasures(versions.fetched, settings, requested.backup)
+        erasures = open_erasures(versions.fetched, settings, Source.parse(requested.backup).prefix)
         backup = _read(versions.fetched, settings, target)._replace(erasures=erasures)
         if settings.prefetch is not None and backup.is_sealed_for(requested.timeline) != bool(on_prefetched):
             raise TransferFailed(Reason.NOT_SEALED if on_prefetched else Reason.FOLDER_NOT_EMPTY)

@@ -17,7 +17,7 @@ from minio.error import MinioException
 from flowplane_engine.backup.archive import Archive
 from flowplane_engine.backup.bucket import Bucket
 from flowplane_engine.backup.contents import Reason, TransferFailed
-from flowplane_engine.backup.transfer import Append, Download, FindNewest, StoreErasures, Transfer
+from flowplane_engine.backup.transfer import Append, Download, DownloadErasures, FindNewest, StoreErasures, Transfer
 from flowplane_engine.storage.backup_location import Keys
 
 _ERRORS: Final = (TransferFailed, MinioException, urllib3.exceptions.HTTPError, OSError, ValueError)
@@ -38,6 +38,8 @@ def _run(transfer: Transfer) -> None:
             archive.append(task.number, writes_point=task.writes_point)
         case StoreErasures():
             archive.store_erasures()
+        case DownloadErasures():
+            archive.download_erasures()
         case Download():
             if task.continues:
                 _wait_for_backup(archive, task.source.number)

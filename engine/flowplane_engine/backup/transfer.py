@@ -49,10 +49,14 @@ class StoreErasures(msgspec.Struct, frozen=True, tag=True):
     """Upload the erasures."""
 
 
+class DownloadErasures(msgspec.Struct, frozen=True, tag=True):
+    """Download the erasures, without any backup."""
+
+
 class Transfer(msgspec.Struct, frozen=True):
     """A task for the subprocess, which takes its input from a folder and leaves its result there."""
 
-    task: FindNewest | Append | Download | StoreErasures
+    task: FindNewest | Append | Download | StoreErasures | DownloadErasures
     store: StoreSettings
     folder: str
     placement: int | None = None

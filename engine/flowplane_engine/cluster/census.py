@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Collection, Mapping
 
     from flowplane_engine.storage.layout import Layout
 
@@ -24,7 +24,7 @@ class DataReport(msgspec.Struct, frozen=True, omit_defaults=True):
         lacks_log: its log server has no files, and is not running.
         has_read_records: it knows that the cluster's current logs have had records.
         is_founder: it is about to create new logs that continue its snapshots.
-        last_record_at: about when it last got a record, or 0.
+        last_record_at: the last time at which it knew that it had every record, or 0.
     """
 
     lacks_log: bool = False
@@ -38,8 +38,8 @@ class DataLoss:
     """What a person needs to know after a majority of the log servers have lost their files.
 
     Attributes:
-        absent_nodes: the nodes with a log server that cannot be reached.
-        last_record_at: about when a survivor last got a record. Whatever was acknowledged later is lost.
+        absent_nodes: the nodes with a log server, and the known survivors, that cannot be reached.
+        last_record_at: a survivor has all that was acknowledged before this time. Anything later may be lost.
         next_node: the survivor that takes the request to continue, or None if the cluster cannot continue now.
     """
 
@@ -53,7 +53,16 @@ class DataLoss:
 class Census:
     """The reports of all nodes that one node can reach, with its own."""
 
-    def __init__(self, layout: Layout, reports: Mapping[int, DataReport], *, requires_data: bool) -> None:
+    def __init__(
+        self,
+        layout: Layout,
+        reports: Mapping[int, DataReport],
+        known_survivors: Collection[int] = (),
+        *,
+        requires_data: bool,
+    ) -> None:
+        """`known_survivors` were seen since the loss. The cluster does not continue while one of them restarts."""
+        self._known_survivors = known_survivors
         self._layout = layout
         self._reports = reports
         self._requires_data = requires_data
@@ -82,6 +91,7 @@ class Census:
             # The cluster may be new, or its founder may still be preparing its data.
             return None
         last_record_at = max(report.last_record_at for report in self._reports.values())
+        absent = sorted({*self.absent_nodes, *self._known_survivors} - self._reports.keys())
         # Nodes without a log server go first. They are heard only for as long as a survivor's log server runs.
-        next_node = self._surviving[-1] if self._surviving and not self.absent_nodes else None
-        return DataLoss(self._empty, self._surviving, self.absent_nodes, last_record_at or None, next_node)
+        next_node = self._surviving[-1] if self._surviving and not absent else None
+        return DataLoss(self._empty, self._surviving, absent, last_record_at or None, next_node)

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import asyncio
 import logging
+from contextlib import suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.cluster.census import Census, DataLoss, DataReport
 from flowplane_engine.cluster.heartbeats import TICK_SECONDS
 from flowplane_engine.node.management import NOT_READY, json_response
-from flowplane_engine.storage.continuation import Continuation
+from flowplane_engine.storage.continuation import COMPLETE_FILE, Continuation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
     from flowplane_engine.storage.folder import DataFolder
 
 logger = logging.getLogger(__name__)
+
+_STORE_EVERY_MS: Final = 30_000
 
 
 class DataWatch:
@@ -43,8 +46,13 @@ class DataWatch:
         self._requires_data = requires_data
         self._continuation = Continuation(folder.path)
         self._is_decided = False
-        # Without a majority, a node that starts can load only its snapshots. This file changes with each later record.
-        self._stored_at = int((folder.path / "position").stat().st_mtime * 1000)
+        self._known_survivors: set[int] = set()
+        self._stored_at = 0
+        self._complete_until = 0
+        with suppress(OSError, ValueError):
+            # Without the log server's files, only the older snapshots are left.
+            if folder.log.exists():
+                self._complete_until = int((folder.path / COMPLETE_FILE).read_bytes())
         self.lacks_log = False
         self.is_founder = bool(Conversion(folder.path).step) or self._continuation.is_prepared
         self.waiting_peers: dict[int, DataReport] = {}
@@ -52,8 +60,17 @@ class DataWatch:
     def describe(self) -> DataReport:
         """Return this node's report."""
         has_read_records = not self.is_founder and any(replica.log.was_read for replica in self._replicas)
-        last_record_at = max(self._stored_at, *(replica.state.now for replica in self._replicas))
-        return DataReport(self.lacks_log, has_read_records, self.is_founder, last_record_at if has_read_records else 0)
+        return DataReport(self.lacks_log, has_read_records, self.is_founder, self._complete_until)
+
+    def note_complete(self, time: int) -> None:
+        """Record that this node has all that was acknowledged before a time."""
+        self._complete_until = time
+        self._known_survivors.clear()
+        if abs(time - self._stored_at) >= _STORE_EVERY_MS:
+            self._stored_at = time
+            # The file needs no sync: an earlier time only overstates a loss.
+            with suppress(OSError):
+                (self._folder.path / COMPLETE_FILE).write_bytes(b"%d" % time)
 
     def hears(self, node_id: int) -> bool:
         """Return whether that node's heartbeats arrive."""
@@ -64,11 +81,14 @@ class DataWatch:
         reports = dict(self.waiting_peers) if self.lacks_log else {}
         reports.update((node_id, peer.data) for node_id, peer in self._peers.alive.items())
         reports[self._folder.layout.node_id] = self.describe()
-        return Census(self._folder.layout, reports, requires_data=self._requires_data)
+        return Census(self._folder.layout, reports, self._known_survivors, requires_data=self._requires_data)
 
     def find_loss(self) -> DataLoss | None:
         """See `Census`."""
-        return self.take_census().find_loss()
+        loss = self.take_census().find_loss()
+        if loss is not None:
+            self._known_survivors.update(loss.surviving_nodes)
+        return loss
 
     async def run(self) -> None:
         """Log a loss when it is found.
@@ -83,10 +103,6 @@ class DataWatch:
                 logger.error("majority_lost empty_nodes=%s surviving_nodes=%s", loss.empty_nodes, loss.surviving_nodes)
             was_lost = loss is not None
             await asyncio.sleep(TICK_SECONDS)
-        for replica in self._replicas:
-            # Memory may have records that this node's log server never got.
-            if replica.is_loaded:
-                replica.kept.keep(replica.partition.engine)
         raise CannotRun(Problem.CONTINUING, "Start this node again. The cluster then continues without the lost data.")
 
     async def decide_to_continue(self, _: Query) -> HttpResponse:
@@ -99,12 +115,20 @@ class DataWatch:
         if loss.next_node != node_id:
             return json_response({"error": _explain_refusal(loss), "node_id": loss.next_node}, HTTPStatus.CONFLICT)
         try:
+            self._save_memory()
             self._continuation.decide(self._folder.last_positions, is_last=loss.surviving_nodes == [node_id])
         except OSError as error:
             logger.error("decision_not_stored reason=%s", error.strerror)
             return NOT_READY
         self._is_decided = True
         return json_response({"node_id": node_id})
+
+    def _save_memory(self) -> None:
+        """Memory may have records that this node's log server never got. Raises `OSError`."""
+        for replica in self._replicas:
+            files = self._folder.kept_states_of(replica.id)
+            if replica.is_loaded and replica.log.last_position > max(files.positions, default=0):
+                files.save(replica.log.last_position, replica.partition.engine.list_tables)
 
 
 def _explain_refusal(loss: DataLoss) -> str:

@@ -5,11 +5,13 @@ from __future__ import annotations
 import asyncio
 import logging
 from contextlib import suppress
+from functools import partial
 from typing import TYPE_CHECKING
 
 from flowplane_engine.cluster.heartbeats import TICK_SECONDS
+from flowplane_engine.core.snapshot_rows import read_tables
 from flowplane_engine.log.errors import LogUnavailable
-from flowplane_engine.storage.continuation import Continuation
+from flowplane_engine.storage.continuation import SKIPPED_POSITIONS, Continuation
 from flowplane_engine.storage.conversion import Conversion
 from flowplane_engine.storage.folder import explaining_errors
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -49,6 +51,7 @@ async def _finish_conversion(folder: DataFolder, replicas: Collection[ClusterRep
 
 async def _finish_continuation(folder: DataFolder, replicas: Collection[ClusterReplica], peers: Peers) -> None:
     continuation = Continuation(folder.path)
+    chosen: list[ClusterReplica] = []
     while continuation.is_prepared:
         await asyncio.sleep(TICK_SECONDS)
         with explaining_errors(folder.path), suppress(LogUnavailable):
@@ -58,8 +61,11 @@ async def _finish_continuation(folder: DataFolder, replicas: Collection[ClusterR
                 continuation.finish()
                 logger.warning("continued_after_loss")
             elif _have_all_joined(folder, peers):
-                # Each partition continues from the survivor that has the most of it. The others copy that snapshot.
-                await _create_logs([replica for replica in replicas if _is_furthest(replica, peers)])
+                for replica in replicas:
+                    if replica not in chosen and replica.log.end is None and _is_furthest(folder, replica, peers):
+                        _move_ahead(folder, replica)
+                        chosen.append(replica)
+                await _create_logs(chosen)
 
 
 def _have_all_joined(folder: DataFolder, peers: Peers) -> bool:
@@ -67,8 +73,22 @@ def _have_all_joined(folder: DataFolder, peers: Peers) -> bool:
     return joined | {folder.layout.node_id} >= set(range(folder.layout.replicas))
 
 
-def _is_furthest(replica: ClusterReplica, peers: Peers) -> bool:
-    return all(peer.replica(replica.id).position <= replica.log.known_position for peer in peers.alive.values())
+def _is_furthest(folder: DataFolder, replica: ClusterReplica, peers: Peers) -> bool:
+    own = replica.log.known_position, folder.layout.node_id
+    return all((peer.replica(replica.id).position, peer.node_id) < own for peer in peers.alive.values())
+
+
+def _move_ahead(folder: DataFolder, replica: ClusterReplica) -> None:
+    """Give this node's snapshot a position beyond that of every other survivor, even of one that is down now.
+
+    They must all copy this state. Their own may differ, and the new log's first record could not reveal that.
+    """
+    snapshot = replica.snapshots.load_newest()
+    if snapshot is None or snapshot.position < replica.log.known_position:
+        raise CannotRun(Problem.DATA_DAMAGED, f"The snapshot of partition {replica.id} is damaged. Restore a backup.")
+    position = snapshot.position + SKIPPED_POSITIONS
+    replica.snapshots.save(position, partial(read_tables, snapshot.state))
+    folder.last_records[replica.id].advance(position)
 
 
 async def _create_logs(replicas: Collection[ClusterReplica]) -> None:

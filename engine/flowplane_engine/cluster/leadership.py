@@ -39,7 +39,9 @@ class Leadership:
 
     def highest_position(self, partition: int) -> int:
         """Return the last record that any node has seen. A node that has not read it must not take over."""
-        return max(node.replica(partition).position for node in self._nodes)
+        # A founder that is not admitted has positions of a log that may never exist.
+        members = (node for node in self._nodes if not (node.data.is_founder and node.data.lacks_log))
+        return max((node.replica(partition).position for node in members), default=0)
 
     def archived_position(self, partition: int) -> int:
         """Return the last record that any node knows to be archived."""

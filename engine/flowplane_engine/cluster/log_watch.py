@@ -38,6 +38,12 @@ class LogWatch:
         return self._answered_at is not None
 
     @property
+    def has_read_all(self) -> bool:
+        """Whether the servers have answered the last check, and this node has read the log as far as it went then."""
+        end = self._log.end
+        return not self._failures and end is not None and self._log.last_position >= end
+
+    @property
     def is_unavailable(self) -> bool:
         """Whether the servers have stopped answering for longer than an election takes."""
         answered_at = self._answered_at

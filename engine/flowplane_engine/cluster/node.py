@@ -281,8 +281,6 @@ class ClusterNode(Node):
         while True:
             if self._data.lacks_log:
                 await self._admission.wait([replica.log for replica in self.replicas.values()], self.layout.majority)
-                if self._data.take_census().has_founder:
-                    self._creates_logs = False
                 self._data.lacks_log = False
                 await self._send_heartbeat()
             server.start()
@@ -417,9 +415,12 @@ class ClusterNode(Node):
         self._data.is_founder = False
         self._replicas_may_run.set()
         while True:
+            asked_at = read_wall_ms()
             await asyncio.gather(*map(self._check_log, self.replicas.values()))
             if self._server is not None:
                 await self._server.check([replica.log for replica in self.replicas.values()])
+            if self.is_ready and all(replica.watch.has_read_all for replica in self.replicas.values()):
+                self._data.note_complete(asked_at)
             await asyncio.sleep(_CHECK_SECONDS if self.is_ready else TICK_SECONDS)
 
     async def _check_log(self, replica: ClusterReplica) -> None:
@@ -427,7 +428,9 @@ class ClusterNode(Node):
         # Only where no node knows of a record, so that an empty log never takes the place of a lost one.
         is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
         first = self.replicas[FIRST_PARTITION]
-        is_expected = self._creates_logs or (first.is_current and replica.id > first.known_partitions)
+        census = self._data.take_census()
+        is_first_start = self._creates_logs and not census.absent_nodes and not census.has_founder
+        is_expected = is_first_start or (first.is_current and replica.id > first.known_partitions)
         may_create = is_expected and self._is_settled and is_new and replica.id not in leadership.damaged
         await replica.watch.check(may_create=may_create)
         replica.snapshotting.record_archived(leadership.archived_position(replica.id))

@@ -16,6 +16,11 @@ if TYPE_CHECKING:
 
 DECIDED_FILE: Final = "continuation-decided.json"
 PREPARED_FILE: Final = "continuation-prepared.json"
+# The last time at which a node knew that it had every record.
+COMPLETE_FILE: Final = "complete-until"
+# Nobody knows how far the lost logs went, and exports name their records by position. Every survivor skips the same
+# number, so the one that has the most records still has the highest position.
+SKIPPED_POSITIONS: Final = 10**10
 
 
 class Decision(msgspec.Struct, frozen=True):

@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Final
 
 from flowplane_engine import __version__
-from flowplane_engine.storage.continuation import DECIDED_FILE, PREPARED_FILE
+from flowplane_engine.storage.continuation import COMPLETE_FILE, DECIDED_FILE, PREPARED_FILE
 from flowplane_engine.storage.conversion import CONVERSION_FOLDER, Conversion
 from flowplane_engine.storage.folder import UNPROVEN
 from flowplane_engine.storage.layout import LAYOUT_FILE
@@ -43,6 +43,7 @@ _ENTRIES: Final = (
     "snapshots",
     UNPROVEN,
     CONVERSION_FOLDER,
+    COMPLETE_FILE,
     DECIDED_FILE,
     PREPARED_FILE,
     INHERITED_FILE,

@@ -7,6 +7,7 @@ import pytest
 from tests.backup.store import Prefix, back_up, restart
 from tests.bpmn.build import process, service_task, start
 from tests.cluster.client import wait_until
+from tests.cluster.lost_disks import decide_to_continue, take_disks
 from tests.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK, NodeProcess
 from tests.rest.client import SCAN, result_of
@@ -136,3 +137,31 @@ def test_a_restore_in_place_spares_another_clusters_instance_and_the_report_wait
         assert node.request("/previous/delete", "POST")[0] == 200
         send(client, event(2, subject="bob"))
         check_clean(client, node.folder, key)
+
+
+@pytest.mark.faults
+def test_a_survivor_that_has_missed_an_erasure_repeats_it(tmp_path, prefix, monkeypatch):
+    for name, value in SEALING.items():
+        monkeypatch.setenv(name, value)
+    with (
+        Cluster(tmp_path, "--view", "yes", *prefix.options, partitions=1) as cluster,
+        ViewClient(cluster.nodes[0].port, retries=True) as client,
+    ):
+        other = fill(client)
+        assert back_up(cluster.nodes[0], 1) == "done"
+        cluster.wait_for_views(is_idle=True)
+        cluster.nodes[2].stop()
+        cluster.wait_until_healthy()
+        cluster.wait_for_views()
+        erase(client)
+        wait_until(lambda: (file := prefix.folder / "erasures/sealed").exists() and file.stat().st_size)
+        take_disks(cluster, 0, 1)
+        for node_id in cluster.nodes:
+            cluster.launch(node_id)
+
+        decide_to_continue(cluster, 2)
+        cluster.start(2)
+
+        cluster.wait_for_views()
+        wait_until(lambda: client.keys() == [other])
+        assert [it["subject"] for it in client.ask("events")["items"]] == ["bob"]

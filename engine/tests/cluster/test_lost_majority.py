@@ -6,6 +6,7 @@ import signal
 from datetime import UTC, datetime
 
 import pytest
+from tests.cluster.lost_disks import ask_to_continue, decide_to_continue, take_disks, wait_for_refusal
 from tests.cluster.nodes import Cluster
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send
@@ -14,7 +15,6 @@ from tests.view.settings import OPTIONS, change, finish_order, read_files, read_
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
 REQUIRES_DATA = "--require-data", "yes"
-CONTINUING = 16
 KILLED_BEFORE_RENAMING = """
 import os, runpy, sys
 def audit(event, arguments):
@@ -23,35 +23,6 @@ def audit(event, arguments):
 sys.addaudithook(audit)
 runpy.run_module("flowplane_engine", run_name="__main__")
 """
-
-
-def take_disks(cluster, *node_ids):
-    for node_id in node_ids:
-        server = cluster.nodes[node_id].log_server()
-        cluster.kill_machine(node_id)
-        server.wait(60)
-        cluster.nodes[node_id].folder.rename(cluster.folder / f"lost-{node_id}")
-
-
-def wait_for_refusal(cluster, next_node):
-    """Return the loss, once every node reports it."""
-
-    def refuses(node):
-        status = node.status()
-        is_blocked = (status["state"], status["reason"]) == ("blocked", "majority_lost")
-        return is_blocked and status["data_loss"]["next_node"] == next_node and status["data_loss"]
-
-    return [cluster.wait_until(lambda node=node: refuses(node)) for node in cluster.nodes.values()][-1]
-
-
-def ask_to_continue(node):
-    status, body = node.request("/continue", "POST")
-    return status, json.loads(body)
-
-
-def decide_to_continue(cluster, node_id):
-    cluster.wait_until(lambda: ask_to_continue(cluster.nodes[node_id]) == (200, {"node_id": node_id}))
-    assert cluster.nodes[node_id].wait() == CONTINUING
 
 
 def has_started_log_server(node):
@@ -145,6 +116,7 @@ def test_the_survivor_that_knows_most_counts_despite_kills_and_a_later_loss_need
         wait_for_refusal(cluster, next_node=3)
 
         decide_to_continue(cluster, 3)
+        cluster.wait_until(lambda: ask_to_continue(cluster.nodes[2])[1]["error"] == "nodes_absent")
         cluster.launch(3)
         wait_for_refusal(cluster, next_node=2)
         decide_to_continue(cluster, 2)
@@ -160,3 +132,30 @@ def test_the_survivor_that_knows_most_counts_despite_kills_and_a_later_loss_need
         for node_id in (1, 2):
             cluster.launch(node_id)
         assert wait_for_refusal(cluster, next_node=3)["surviving_nodes"] == [0, 3]
+
+
+def test_a_survivor_that_returns_after_the_others_have_continued_takes_their_state(tmp_path):
+    with Cluster(tmp_path, partitions=1) as cluster:
+        cluster.start(3)
+        cluster.deploy()
+        cluster.wait_until_equal()
+        cluster.nodes[2].stop()
+        cluster.create()
+        cluster.wait_until_equal()
+        take_disks(cluster, 0, 1)
+        for node_id in (0, 1, 2):
+            cluster.launch(node_id)
+        wait_for_refusal(cluster, next_node=3)
+        decide_to_continue(cluster, 3)
+        # After a restart, node 2 no longer knows that node 3 exists.
+        cluster.nodes[2].kill()
+        cluster.launch(2)
+        decide_to_continue(cluster, 2)
+        cluster.start(2)
+        for _ in range(5):
+            cluster.create()
+
+        cluster.start(3)
+
+        assert "snapshot_copied" in cluster.nodes[3].errors
+        assert cluster.count_instances() == 5
