@@ -17,7 +17,7 @@ def provide_base_layers(cache: Path, recipe: Recipe) -> list[Path]:
         SetupError: a package or a wheel cannot be downloaded.
     """
     wheels = [layers.provide_wheels(cache, lock, str(target)) for target, lock in recipe.locks.items()]
-    programs = [layers.provide_program(cache, package, str(target)) for target, package in recipe.programs.items()]
+    programs = [layers.provide_program(cache, program, str(target)) for target, program in recipe.programs.items()]
     return [layers.provide_debian(cache, recipe.suite, ",".join(recipe.packages)), *wheels, *programs]
 
 

@@ -13,6 +13,7 @@ from embedded.processes import run
 from embedded.setup import VENV
 from tools.testbed import oci
 from tools.testbed.cache import build_cached
+from tools.testbed.recipe import GoProgram
 from tools.testbed.steps import step
 from tools.testbed.toolchain import run_go
 
@@ -48,17 +49,19 @@ def provide_wheels(cache: Path, lock: Path, destination: str) -> Path:
     return build_cached(cache, "wheels", inputs, build) / "wheels.tar"
 
 
-def provide_program(cache: Path, package: str, destination: str) -> Path:
-    """Return a layer that has the Go program `path@version` as the file `destination`."""
+def provide_program(cache: Path, program: GoProgram, destination: str) -> Path:
+    """Return a layer that has the Go program as the file `destination`."""
 
     def build(folder: Path) -> None:
-        run_go(folder, "install", "-trimpath", "-ldflags", "-s -w", package, GOBIN=str(folder))
-        (program,) = folder.iterdir()
-        program.chmod(0o755)
-        oci.write_layer(folder / "program.tar", [(program, destination)])
-        program.unlink()
+        variables = {"GOTOOLCHAIN": program.toolchain} if program.toolchain else {}
+        run_go(folder, "install", "-trimpath", "-ldflags", "-s -w", program.package, GOBIN=str(folder), **variables)
+        (file,) = folder.iterdir()
+        file.chmod(0o755)
+        oci.write_layer(folder / "program.tar", [(file, destination)])
+        file.unlink()
 
-    return build_cached(cache, "program", [package.encode(), destination.encode()], build) / "program.tar"
+    inputs = [f"{program.package}{program.toolchain}".encode(), destination.encode()]
+    return build_cached(cache, "program", inputs, build) / "program.tar"
 
 
 def provide_base(cache: Path, name: str, layers: Sequence[Path]) -> Path:

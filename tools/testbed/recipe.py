@@ -46,9 +46,14 @@ class Wheels:
 
 @dataclass(frozen=True)
 class GoProgram:
-    """A program compiled from `path@version`."""
+    """A program compiled from `path@version`.
+
+    Attributes:
+        toolchain: the release of Go, such as "go1.27.3", if the stage's base image names an exact one.
+    """
 
     package: str
+    toolchain: str = ""
 
 
 # A Path is a file or folder in the checkout.
@@ -70,6 +75,12 @@ class Recipe:
         return self.base.removeprefix("debian:").removesuffix("-slim")
 
     @property
+    def toolchain(self) -> str:
+        """The exact release of Go that the base image names, or an empty string."""
+        found = re.match(r"golang:(\d+\.\d+\.\d+)", self.base)
+        return f"go{found[1]}" if found else ""
+
+    @property
     def files(self) -> dict[PurePosixPath, Path]:
         return {target: content for target, content in self.contents.items() if isinstance(content, Path)}
 
@@ -78,8 +89,8 @@ class Recipe:
         return {target: content.lock for target, content in self.contents.items() if isinstance(content, Wheels)}
 
     @property
-    def programs(self) -> dict[PurePosixPath, str]:
-        return {target: content.package for target, content in self.contents.items() if isinstance(content, GoProgram)}
+    def programs(self) -> dict[PurePosixPath, GoProgram]:
+        return {target: content for target, content in self.contents.items() if isinstance(content, GoProgram)}
 
     def resolve(self, path: str) -> PurePosixPath:
         """Return a path in the image, which may be relative to the working directory."""
@@ -153,7 +164,7 @@ def _run(stage: Recipe, command: str, instruction: Instruction) -> None:
         # `make setup` has run the same command in the checkout.
         stage.contents[stage.resolve("node_modules")] = find_copied("package-lock.json").with_name("node_modules")
     elif found := re.fullmatch(INSTALL_PROGRAM, command):
-        stage.contents[stage.resolve(found[1]) / found[3]] = GoProgram(found[2])
+        stage.contents[stage.resolve(found[1]) / found[3]] = GoProgram(found[2], stage.toolchain)
     elif not any(re.fullmatch(pattern, command) for pattern in HOUSEKEEPING):
         raise _unsupported(command, instruction)
 
