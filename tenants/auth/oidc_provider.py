@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from time import monotonic
 from typing import Any
+from urllib.parse import quote_plus
 
 import requests
 from allauth.account.models import EmailAddress
@@ -21,6 +22,7 @@ from django.urls import reverse
 from tenants.auth.accounts import refusal_page
 from tenants.auth.sign_up import is_in_domains
 from tenants.federation.claims import Claims, address_in, claims_refusal, is_address_verified, with_details
+from tenants.federation.oidc import CLIENT_REFUSALS
 
 DISCOVERY_CACHE_SECONDS = 300
 DISCOVERY_RETRY_SECONDS = 5
@@ -76,6 +78,22 @@ class CompanyClient(OpenIDConnectOAuth2Adapter):
     def get_callback_url(self, request: HttpRequest, app: Any) -> str:
         """Return the one redirect URI that is registered at the provider, whichever host was asked."""
         return f"{settings.PUBLIC_URL}{reverse('oidc_callback')}"
+
+    def get_access_token_data(
+        self, request: HttpRequest, app: Any, client: Any, pkce_code_verifier: str | None = None
+    ) -> Any:
+        """Redeem the code. Discovery does not say how this client must send its secret, so both ways are tried."""
+        try:
+            return super().get_access_token_data(request, app, client, pkce_code_verifier)
+        except OAuth2Error as error:
+            if not any(code in str(error) for code in CLIENT_REFUSALS):
+                raise
+        client.basic_auth = not client.basic_auth
+        if client.basic_auth:
+            # allauth leaves out this encoding (RFC 6749, 2.3.1).
+            client.consumer_key = quote_plus(app.client_id)
+            client.consumer_secret = quote_plus(app.secret)
+        return super().get_access_token_data(request, app, client, pkce_code_verifier)
 
     def complete_login(self, request: HttpRequest, app: Any, token: Any, **kwargs: Any) -> Any:
         """Read the claims from the ID token, and from the UserInfo endpoint if that leaves the address in doubt."""

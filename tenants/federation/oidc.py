@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import json
 from base64 import b64encode, urlsafe_b64encode
+from http import HTTPStatus
 from typing import Any
 from urllib.parse import quote_plus, urlencode
 
@@ -18,6 +19,8 @@ from tenants.federation.claims import CLOCK_SKEW_SECONDS, Claims, address_in, is
 from tenants.models import IdentityProvider
 
 DISCOVERY_PATH = "/.well-known/openid-configuration"
+# A token endpoint answers so if it does not accept the client's authentication. The code is then still unused.
+CLIENT_REFUSALS = ("invalid_client", "unauthorized_client")
 _GOOGLE = "https://accounts.google.com"
 
 
@@ -89,11 +92,26 @@ def _verifier(state: str) -> str:
 
 
 def _redeem(provider: IdentityProvider, state: str, code: str) -> dict[str, Any]:
+    posts_secret = provider.endpoints["posts_secret"]
+    granted = _request_tokens(provider, state, code, posts_secret=posts_secret)
+    if granted.get("error") in (*CLIENT_REFUSALS, HTTPStatus.UNAUTHORIZED):
+        # Discovery lists the methods that the provider has, but not the one that this client is registered with.
+        granted = _request_tokens(provider, state, code, posts_secret=not posts_secret)
+    if "id_token" not in granted:
+        raise SignInRefused(
+            f"The provider's token endpoint says {str(granted['error'])[:64]!r}. Try again, or "
+            "ask the organization’s owner to check the client ID and secret."
+        )
+    return granted
+
+
+def _request_tokens(provider: IdentityProvider, state: str, code: str, *, posts_secret: bool) -> dict[str, Any]:
+    """Return the token endpoint's answer. Without an ID token it has an `error`, which may be just the HTTP status."""
     secret = tokens.unseal(bytes(provider.secret_sealed or b""))
     headers = {"Content-Type": "application/x-www-form-urlencoded", "Accept": "application/json"}
     form = {"grant_type": "authorization_code", "code": code, "code_verifier": _verifier(state)}
     form["redirect_uri"] = provider.callback_url
-    if provider.endpoints["posts_secret"]:
+    if posts_secret:
         form |= {"client_id": provider.client_id, "client_secret": secret}
     else:
         pair = f"{quote_plus(provider.client_id)}:{quote_plus(secret)}"
@@ -103,12 +121,7 @@ def _redeem(provider: IdentityProvider, state: str, code: str) -> dict[str, Any]
         granted = dict(json.loads(response.body))
     except (ValueError, TypeError, RecursionError):
         granted = {}
-    if "id_token" not in granted:
-        raise SignInRefused(
-            f"The provider's token endpoint says {str(granted.get('error', response.status))[:64]!r}. Try again, or "
-            "ask the organization’s owner to check the client ID and secret."
-        )
-    return granted
+    return granted if "id_token" in granted else {"error": granted.get("error", response.status)}
 
 
 def _read_id_token(provider: IdentityProvider, state: str, token: str) -> Claims:

@@ -373,3 +373,9 @@ def test_an_invitation_survives_the_round_trip_in_a_real_browser(web_url):
         expect(page.get_by_role("link", name="Back to sign-in")).to_be_visible()
         checker.check()
     assert checker.findings == []
+
+
+def test_a_client_that_is_registered_for_basic_authentication_signs_in(use_provider, round_trip):
+    use_provider(OIDC_CLIENT_ID="only-basic")
+    address = new_address()
+    assert signed_in_as(round_trip({"sub": uuid4().hex, "email": address, "email_verified": True}).client) == address

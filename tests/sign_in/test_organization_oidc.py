@@ -74,3 +74,10 @@ def test_only_allowed_networks_are_called(owner, provider, settings):
         update_provider(actor=owner, issuer=provider.tls_issuer, client_secret="a")
     assert enter().status_code == 503
     assert update_provider(actor=owner, issuer=provider.issuer, name="Down").name == "Down"
+
+
+@pytest.mark.parametrize(("client_id", "posts_secret"), [("only-basic", True), ("only-post", False)])
+def test_the_secret_is_sent_in_the_way_that_the_client_is_registered_for(owner, client_id, posts_secret):
+    row = update_provider(actor=owner, client_id=client_id)
+    IdentityProvider.objects.update(endpoints=row.endpoints | {"posts_secret": posts_secret})
+    assert signed_in_as(enter().client) == ADA
