@@ -24,13 +24,23 @@ def groups_of(actor: Actor) -> QuerySet[MemberGroup]:
     return MemberGroup.objects.for_organization(actor.organization)
 
 
-def users_in(actor: Actor, group_ids: Collection[UUID]) -> dict[UUID, set[UUID]]:
-    """Return the ids of the directory's users in each of these groups. Two queries."""
+def group_ids_of(actor: Actor, user_ids: Collection[UUID]) -> set[UUID]:
+    """Return the ids of the groups that any of these users of the directory is in. Two queries."""
+    users = users_of(actor).filter(pk__in=user_ids)
+    joined = groups_of(actor).filter(places__membership__user__in=users.values("user")).values_list("pk", flat=True)
+    return set(joined).union(*users.filter(is_member=False).values_list("group_ids", flat=True))
+
+
+def users_in(
+    actor: Actor, group_ids: Collection[UUID], *, among: Collection[UUID] | None = None
+) -> dict[UUID, set[UUID]]:
+    """Return the ids of the directory's users in each of these groups, or only those `among` some. Two queries."""
+    users = users_of(actor) if among is None else users_of(actor).filter(pk__in=among)
     found: dict[UUID, set[UUID]] = {it: set() for it in group_ids}
     place = "user__memberships__places__group"
-    for group_id, user_id in users_of(actor).filter(**{f"{place}__in": group_ids}).values_list(place, "pk"):
+    for group_id, user_id in users.filter(**{f"{place}__in": group_ids}).values_list(place, "pk"):
         found[group_id].add(user_id)
-    for row in users_of(actor).filter(is_member=False, group_ids__overlap=list(group_ids)).only("group_ids"):
+    for row in users.filter(is_member=False, group_ids__overlap=list(group_ids)).only("group_ids"):
         for group_id in found.keys() & row.group_ids:
             found[group_id].add(row.pk)
     return found

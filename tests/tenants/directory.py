@@ -15,9 +15,9 @@ ADA = "ada@corp.example"
 class Directory:
     """A directory's client, for an organization that has verified corp.example."""
 
-    def __init__(self, owner):
+    def __init__(self, owner, **settings):
         Domain.objects.create(organization=owner.organization, name="corp.example", verified_at=timezone.now())
-        _, secret = scim_tokens.create_token(actor=owner.actor, name="Directory", role="developer")
+        _, secret = scim_tokens.create_token(actor=owner.actor, name="Directory", role="developer", **settings)
         self.client = WebClient(headers={"Authorization": f"Bearer {secret}"})
 
     def send(self, method, path, body=None, status=None, **query):
@@ -28,7 +28,7 @@ class Directory:
         assert response.status_code in ((status,) if status else (200, 201, 204)), response.text
         return json.loads(response.text or "{}")
 
-    def add(self, name, status=None, **more):
+    def add(self, name, /, status=None, **more):
         created = self.send("POST", "Users", {"schemas": [f"{CORE}User"], "userName": name, **more}, status)
         return f"Users/{created.get('id')}"
 

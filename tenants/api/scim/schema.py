@@ -44,6 +44,8 @@ class GroupResource(scim.Resource[Any]):
     members: list[Member] | None = None
 
 
+# Entra ID names the extension's attributes without their schema, as in `manager eq "…"`, so that is listed alone too.
+STANDARD_USER_MODELS: list[Any] = [scim.User[scim.EnterpriseUser], scim.EnterpriseUser]
 # The library publishes these names.
 UserResource.__name__, GroupResource.__name__ = "User", "Group"
 PROVIDER = scim.ScimProvider(

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import json
-import re
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 from uuid import UUID
 
 from django.conf import settings
-from django.db.models import Q, QuerySet
+from django.db.models import QuerySet
 from django.http import HttpRequest
 from scim2_models import Resource, ResourceType, SCIMException, SearchRequest
+from scim2_models.path import FilterNode
 from scim2_server.handler import ScimHandler
 from scim2_server.requests import ScimRequest
 from scim2_server.responses import ScimResponse
@@ -20,21 +20,20 @@ from scim2_server.service import ScimService
 from scim2_server.storage import ScimStorage, SearchPage
 
 from common.errors import InvalidRequest, NotFound
-from tenants.api.scim.schema import MAX_RESULTS, PROVIDER, GroupResource, UserResource
+from tenants.api.scim.filters import members_compared_in, narrow, parse_ids
+from tenants.api.scim.schema import MAX_RESULTS, PROVIDER, STANDARD_USER_MODELS, GroupResource, UserResource
 from tenants.services import groups, scim_groups, scim_users
 from tenants.services.scim_users import Directory
 
-_SERVICE = ScimService(PROVIDER)
-_ID = re.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
-# The filters with which directories look for each user and group. The database narrows these down.
-_EQUALITY = re.compile(r'([\w.]+) eq "([\w .@+\'#-]*)"', re.ASCII)
-_LOOKUPS = {
-    ("User", "username"): "user_name__iexact",
-    ("User", "externalid"): "attributes__externalId__iexact",
-    ("User", "emails.value"): "attributes__emails__icontains",
-    ("Group", "displayname"): "name__iexact",
-    ("Group", "externalid"): "external_id__iexact",
-}
+
+class _Service(ScimService):
+    def search_models(self, resource_types: list[ResourceType]) -> list[type[Resource[Any]]]:
+        """Let a filter name the standard attributes that are dropped. It then finds nothing, instead of failing."""
+        models = super().search_models(resource_types)
+        return [*models, *STANDARD_USER_MODELS] if any(it.name == "User" for it in resource_types) else models
+
+
+_SERVICE = _Service(PROVIDER)
 
 
 def serve(directory: Directory, request: HttpRequest, resource: str, body: bytes) -> ScimResponse:
@@ -47,10 +46,18 @@ def serve(directory: Directory, request: HttpRequest, resource: str, body: bytes
     asked = ScimRequest(
         str(request.method), f"{settings.PUBLIC_URL}/scim/v2", f"/{resource.strip('/')}", query, request.headers, body
     )
+    storage = _Storage(directory, needs_members=request.method != "GET" or _asks_for_members(query))
     try:
-        return ScimHandler(_SERVICE, _Storage(directory)).handle(asked)
+        return ScimHandler(_SERVICE, storage).handle(asked)
     except SCIMException as error:
         return _SERVICE.error_response(error)
+
+
+def _asks_for_members(query: dict[str, str]) -> bool:
+    """Return whether the response may list a group's members, of whom there can be thousands."""
+    if attributes := query.get("attributes", "").strip(", ").lower():
+        return "members" in attributes or "urn:" in attributes
+    return "members" not in query.get("excludedAttributes", "").lower().split(",")
 
 
 def _remove_members_by_id(body: bytes) -> bytes:
@@ -73,8 +80,9 @@ def _remove_members_by_id(body: bytes) -> bytes:
 class _Storage(ScimStorage):
     """One organization's users and groups. They have no versions, because a write holds the organization's lock."""
 
-    def __init__(self, directory: Directory) -> None:
+    def __init__(self, directory: Directory, *, needs_members: bool) -> None:
         self._directory, self._actor = directory, directory.actor
+        self._needs_members = needs_members
 
     def get(self, resource_type: ResourceType, resource_id: str, **_: Any) -> Resource[Any]:
         return self._represent(resource_type, [self._find(resource_type, resource_id)])[0]
@@ -91,9 +99,8 @@ class _Storage(ScimStorage):
                 total += rows.count()
                 page += self._represent(kind, rows[window]) if skipped < total else []
             else:
-                found = [
-                    it for it in self._represent(kind, rows.filter(_narrow(kind, str(wanted)))) if wanted.match(it)
-                ]
+                candidates = rows.filter(narrow(self._actor, str(kind.name), wanted.ast))
+                found = [it for it in self._represent(kind, candidates, wanted.ast) if wanted.match(it)]
                 total += len(found)
                 page += found[window]
         return SearchPage(total, page)
@@ -115,7 +122,7 @@ class _Storage(ScimStorage):
         return scim_users.users_of(self._actor) if kind.name == "User" else scim_groups.groups_of(self._actor)
 
     def _find(self, kind: ResourceType, key: str) -> Any:
-        if not _ID.fullmatch(key) or (row := self._rows(kind).filter(pk=key).first()) is None:
+        if (row := self._rows(kind).filter(pk__in=parse_ids(key)).first()) is None:
             raise NotFound(f"There is no such {kind.name} in this organization.")
         return row
 
@@ -124,16 +131,20 @@ class _Storage(ScimStorage):
         if kind.name == "User":
             row = scim_users.save_user(directory=self._directory, row=row, attributes=values)
         else:
-            ids = {UUID(it["value"]) for it in values.get("members", ()) if _ID.fullmatch(it.get("value", ""))}
+            ids = parse_ids(*(it.get("value") for it in values.get("members", ())))
             names = {"name": values.get("displayName", ""), "external_id": values.get("externalId", "")}
             row = scim_groups.save_group(actor=self._actor, group=row, user_ids=ids, **names)
         return self._represent(kind, [row])[0]
 
-    def _represent(self, kind: ResourceType, rows: Iterable[Any]) -> list[Resource[Any]]:
+    def _represent(
+        self, kind: ResourceType, rows: Iterable[Any], wanted: FilterNode | None = None
+    ) -> list[Resource[Any]]:
         heads = {it: {"id": str(it.pk), "meta": {"resourceType": kind.name, "created": it.created_at}} for it in rows}
         if kind.name == "User":
             return [UserResource.model_validate(row.attributes | head) for row, head in heads.items()]
-        users = scim_groups.users_in(self._actor, [row.pk for row in heads])
+        compared = members_compared_in(wanted) if wanted else set()
+        among = None if self._needs_members else compared
+        users = scim_groups.users_in(self._actor, [row.pk for row in heads], among=among)
         return [
             GroupResource.model_validate(_group_attributes(row, users[row.pk]) | head) for row, head in heads.items()
         ]
@@ -142,9 +153,3 @@ class _Storage(ScimStorage):
 def _group_attributes(row: Any, user_ids: set[UUID]) -> dict[str, Any]:
     members = [{"value": str(it), "$ref": f"{settings.PUBLIC_URL}/scim/v2/Users/{it}"} for it in sorted(user_ids)]
     return {"displayName": row.name, "externalId": row.external_id or None, "members": members or None}
-
-
-def _narrow(kind: ResourceType, text: str) -> Q:
-    if (found := _EQUALITY.fullmatch(text)) and (lookup := _LOOKUPS.get((str(kind.name), found[1].lower()))):
-        return Q(**{lookup: found[2]})
-    return Q()
