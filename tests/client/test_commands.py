@@ -12,6 +12,7 @@ import pytest
 from click.testing import CliRunner
 
 import flowplane_client
+from flowplane_client.assistant.shortening import encode_result
 from flowplane_client.assistant.tools import PREVIEW_SECONDS, ChangingTools
 from flowplane_client.cli import env_files
 from flowplane_client.cli.main import main
@@ -134,3 +135,38 @@ def test_an_assistant_cannot_apply_an_old_or_misnamed_preview(api, server, monke
     monkeypatch.setattr(time, "time", lambda: later)
     with pytest.raises(InvalidRequest):
         tools.apply_change(change_id=kept["change_id"], summary=kept["summary"] + suffix)
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("deploy orders missing/", "missing/"),
+        ("deploy", "Missing argument"),
+        ("clusters create orders --stage production", "production"),
+        ("clusters list --colour", "--colour"),
+        ("--colour clusters list", "--colour"),
+        ("clutsers", "clutsers"),
+        ("clusters", "Missing command"),
+    ],
+)
+def test_a_mistake_on_the_command_line_is_json_too(flowctl, line, cause):
+    assert "Usage:" in flowctl(line).stderr
+    for result in (flowctl(f"--json {line}"), flowctl(f"{line} --json")):
+        problem = json.loads(result.stderr)
+        assert (result.exit_code, result.stdout, problem["code"]) == (2, "", "invalid_request")
+        assert cause in problem["detail"]
+
+
+def test_an_assistant_gets_the_counts_and_first_entries_of_a_large_result():
+    tokens = [{"key": str(number), "waits_for": "job " * 75} for number in range(300)]
+    instance = {"state": "active", "tokens": tokens, "variables": [{"value": "注" * 100_000}]}
+    page = {"items": [instance] * 20, "next_cursor": "c" * 600}
+    assert all(len(encode_result(it).encode()) <= 40_000 for it in (instance, page))
+
+    short = json.loads(encode_result(instance))
+    assert short["tokens"] == tokens[:50]
+    assert short["shortened"] == {"tokens": {"shown": 50, "total": 300}}
+    assert short["variables"][0]["value"].endswith("(100000 characters in all)")
+    short = json.loads(encode_result(page))
+    assert (len(short["items"]), short["next_cursor"]) == (20, page["next_cursor"])
+    assert json.loads(encode_result({"tokens": tokens[:60]})) == {"tokens": tokens[:60]}

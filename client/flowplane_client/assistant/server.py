@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import inspect
-import json
 from typing import Any
 
 from mcp import types
@@ -13,6 +12,7 @@ from mcp.server.stdio import stdio_server
 from pydantic import TypeAdapter, ValidationError
 
 from flowplane_client import __version__
+from flowplane_client.assistant.shortening import encode_result
 from flowplane_client.assistant.tools import ChangingTools, ReadingTools, list_tools
 from flowplane_client.client import Client
 from flowplane_client.errors import FlowplaneError
@@ -63,7 +63,7 @@ def build_server(client: Client, *, allows_changes: bool, allows_variables: bool
             return _answer(" ".join(["Nothing was done.", *causes]), is_error=True)
         except FlowplaneError as error:
             return _answer("\n".join([f"{error.code}: {error}", *error.list_details()]), is_error=True)
-        return _answer(json.dumps(result if allows_variables else _without_variables(result), ensure_ascii=False))
+        return _answer(encode_result(result if allows_variables else _without_variables(result)))
 
     return Server(
         "flowplane", version=__version__, instructions=INSTRUCTIONS, on_list_tools=describe, on_call_tool=call

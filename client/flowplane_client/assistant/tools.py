@@ -61,7 +61,7 @@ class ReadingTools:
         return self._read("list_instances", cluster, limit=PAGE_SIZE, cursor=cursor, **filters)
 
     def get_instance(self, *, cluster: str, instance_key: str) -> Any:
-        """Read an instance's steps, what it waits for, and its incidents."""
+        """Read an instance's steps, what it waits for, and its incidents. Long lists have only their first entries."""
         return self._read("get_instance", cluster, instance_key=instance_key)
 
     def list_backups(self, *, cluster: str, cursor: str | None = None) -> Any:

@@ -6,7 +6,9 @@ import io
 import json
 import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
 from importlib.util import find_spec
+from itertools import takewhile
 from typing import Any
 
 import click
@@ -20,11 +22,18 @@ INTERRUPTED = 130
 
 
 class _Root(click.Group):
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        # click stops at the first mistake, which may come before it has read this option.
+        ctx.meta["names_json"] = "--json" in takewhile(lambda it: it != "--", args)
+        with _usage_errors_as_json(ctx):
+            return super().parse_args(ctx, args)
+
     def invoke(self, ctx: click.Context) -> Any:
         if isinstance(sys.stdout, io.TextIOWrapper):
             sys.stdout.reconfigure(errors="backslashreplace")
         try:
-            return super().invoke(ctx)
+            with _usage_errors_as_json(ctx):
+                return super().invoke(ctx)
         except FlowplaneError as error:
             ctx.exit(_report(error))
         except BrokenPipeError:
@@ -33,6 +42,18 @@ class _Root(click.Group):
             ctx.exit(_report(FlowplaneError(str(error))))
         except (KeyboardInterrupt, click.Abort):
             ctx.exit(INTERRUPTED)
+
+
+@contextmanager
+def _usage_errors_as_json(ctx: click.Context) -> Iterator[None]:
+    try:
+        yield
+    except click.ClickException as error:
+        if not ctx.meta["names_json"] or ctx.resilient_parsing:
+            raise
+        lacks_command = isinstance(error, click.exceptions.NoArgsIsHelpError)
+        output.tell(json.dumps(InvalidRequest("Missing command." if lacks_command else error.format_message()).problem))
+        ctx.exit(error.exit_code)
 
 
 def _report(error: FlowplaneError) -> int:
