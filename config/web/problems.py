@@ -15,7 +15,14 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from typing import Any
 
-from django.core.exceptions import PermissionDenied, RequestDataTooBig, SuspiciousOperation
+from django.conf import settings
+from django.core.exceptions import (
+    PermissionDenied,
+    RequestDataTooBig,
+    SuspiciousOperation,
+    TooManyFieldsSent,
+    TooManyFilesSent,
+)
 from django.db import DatabaseError, DataError, InterfaceError, OperationalError
 from django.http import Http404, HttpRequest, HttpResponse, JsonResponse
 from django.template import loader
@@ -262,6 +269,11 @@ def _first_error(detail: Any) -> tuple[str, str]:
     return ".".join(path), str(detail)
 
 
+def _too_many(things: str, limit: int | None) -> HttpProblem:
+    detail = f"A request can have at most {limit:,} {things}. Split it into several requests."
+    return HttpProblem(400, "invalid_request", detail, {"limit": limit})
+
+
 _TRANSLATIONS: tuple[
     tuple[type[BaseException] | tuple[type[BaseException], ...], Callable[[Any], HttpProblem]], ...
 ] = (
@@ -270,6 +282,8 @@ _TRANSLATIONS: tuple[
     (Http404, lambda _: NOT_FOUND),
     (PermissionDenied, lambda _: FORBIDDEN),
     (RequestDataTooBig, lambda _: _from_drf(PayloadTooLarge())),
+    (TooManyFieldsSent, lambda _: _too_many("parameter values", settings.DATA_UPLOAD_MAX_NUMBER_FIELDS)),
+    (TooManyFilesSent, lambda _: _too_many("files", settings.DATA_UPLOAD_MAX_NUMBER_FILES)),
     (SuspiciousOperation, lambda _: BAD_REQUEST),
     ((OperationalError, InterfaceError), lambda _: DATABASE_UNAVAILABLE),
     (DataError, lambda _: UNSTORABLE),

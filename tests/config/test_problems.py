@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable
 from typing import Any
+from uuid import uuid4
 
 import pytest
 from django.core.exceptions import PermissionDenied, SuspiciousOperation
@@ -161,6 +162,11 @@ class TestOverHttp:
         response = client.generic("POST", CLUSTERS, body, content_type="application/json")
         assert response.status_code == status, response.content
         assert response["Content-Type"] == "application/problem+json"
+
+    def test_too_many_parameters_are_refused_with_the_limit(self, api: Api, alice: Person) -> None:
+        response = api(alice).get(f"/api/v1/clusters/{uuid4()}/view/instances", {"key": range(1001)})
+        assert response.status_code == 400
+        assert "at most 1,000 parameter values" in response.json()["detail"]
 
     def test_another_media_type_is_refused(self, api: Api, alice: Person) -> None:
         client: Any = api(alice)
