@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
+from typing import Any
 from uuid import UUID
 
 from common.errors import NotPermitted
@@ -39,6 +40,7 @@ class Actor:
         operator_roles: empty outside the operator site and the operator API.
         limits: the clusters that exist for this actor, or None for all.
         reload: authenticates the request's caller again, for a response that outlasts its transaction.
+        has_lost_organization: the user is no longer a member of the organization that their session has selected.
     """
 
     kind: PrincipalKind
@@ -56,6 +58,7 @@ class Actor:
     operator_roles: frozenset[OperatorRole] = frozenset()
     limits: Limits | None = None
     reload: Callable[[], Actor] | None = field(default=None, compare=False, repr=False)
+    has_lost_organization: bool = False
 
     def __post_init__(self) -> None:
         """Take the permissions over the whole organization from a limited actor, however it was authenticated."""
@@ -70,6 +73,7 @@ class Actor:
         if self.suspension_reason and permission not in KEPT_WHILE_SUSPENDED:
             raise OrganizationSuspended.because("Ask an admin." if self.sees_only_tasks else self.suspension_reason)
         if permission not in self.permissions:
+            self._require_membership(permission=str(permission))
             raise NotPermitted(self._explain_missing(permission), permission=str(permission))
 
     def require_stage(self, stage: str) -> None:
@@ -104,6 +108,14 @@ class Actor:
             names = " or ".join(f"“{role}”" for role in roles)
             raise NotPermitted(f"This needs the operator role {names}. A superuser assigns roles.")
 
+    def _require_membership(self, **details: Any) -> None:
+        if self.has_lost_organization:
+            raise NotPermitted(
+                "You are no longer a member of the organization that this session was using. Choose another one in "
+                "the console or with the header X-Organization. GET /api/v1/organizations lists yours.",
+                **details,
+            )
+
     def _explain_missing(self, permission: Permission) -> str:
         if self.limits and permission not in KEPT_WHILE_LIMITED:
             return "This concerns the whole organization, and your access is limited to some clusters. Ask its owner."
@@ -128,6 +140,7 @@ class Actor:
     def organization(self) -> UUID:
         """The current organization's id. Raises `NotPermitted` if none is selected."""
         if self.organization_id is None:
+            self._require_membership()
             raise NotPermitted("Choose an organization first. This action requires one.")
         return self.organization_id
 

@@ -116,6 +116,8 @@ def _user_actor(request: HttpRequest | Request, organization: str, *, is_strict:
         actor = replace(actor, kind=PrincipalKind.OPERATOR, organization_id=UUID(organization), permissions=granted)
     if actor.organization_id is None and is_strict:
         raise unmet or NotFound("You are not a member of this organization, or it does not exist.")
+    if organization and membership is None and actor.organization_id is None and not user.closes_at:
+        actor = replace(actor, has_lost_organization=True)
     scope(organization_id=actor.organization_id)
     return replace(actor, reload=partial(_reload_user_actor, request, str(actor.organization_id or "")))
 

@@ -10,7 +10,7 @@ from django.urls import reverse
 from tenants.models import Invitation, Membership, Organization
 from tenants.roles import Role
 from tests.conftest import WebClient
-from tests.factories import Person, make_invitation, make_person, make_user
+from tests.factories import Person, make_invitation, make_membership, make_person, make_user
 
 Browser = Callable[[Person], WebClient]
 
@@ -108,6 +108,21 @@ def test_leaving_redirects_to_the_home_page(browser: Browser, alice: Person, bob
     session, url = browser(bob), page("member_remove", bob.membership.pk)
     assert "Leave the organization" in session.get(url).content.decode()
     assert session.post(url, follow=True).redirect_chain[-1][0] == page("organization_new")
+
+
+def test_a_removed_member_is_told_and_offered_their_other_organization(
+    browser: Browser, alice: Person, bob: Person, charlie: Person
+) -> None:
+    make_membership(charlie.organization, user=bob.user)
+    session = browser(bob)
+    browser(alice).post(page("member_remove", bob.membership.pk))
+    text = session.get(page("clusters"), follow=True).text
+    assert "no longer a member" in text
+    assert "Open Birch" in text
+    for path in ("/api/v1/audit-events", "/api/v1/clusters"):
+        assert "no longer a member" in session.get(path).json()["detail"]
+    session.post(page("organization_switch"), {"organization": charlie.organization.pk})
+    assert "no longer a member" not in session.get(page("organization_new")).text
 
 
 def test_the_owner_cannot_leave_and_sees_the_reason(browser: Browser, alice: Person) -> None:
