@@ -44,7 +44,7 @@ const budgetPath = "/billing/budget"
 type onlyBudget struct{}
 
 func (b onlyBudget) create(ctx context.Context, api *client, wanted object) (object, error) {
-	if _, err := b.read(ctx, api, nil); !errors.Is(err, errGone) {
+	if _, err := b.read(ctx, api, nil); !errors.Is(err, errNotFound) {
 		return nil, cmp.Or(err, errors.New(`The organization has a budget already. Import it with the id "budget".`))
 	}
 	created, err := api.call(ctx, "PUT", budgetPath, wanted)
@@ -61,7 +61,7 @@ func (onlyBudget) read(ctx context.Context, api *client, _ object) (object, erro
 func (onlyBudget) update(ctx context.Context, api *client, state, changes object) error {
 	whole := maps.Clone(state)
 	maps.Copy(whole, changes)
-	take(whole, "id", "is_armed")
+	take(whole, "id", "organization_id", "is_armed")
 	_, err := api.call(ctx, "PUT", budgetPath, whole)
 	return err
 }

@@ -20,12 +20,14 @@ const (
 	longestPause = 5 * time.Second
 )
 
-var errGone = errors.New("It does not exist any more.")
+var errNotFound = errors.New("It was not found.")
 
 type client struct {
 	base   string
 	http   *http.Client
 	tokens oauth2.TokenSource
+	// The id of the credential's organization.
+	organization string
 }
 
 // problem is a refusal by Flowplane itself. A proxy's 404 is none, so it never counts as a deletion.
@@ -38,7 +40,9 @@ func (p problem) Error() string {
 	return fmt.Sprintf("%s (%s, request %s)", text(p.body, "detail"), text(p.body, "code"), text(p.body, "request_id"))
 }
 
-func (p problem) Is(target error) bool { return target == errGone && p.status == http.StatusNotFound }
+func (p problem) Is(target error) bool {
+	return target == errNotFound && p.status == http.StatusNotFound
+}
 
 func (c *client) call(ctx context.Context, method, path string, body object) (object, error) {
 	var content bytes.Buffer
@@ -77,7 +81,7 @@ func (c *client) call(ctx context.Context, method, path string, body object) (ob
 	return nil, fmt.Errorf("%s %s got %q, but not from Flowplane's API.", method, request.URL, response.Status)
 }
 
-// find returns the first item of a list that matches, or errGone.
+// find returns the first item of a list that matches, or errNotFound.
 func (c *client) find(ctx context.Context, path string, query url.Values, matches func(object) bool) (object, error) {
 	query.Set("limit", "100")
 	for {
@@ -92,7 +96,7 @@ func (c *client) find(ctx context.Context, path string, query url.Values, matche
 			}
 		}
 		if text(page, "next_cursor") == "" {
-			return nil, errGone
+			return nil, errNotFound
 		}
 		query.Set("cursor", text(page, "next_cursor"))
 	}

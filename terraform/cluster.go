@@ -39,9 +39,11 @@ var cluster = kind{
 			Default: mapdefault.StaticValue(types.MapValueMust(types.StringType, nil)),
 		},
 	},
-	importedBy: []string{"id"},
-	store:      clusterStore,
-	review:     clusterStore.review,
+	importedBy:       []string{"id"},
+	isHiddenByLimits: true,
+	clusterAttribute: "id",
+	store:            clusterStore,
+	review:           clusterStore.review,
 	notice: func(found object) string {
 		switch found["phase"] {
 		case "deletion_scheduled":
@@ -82,7 +84,7 @@ func (c clusters) create(ctx context.Context, api *client, wanted object) (objec
 func (c clusters) read(ctx context.Context, api *client, state object) (object, error) {
 	found, err := c.collection.read(ctx, api, state)
 	if found["lifecycle"] == "deleted" {
-		return found, errGone
+		return found, errNotFound
 	}
 	if endpoint, exists := found["endpoint"].(object); exists {
 		found["grpc_address"], found["rest_address"] = endpoint["grpc"], endpoint["rest"]

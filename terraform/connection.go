@@ -20,7 +20,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 )
 
-func newClient(configured object) (*client, error) {
+func newClient(ctx context.Context, configured object) (*client, error) {
 	setting := func(name string) string {
 		return strings.TrimSpace(cmp.Or(text(configured, name), os.Getenv("FLOWPLANE_"+strings.ToUpper(name))))
 	}
@@ -47,7 +47,8 @@ func newClient(configured object) (*client, error) {
 	default:
 		return nil, errors.New("Set FLOWPLANE_CLIENT_ID, and FLOWPLANE_CLIENT_SECRET or FLOWPLANE_IDENTITY_TOKEN_FILE.")
 	}
-	_, err = api.tokens.Token()
+	me, err := api.call(ctx, "GET", "/me", nil)
+	api.organization = text(me, "organization_id")
 	if errors.As(err, &x509.UnknownAuthorityError{}) {
 		err = fmt.Errorf("%w. For a private authority, set FLOWPLANE_CA_BUNDLE to its PEM file. "+
 			"The console has the installation's own at %s/trust/ca-bundle.pem.", err, apiPath)

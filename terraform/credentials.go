@@ -33,18 +33,24 @@ var clusterCredential = kind{
 			Optional: true, Computed: true, ElementType: types.StringType, Description: "Default: all that the caller may grant.",
 			PlanModifiers: []planmodifier.Set{setplanmodifier.UseStateForUnknown()},
 		},
-		"expires_at":    expiry,
-		"client_id":     outputText,
-		"client_secret": outputSecret,
+		"expires_at":            expiry,
+		"client_id":             outputText,
+		"client_secret":         outputSecret,
+		"secret_version":        secretVersion,
+		"keeps_previous_secret": keepsPreviousSecret,
+		"previous_secret_id":    previousSecretID,
 		"env_files": schema.MapAttribute{
-			Computed: true, Sensitive: true, ElementType: types.StringType, Description: "By format, as of the creation.",
+			Computed: true, Sensitive: true, ElementType: types.StringType, Description: "By format, as of the creation or the last rotation.",
 			PlanModifiers: []planmodifier.Map{mapplanmodifier.UseStateForUnknown()},
 		},
 	},
-	importedBy: []string{"cluster_id", "id"},
-	secret:     "client_secret",
-	store:      collection("/clusters/{cluster_id}/credentials"),
-	notice:     noticeDisabled,
+	importedBy:       []string{"cluster_id", "id"},
+	secret:           "client_secret",
+	store:            credentials{"/clusters/{cluster_id}/credentials"},
+	isHiddenByLimits: true,
+	clusterAttribute: "cluster_id",
+	deletionWarning:  "It is revoked for good. Undoing the deletion of its cluster does not bring it back.",
+	notice:           noticeUnusable,
 }
 
 var apiCredential = kind{
@@ -56,21 +62,28 @@ var apiCredential = kind{
 			Required: true, ElementType: types.StringType, PlanModifiers: []planmodifier.Set{setplanmodifier.RequiresReplace()},
 			Validators: []validator.Set{setvalidator.SizeAtLeast(1)},
 		},
-		"limits":        limits,
-		"expires_at":    expiry,
-		"client_id":     outputText,
-		"client_secret": outputSecret,
+		"limits":                limits,
+		"expires_at":            expiry,
+		"client_id":             outputText,
+		"client_secret":         outputSecret,
+		"secret_version":        secretVersion,
+		"keeps_previous_secret": keepsPreviousSecret,
+		"previous_secret_id":    previousSecretID,
 	},
-	importedBy: []string{"id"},
-	secret:     "client_secret",
-	store:      collection("/api-credentials"),
-	notice:     noticeDisabled,
-	review:     reviewScopes,
+	importedBy:       []string{"id"},
+	secret:           "client_secret",
+	store:            credentials{"/api-credentials"},
+	isHiddenByLimits: true,
+	notice:           noticeUnusable,
+	review:           reviewScopes,
 }
 
-func noticeDisabled(found object) string {
+func noticeUnusable(found object) string {
 	if found["is_disabled"] == true {
 		return "It is disabled, so it gets no tokens. Enable it in the console, or replace it."
+	}
+	if found["is_secret_revoked"] == true {
+		return "The secret in the state was revoked, so it gets no tokens. Change secret_version to get a new one."
 	}
 	return ""
 }

@@ -42,13 +42,13 @@ func (flowplane) Schema(_ context.Context, _ provider.SchemaRequest, response *p
 	}
 }
 
-func (flowplane) Configure(_ context.Context, request provider.ConfigureRequest, response *provider.ConfigureResponse) {
+func (flowplane) Configure(ctx context.Context, request provider.ConfigureRequest, response *provider.ConfigureResponse) {
 	if !request.Config.Raw.IsFullyKnown() {
 		// Falling back to the environment could reach another organization.
 		response.Diagnostics.AddError("Cannot connect to Flowplane", "The provider's settings must be known before the plan.")
 		return
 	}
-	api, err := newClient(toObject(request.Config.Raw))
+	api, err := newClient(ctx, toObject(request.Config.Raw))
 	report(&response.Diagnostics, "Cannot connect to Flowplane", err)
 	response.ResourceData = api
 }

@@ -40,7 +40,7 @@ func isOtherPerson(_ context.Context, request planmodifier.StringRequest, respon
 func (people) locate(ctx context.Context, api *client, state object) (collection, object, error) {
 	// Members can change their address, which must not hide them from a removal.
 	if id := text(state, "member_id"); id != "" {
-		if found, err := members.read(ctx, api, object{"id": id}); !errors.Is(err, errGone) {
+		if found, err := members.read(ctx, api, object{"id": id}); !errors.Is(err, errNotFound) {
 			return members, found, err
 		}
 	}
@@ -51,7 +51,7 @@ func (people) locate(ctx context.Context, api *client, state object) (collection
 	}
 	// In this order, an invitation that is accepted in between is still found.
 	invited, invitedErr := api.find(ctx, string(invitations), url.Values{}, matches)
-	if found, err := api.find(ctx, string(members), url.Values{"email": {address}}, matches); !errors.Is(err, errGone) {
+	if found, err := api.find(ctx, string(members), url.Values{"email": {address}}, matches); !errors.Is(err, errNotFound) {
 		return members, found, err
 	}
 	return invitations, invited, invitedErr

@@ -22,8 +22,14 @@ type kind struct {
 	// The attributes that an import's id consists of, separated by slashes.
 	importedBy []string
 	store      store
-	// The attribute that only the creation's response has.
+	// The attribute that only the response to a creation or rotation has.
 	secret string
+	// Whether a credential with limits may get 404 for a resource that exists.
+	isHiddenByLimits bool
+	// The attribute with the id of the cluster that the resource is or belongs to.
+	clusterAttribute string
+	// What a plan must say before the resource is destroyed.
+	deletionWarning string
 	// Returns what a plan must say about a change, or why it is refused.
 	review func(ctx context.Context, api *client, state, changes object) (warnings []string, err error)
 	// Returns what somebody did to the resource that no attribute shows.
@@ -35,6 +41,7 @@ type store interface {
 	// create returns the resource even with an error if it exists, so that the state keeps track of it.
 	create(ctx context.Context, api *client, wanted object) (object, error)
 	read(ctx context.Context, api *client, state object) (object, error)
+	// update writes into the state what cannot be read back, such as a new secret.
 	update(ctx context.Context, api *client, state, changes object) error
 	remove(ctx context.Context, api *client, state object) error
 }
@@ -79,7 +86,9 @@ func (m *managed) Metadata(_ context.Context, _ resource.MetadataRequest, respon
 }
 
 func (m *managed) Schema(_ context.Context, _ resource.SchemaRequest, response *resource.SchemaResponse) {
-	response.Schema = schema.Schema{Attributes: m.attributes}
+	all := maps.Clone(m.attributes)
+	all["organization_id"] = outputText
+	response.Schema = schema.Schema{Attributes: all}
 }
 
 func (m *managed) Configure(_ context.Context, request resource.ConfigureRequest, _ *resource.ConfigureResponse) {
@@ -88,11 +97,25 @@ func (m *managed) Configure(_ context.Context, request resource.ConfigureRequest
 
 func (m *managed) ModifyPlan(ctx context.Context, request resource.ModifyPlanRequest, response *resource.ModifyPlanResponse) {
 	state := toObject(request.State.Raw)
+	if err := m.api.requireOrganization(state); err != nil {
+		report(&response.Diagnostics, "Cannot plan the resource", err)
+		return
+	}
 	if request.Plan.Raw.IsNull() && state["is_protected"] == true {
 		// Flowplane would refuse only after Terraform has revoked the cluster's credentials.
 		response.Diagnostics.AddError("Cannot delete the resource", "It is protected. Apply is_protected = false first.")
 	}
-	changes := changed(state, toObject(request.Plan.Raw))
+	if request.Plan.Raw.IsNull() {
+		if m.deletionWarning != "" {
+			response.Diagnostics.AddWarning("Effects of destroying the "+m.name+" "+text(state, "name"), m.deletionWarning)
+		}
+		return
+	}
+	plan := toObject(request.Plan.Raw)
+	if m.secret != "" && len(state) > 0 {
+		m.planRotation(ctx, state, plan, response)
+	}
+	changes := changed(state, plan)
 	if m.review == nil || len(state) == 0 || len(changes) == 0 {
 		return
 	}
@@ -116,6 +139,7 @@ func (m *managed) Create(ctx context.Context, request resource.CreateRequest, re
 			err = fmt.Errorf("%w\nThe %s exists, and the next apply replaces it. To keep it, untaint it.", err, m.name)
 		}
 		maps.Copy(created, plan)
+		created["organization_id"] = m.api.organization
 		err = errors.Join(err, save(ctx, &response.State, created))
 	}
 	report(&response.Diagnostics, "Cannot create the resource", err)
@@ -123,17 +147,24 @@ func (m *managed) Create(ctx context.Context, request resource.CreateRequest, re
 
 func (m *managed) Read(ctx context.Context, request resource.ReadRequest, response *resource.ReadResponse) {
 	state := toObject(request.State.Raw)
+	if err := m.api.requireOrganization(state); err != nil {
+		report(&response.Diagnostics, "Cannot read the resource", err)
+		return
+	}
 	found, err := m.store.read(ctx, m.api, state)
 	if m.notice != nil && m.notice(found) != "" {
 		response.Diagnostics.AddWarning("Check the "+m.name+" "+text(found, "name"), m.notice(found))
 	}
-	if errors.Is(err, errGone) {
-		response.State.RemoveResource(ctx)
-		return
+	if errors.Is(err, errNotFound) {
+		if err = m.confirmDeletion(ctx, state); err == nil {
+			response.State.RemoveResource(ctx)
+			return
+		}
 	}
 	if err == nil {
 		// The state keeps its own spelling, and what cannot be read back.
 		maps.Copy(state, changed(state, found))
+		state["organization_id"] = m.api.organization
 		err = save(ctx, &response.State, state)
 	}
 	report(&response.Diagnostics, "Cannot read the resource", err)
@@ -141,9 +172,14 @@ func (m *managed) Read(ctx context.Context, request resource.ReadRequest, respon
 
 func (m *managed) Update(ctx context.Context, request resource.UpdateRequest, response *resource.UpdateResponse) {
 	state, plan := toObject(request.State.Raw), toObject(request.Plan.Raw)
+	if err := m.api.requireOrganization(state); err != nil {
+		report(&response.Diagnostics, "Cannot change the resource", err)
+		return
+	}
 	if changes := changed(state, plan); len(changes) > 0 {
 		if err := m.store.update(ctx, m.api, state, changes); err != nil {
-			report(&response.Diagnostics, "Cannot change the resource", err)
+			// A step before the failed one may have returned a secret.
+			report(&response.Diagnostics, "Cannot change the resource", errors.Join(err, save(ctx, &response.State, state)))
 			return
 		}
 	}
@@ -154,13 +190,21 @@ func (m *managed) Update(ctx context.Context, request resource.UpdateRequest, re
 }
 
 func (m *managed) Delete(ctx context.Context, request resource.DeleteRequest, response *resource.DeleteResponse) {
-	if err := m.store.remove(ctx, m.api, toObject(request.State.Raw)); !errors.Is(err, errGone) {
+	state := toObject(request.State.Raw)
+	if err := m.api.requireOrganization(state); err != nil {
 		report(&response.Diagnostics, "Cannot delete the resource", err)
+		return
 	}
+	err := m.store.remove(ctx, m.api, state)
+	if errors.Is(err, errNotFound) {
+		err = m.confirmDeletion(ctx, state)
+	}
+	report(&response.Diagnostics, "Cannot delete the resource", err)
 }
 
 func (m *managed) ImportState(ctx context.Context, request resource.ImportStateRequest, response *resource.ImportStateResponse) {
-	parts, state := strings.SplitN(strings.TrimSpace(request.ID), "/", len(m.importedBy)), object{}
+	parts := strings.SplitN(strings.TrimSpace(request.ID), "/", len(m.importedBy))
+	state := object{"organization_id": m.api.organization}
 	err := fmt.Errorf("Give its %s.", strings.ToUpper(strings.Join(m.importedBy, "/")))
 	if len(parts) == len(m.importedBy) && !slices.Contains(parts, "") {
 		for index, name := range m.importedBy {

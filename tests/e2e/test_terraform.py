@@ -12,12 +12,14 @@ from embedded import conda
 from embedded.http_client import wait_for
 from embedded.setup import CHECKOUT
 from engine.tests.go_tools import build_go_tool
+from tenants.limits import KEPT_WHILE_LIMITED
 from tenants.roles import API_SCOPES
 from tools.scratch import free_port
 
 pytestmark = [pytest.mark.servers, pytest.mark.engine]
 
 PROGRAM = "terraform-provider-flowplane"
+ONLY_WORKER = "-target=flowplane_cluster_credential.worker"
 NAMES = {
     "cluster": "orders",
     "cluster_credential": "worker",
@@ -56,6 +58,17 @@ class Project:
         return next(it["instances"][0]["attributes"] for it in resources if it["type"] == f"flowplane_{kind}")
 
 
+def make_variables(customer, name, **settings):
+    """Create an API credential, and return the variables with which the provider uses it."""
+    credential = customer.api("POST", "/api-credentials", {"name": name, "scopes": sorted(API_SCOPES), **settings})
+    return {"FLOWPLANE_CLIENT_ID": credential["client_id"], "FLOWPLANE_CLIENT_SECRET": credential["client_secret"]}
+
+
+@pytest.fixture(scope="module")
+def limited_to_dev(owner):
+    return make_variables(owner, "dev", scopes=sorted(API_SCOPES & KEPT_WHILE_LIMITED), limits={"stages": ["dev"]})
+
+
 @pytest.fixture(scope="module")
 def owner(stack):
     return stack.customer()
@@ -75,13 +88,11 @@ def project(stack, owner, colleague, tmp_path_factory):
     shutil.copy(build_go_tool(CHECKOUT / "terraform", PROGRAM), plugins / PROGRAM)
     shutil.copy(CHECKOUT / "terraform/example/main.tf", folder)
     (folder / "ca.pem").write_text(owner.page("/api/v1/trust/ca-bundle.pem"), encoding="utf-8-sig")
-    credential = owner.api("POST", "/api-credentials", {"name": "terraform", "scopes": sorted(API_SCOPES)})
     environment = {
         "HOME": folder,
         "FLOWPLANE_URL": f"{stack.api_url}/api/v1/clusters",
         "FLOWPLANE_CA_BUNDLE": "~/ca.pem",
-        "FLOWPLANE_CLIENT_ID": credential["client_id"],
-        "FLOWPLANE_CLIENT_SECRET": credential["client_secret"],
+        **make_variables(owner, "terraform"),
         "TF_VAR_developer": colleague.api("GET", "/me")["label"].upper(),
         "TF_VAR_webhook_url": f"https://localhost:{free_port()}/failures",
     }
@@ -98,6 +109,73 @@ def test_apply_creates_everything_and_the_second_plan_is_empty(project, owner):
     worker = project.state("cluster_credential")
     assert worker["client_secret"] in worker["env_files"]["shell"]
     assert "No changes" in project.run("plan")
+
+
+def test_another_organizations_credential_changes_nothing(project, colleague):
+    foreign = make_variables(colleague, "terraform")
+    file = project.folder / "terraform.tfstate"
+    resources = json.loads(file.read_text())["resources"]
+    for command in (["plan"], ["destroy", "-auto-approve", "-refresh=false"]):
+        assert "belongs to the organization" in project.run(*command, status=1, **foreign)
+
+    earlier = json.loads(file.read_text())
+    for resource in earlier["resources"]:
+        for name in ("organization_id", "secret_version", "keeps_previous_secret", "previous_secret_id"):
+            resource["instances"][0]["attributes"].pop(name, None)
+    file.write_text(json.dumps(earlier))
+    assert "before the provider recorded organizations" in project.run("plan", status=1, **foreign)
+    assert "No changes" in project.apply()
+    assert len(json.loads(file.read_text())["resources"]) == len(resources)
+    assert all(project.state(kind)["organization_id"] for kind in NAMES)
+
+
+def test_what_limits_hide_does_not_count_as_deleted(project, owner, limited_to_dev):
+    cluster = f"/clusters/{project.state('cluster')['id']}"
+    hidden = "outside the limits"
+    assert hidden in project.run("plan", "-target=flowplane_api_credential.pipeline", status=1, **limited_to_dev)
+    owner.api("PATCH", cluster, {"stage": "test"})
+    for command in (["plan"], ["destroy", "-auto-approve"], ["destroy", "-auto-approve", "-refresh=false"]):
+        assert hidden in project.run(*command, ONLY_WORKER, status=1, **limited_to_dev)
+    owner.api("PATCH", cluster, {"stage": "dev"})
+
+    assert owner.request("DELETE", f"{cluster}/credentials/{project.state('cluster_credential')['id']}").ok
+    assert "1 added" in project.run("apply", "-auto-approve", ONLY_WORKER, **limited_to_dev)
+
+
+def test_secrets_are_rotated_without_a_gap(project, owner):
+    worker = project.state("cluster_credential")
+    paths = {
+        "cluster_credential": f"/clusters/{worker['cluster_id']}/credentials/{worker['id']}",
+        "api_credential": f"/api-credentials/{project.state('api_credential')['id']}",
+    }
+    secrets = {kind: [project.state(kind)["client_secret"]] for kind in paths}
+
+    def change_and_check(expected, **attributes):
+        """`expected` says which of each credential's secrets are active afterwards, the oldest first."""
+        for kind in paths:
+            project.change(kind, **attributes)
+        output = project.apply()
+        for kind, path in paths.items():
+            secrets[kind].append(project.state(kind)["client_secret"])
+            active = tuple(it["prefix"] for it in owner.api("GET", path)["secrets"])
+            assert [it.startswith(active) for it in dict.fromkeys(secrets[kind])] == expected
+        assert secrets["cluster_credential"][-1] in project.state("cluster_credential")["env_files"]["shell"]
+        return output
+
+    signing_secret = project.state("webhook")["secret"]
+    project.change("webhook", secret_version="1")
+    assert "0 added, 3 changed, 0 destroyed" in change_and_check([True, True], secret_version="1")
+    assert project.state("webhook")["secret"] not in (None, signing_secret)
+    # A plan does not know this value yet.
+    change_and_check([False, True, True], secret_version="${substr(timestamp(), 0, 1)}")
+    change_and_check([False, False, True], secret_version="2", keeps_previous_secret=False)
+    assert "before clients have the new one" in change_and_check([False, False, False, True], secret_version="3")
+    project.change("webhook", secret_version=None)
+    change_and_check([False, False, False, True], secret_version=None, keeps_previous_secret=None)
+
+    path = paths["api_credential"]
+    assert owner.request("DELETE", f"{path}/secrets/{owner.api('GET', path)['secrets'][0]['id']}").ok
+    assert "The secret in the state was revoked" in project.run("plan")
 
 
 def test_changes_happen_in_place_and_keep_their_spelling(project, owner, colleague):
@@ -190,17 +268,20 @@ def test_a_lost_state_is_imported(project):
     (project.folder / "imports.tf").unlink()
 
 
-def test_destroy_respects_protection_and_can_be_undone(project, owner):
+def test_destroy_respects_protection_and_can_be_undone(project, owner, limited_to_dev):
     cluster_id = project.state("cluster")["id"]
     assert "is protected" in project.run("destroy", "-auto-approve", status=1)
     assert owner.api("GET", f"/clusters/{cluster_id}/credentials")["items"], "its workers must keep working"
 
     owner.api("PATCH", f"/clusters/{cluster_id}", {"is_protected": False})
     state = (project.folder / "terraform.tfstate").read_text()
-    assert "6 destroyed" in project.run("destroy", "-auto-approve")
-    assert [len(owner.api("GET", it)["items"]) for it in ("/members", "/api-credentials", "/webhooks")] == [1, 1, 0]
+    output = project.run("destroy", "-auto-approve")
+    assert "6 destroyed" in output
+    assert "revoked for good" in output
+    assert [len(owner.api("GET", it)["items"]) for it in ("/members", "/api-credentials", "/webhooks")] == [1, 2, 0]
     assert owner.request("GET", "/billing/budget").status_code == 404
     assert owner.api("GET", f"/clusters/{cluster_id}")["delete_after"]
     (project.folder / "terraform.tfstate").write_text(state)
     assert f"undo-deletion {cluster_id}" in project.run("plan")
     owner.delete_cluster(cluster_id)
+    assert "2 to add" in project.run("plan", ONLY_WORKER, **limited_to_dev)
