@@ -67,6 +67,8 @@ class ApiCredentialForm(AccessLimitsForm, CredentialForm):
     scopes = forms.MultipleChoiceField(
         label="Scopes",
         widget=forms.CheckboxSelectMultiple,
+        help_text="With “Manage cluster credentials”, it can create credentials that deploy and delete models, start "
+        "instances, and read the variables of jobs and tasks. It needs no other scope for that.",
         error_messages={"required": "Select at least one scope."},
     )
 
