@@ -6,6 +6,7 @@ A machine's metadata service is never asked, unless a variable names it. Import 
 from __future__ import annotations
 
 import os
+import re
 from functools import cache
 from http import HTTPStatus
 from pathlib import Path
@@ -26,6 +27,7 @@ from provisioning.backends.engine.store_connections import StoreConnections
 _TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
 _TOKEN_FILE = "AWS_WEB_IDENTITY_TOKEN_FILE"  # noqa: S105
 _CONTAINER = ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
+_ERROR_CODE = re.compile(rb"<Code>(\w{1,64})</Code>")
 
 
 class KeyRefused(Temporary):
@@ -59,7 +61,9 @@ class _TokenPool(StoreConnections):
         if response.status == HTTPStatus.OK:
             return response
         is_busy = response.status in (408, 429, 500, 502, 503, 504) or b"Throttling" in response.data
-        raise (Temporary if is_busy else KeyRefused)(f"The store’s token service answers HTTP {response.status}.")
+        # Only the code is shown, because the rest of the answer may quote the identity token.
+        code = f" ({found[1].decode()})" if (found := _ERROR_CODE.search(response.data)) else ""
+        raise (Temporary if is_busy else KeyRefused)(f"The store’s token service answers HTTP {response.status}{code}.")
 
 
 def find_provider(sts_endpoint: str) -> providers.Provider:
@@ -79,13 +83,17 @@ def find_provider(sts_endpoint: str) -> providers.Provider:
 shared_provider = cache(find_provider)
 
 
+def has_web_identity(sts_endpoint: str) -> bool:
+    """Return whether this process's identity is a token, with which it can ask for narrower keys of its own role."""
+    return isinstance(shared_provider(sts_endpoint), providers.WebIdentityProvider)
+
+
 def request_key(
     own: Credentials | None, *, sts_endpoint: str, region: str, role_arn: str, name: str, policy: str, seconds: int
 ) -> Credentials:
     """Return a key with no more rights than a policy gives. Without `own`, this process's identity asks for it."""
-    provider = None if own else shared_provider(sts_endpoint)
     session: dict[str, Any] = {"policy": policy, "duration_seconds": seconds, "role_session_name": name}
-    if isinstance(provider, providers.WebIdentityProvider):
+    if not own and has_web_identity(sts_endpoint):
         # A key from another role's key would last only an hour.
         provider = _with_web_identity(sts_endpoint, role_arn, **session)
     else:

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import UTC
+from functools import partial
 from typing import TYPE_CHECKING
 from uuid import uuid4
 
@@ -32,6 +33,7 @@ PROBE_SECONDS = 3600.0
 RETRY_SECONDS = 10.0
 # Says that the store has enforced scoped keys. Every process can read it there, and no scoped key can reach it.
 SCOPED_MARK = "scoped-keys"
+_KMS_ACTIONS = ["kms:GenerateDataKey", "kms:Decrypt"]
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,16 +73,30 @@ def issue_key(store: BackupStore, folder: str, hours: int) -> tuple[BackupStore,
         own = Credentials(store.access_key, store.secret_key) if store.access_key else None
         if not hours:
             return _with_key(store, own or identity.find_provider(store.token_service).retrieve())
-        key = identity.request_key(
-            own,
-            sts_endpoint=store.token_service,
-            region=store.region,
-            role_arn=store.role_arn,
-            name=folder.replace("/", "-"),
-            policy=_policy_of(store, folder),
-            seconds=hours * 3600,
-        )
-    return _with_key(store, key)
+        return _with_key(store, _request_scoped_key(store, own, folder, hours))
+
+
+def _request_scoped_key(store: BackupStore, own: Credentials | None, folder: str, hours: int) -> Credentials:
+    from provisioning.backends.engine import identity
+
+    request = partial(
+        identity.request_key,
+        own,
+        sts_endpoint=store.token_service,
+        region=store.region,
+        role_arn=store.role_arn,
+        name=folder.replace("/", "-"),
+        seconds=hours * 3600,
+    )
+    # Amazon S3 may be behind any address, but it always issues its keys for a role.
+    if store.role_arn or not own:
+        try:
+            return request(policy=_policy_of(store, folder, allows_kms=True))
+        except identity.KeyRefused as error:
+            # Other stores do not know these actions, and on Amazon session tags can leave no room for them.
+            if store.is_amazon and "PackedPolicyTooLarge" not in error.message:
+                raise
+    return request(policy=_policy_of(store, folder, allows_kms=False))
 
 
 def _with_key(store: BackupStore, key: Credentials) -> tuple[BackupStore, float | None]:
@@ -88,8 +104,14 @@ def _with_key(store: BackupStore, key: Credentials) -> tuple[BackupStore, float 
     return keyed, key.expiration.replace(tzinfo=UTC).timestamp() if key.expiration else None
 
 
-def _policy_of(store: BackupStore, folder: str) -> str:
-    bucket = f"arn:aws:s3:::{store.bucket}"
+def _partition_of(store: BackupStore) -> str:
+    if ".amazonaws.com.cn" in store.endpoint:
+        return "aws-cn"
+    return "aws-us-gov" if store.is_amazon and store.region.startswith("us-gov-") else "aws"
+
+
+def _policy_of(store: BackupStore, folder: str, *, allows_kms: bool) -> str:
+    bucket = f"arn:{_partition_of(store)}:s3:::{store.bucket}"
     actions = ["s3:GetObject", "s3:PutObject", "s3:AbortMultipartUpload"]
     in_folder = {"StringLike": {"s3:prefix": [f"{folder}/*"]}}
     statements = [
@@ -98,6 +120,10 @@ def _policy_of(store: BackupStore, folder: str) -> str:
         # That object fences the engine.
         {"Effect": "Deny", "Action": ["s3:PutObject"], "Resource": [f"{bucket}/{folder}/owner"]},
     ]
+    if allows_kms:
+        # S3 uses a bucket's KMS key with the caller's rights, and a session has only those that its policy repeats.
+        through_s3 = {"StringEquals": {"kms:ViaService": [f"s3.{store.region}.amazonaws.com"]}}
+        statements.append({"Effect": "Allow", "Action": _KMS_ACTIONS, "Resource": ["*"], "Condition": through_s3})
     return json.dumps({"Version": "2012-10-17", "Statement": statements}, separators=(",", ":"))
 
 
@@ -118,7 +144,7 @@ def _probe(store: BackupStore) -> KeyScope:
 
 
 def _try_keys(store: BackupStore, client: StoreClient) -> KeyScope:
-    from provisioning.backends.engine.identity import KeyRefused
+    from provisioning.backends.engine.identity import KeyRefused, has_web_identity
 
     folder, reason = f"probes/{uuid4().hex}", ""
     for hours in LIFETIME_HOURS:
@@ -133,10 +159,15 @@ def _try_keys(store: BackupStore, client: StoreClient) -> KeyScope:
             with suppress(Temporary, Permanent):  # Object Lock may keep these few bytes
                 client.delete(list(client.versions(f"{folder}/")))
         return KeyScope(reason=f"In a test, a scoped key {flaw}.") if flaw else KeyScope(hours)
+    if store.is_amazon and not store.access_key and has_web_identity(store.token_service):
+        # Amazon can always narrow such a key, so the refusal is a fault and not a missing feature.
+        raise Temporary(f"The store’s role gives engines no key. {reason}")
     return KeyScope(reason=reason)
 
 
 def _find_flaw(client: StoreClient, scoped: BackupStore, folder: str) -> str:
+    """Return what a scoped key can do and must not, or "". Raises `Temporary` if the key can do too little."""
+
     def connect() -> StoreClient:
         """MinIO may drop a connection after a refusal, so each attempt has its own."""
         return StoreClient(scoped, RECONCILE_TIMEOUT)
@@ -152,7 +183,17 @@ def _find_flaw(client: StoreClient, scoped: BackupStore, folder: str) -> str:
         ("could write to another folder", False, lambda: connect().write(other, b"probe")),
         ("could delete", False, lambda: connect().delete_as_given([Version(own)])),
     ]
-    return next((flaw for flaw, expected, attempt in attempts if _is_allowed(attempt) != expected), "")
+    for flaw, is_needed, attempt in attempts:
+        if _is_allowed(attempt) == is_needed:
+            continue
+        if is_needed:
+            # This store enforces policies, so a missing right is no reason to give engines the key to all folders.
+            raise Temporary(
+                f"In a test, a scoped key {flaw}, so engines get no new key. An operator must check the policies of "
+                f"the role and the bucket. A bucket with a KMS key also needs {' and '.join(_KMS_ACTIONS)}."
+            )
+        return flaw
+    return ""
 
 
 def _is_allowed(attempt: Callable[[], object]) -> bool:

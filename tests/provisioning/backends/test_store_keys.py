@@ -99,7 +99,7 @@ def test_a_probe_finds_stores_that_do_not_scope(minio, backup_store, monkeypatch
         key_scope.find_scope(replace(minio.store, sts_endpoint=backup_store.endpoint))
     StoreClient(minio.store).delete_as_given([Version(key_scope.SCOPED_MARK)])
     monkeypatch.setattr(key_scope, "_probes", {})
-    monkeypatch.setattr(key_scope, "_policy_of", lambda *_: "")
+    monkeypatch.setattr(key_scope, "_policy_of", lambda *_, **__: "")
     assert "could read another folder" in key_scope.find_scope(minio.store).reason
 
 
