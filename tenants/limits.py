@@ -45,6 +45,10 @@ class Limits:
         """Return whether these name every cluster and stage that the other limits admit."""
         return other is not None and other.clusters <= self.clusters and other.stages <= self.stages
 
+    def within(self, other: Limits | None) -> Limits:
+        """Return the clusters and stages that the other limits name too."""
+        return self if other is None else Limits(self.clusters & other.clusters, self.stages & other.stages)
+
     def to_json(self) -> StoredLimits:
         """Return the form that the database and the API have."""
         return {"clusters": sorted(map(str, self.clusters)), "stages": sorted(self.stages)}

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from typing import Any
+from uuid import UUID
 
 from django import forms
 
+from console.forms.limits import NewMemberLimitsForm
 from console.forms.names import name_field
 from console.labels import label_for
+from tenants.limits import Limits
 from tenants.naming import fold_name
 from tenants.roles import Role
 from tenants.services.identity_providers import FIELDS_OF_PROTOCOL
@@ -24,7 +28,7 @@ class DomainForm(forms.Form):
     name = forms.CharField(label="Domain", help_text="The part after the @, such as example.com. Add each subdomain.")
 
 
-class ProviderForm(forms.Form):
+class ProviderForm(NewMemberLimitsForm):
     """The settings for one protocol. The service checks them."""
 
     name = name_field(help_text="Anybody who enters an address at your domains sees “Sign in with” and this name.")
@@ -58,21 +62,32 @@ class ProviderForm(forms.Form):
         help_text="Try it first. Members outside your domains lose access, and command lines must log in again.",
     )
 
-    def __init__(self, data: Any, *, protocol: str, provider: Any, groups: dict[str, str]) -> None:
-        super().__init__(data)
+    def __init__(
+        self, data: Any, *, protocol: str, provider: Any, groups: dict[str, str], clusters: Iterable[tuple[UUID, str]]
+    ) -> None:
+        super().__init__(data, clusters=clusters, limits=Limits.from_json(provider and provider.default_limits))
+        names = list(self.declared_fields)
+        self.order_fields([*names[: names.index("default_role") + 1], "is_limited", "stages", "clusters"])
         self._group_ids = {fold_name(name): group_id for group_id, name in groups.items()}
         self.fields["issuer"].required = protocol == "oidc"
         if provider:
             secret = self.fields["client_secret"]
             secret.required, secret.help_text = False, "Leave it empty to keep the stored one."
             mappings = (f"{it['value']} = {groups.get(it['group_id'])}" for it in provider.group_mappings)
-            self.initial = {name: getattr(provider, name, "") for name in self.fields} | {
+            self.initial = {name: getattr(provider, name, "") for name in names} | {
+                **self.initial,
                 "scopes": " ".join(provider.scopes),
                 "required_claims": "\n".join(f"{name} = {value}" for name, value in provider.required_claims.items()),
                 "group_mappings": "\n".join(mappings),
             }
         for name in FIELDS_OF_PROTOCOL["saml" if protocol == "oidc" else "oidc"]:
             del self.fields[name]
+
+    def clean(self) -> dict[str, Any]:
+        """Give the limits the name that the service takes."""
+        data = super().clean()
+        data["default_limits"] = data.pop("limits")
+        return data
 
     def clean_scopes(self) -> list[str]:
         """Split at spaces and commas."""

@@ -22,7 +22,7 @@ class AccessLimitsForm(forms.Form):
         names = dict(sorted(clusters, key=lambda it: it[1].casefold()))
         if limits:
             names |= {key: f"Deleted cluster {key}" for key in sorted(limits.clusters - names.keys())}
-            self.initial = {"is_limited": True, **limits.to_json()}
+            self.initial = {**self.initial, "is_limited": True, **limits.to_json()}
         boxes: dict[str, Any] = {"required": False, "widget": forms.CheckboxSelectMultiple({"data-limit": True})}
         self.fields["is_limited"] = forms.BooleanField(
             label="Limit to some clusters",
@@ -43,3 +43,16 @@ class AccessLimitsForm(forms.Form):
         chosen = Limits(frozenset(map(UUID, data.pop("clusters", ()))), frozenset(data.pop("stages", ())))
         data["limits"] = chosen if data.pop("is_limited") else None
         return data
+
+
+class NewMemberLimitsForm(AccessLimitsForm):
+    """The limits of the members whom an identity provider or a directory adds."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        field = self.fields["is_limited"]
+        field.label = "Limit new members to some clusters"
+        field.help_text = (
+            "Otherwise a new member has all clusters until they are in a limited group. "
+            "Select no stage and no cluster to give them only what their groups add."
+        )

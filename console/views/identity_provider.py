@@ -13,6 +13,7 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from console.forms.identity_provider import DomainForm, ProviderForm
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
+from provisioning.selectors import cluster_names
 from tenants import selectors
 from tenants.actor import Actor
 from tenants.federation.saml import describe_certificates
@@ -41,6 +42,7 @@ def overview(request: HttpRequest, actor: Actor) -> HttpResponse:
         "has_verified_domain": any(row.verified_at for row in rows),
         "provider": provider,
         "certificates": describe_certificates(provider.certificates if provider else ""),
+        "has_limited_groups": selectors.has_limited_groups(actor),
         "form": form,
         "may_write": Permission.SIGN_IN_WRITE in actor.for_revoking().permissions,
     }
@@ -58,7 +60,9 @@ def provider_edit(request: HttpRequest, actor: Actor) -> HttpResponse:
         protocol = "saml" if request.GET.get("protocol") == "saml" else "oidc"
         save = partial(identity_providers.create_provider, actor=actor, protocol=protocol)
     groups = {str(row.pk): row.name for row in selectors.groups_of(actor, Page(limit=MAX_GROUPS))}
-    form = ProviderForm(request.POST or None, protocol=protocol, provider=provider, groups=groups)
+    form = ProviderForm(
+        request.POST or None, protocol=protocol, provider=provider, groups=groups, clusters=cluster_names(actor)
+    )
     if form.is_valid() and call_service(form, partial(save, **form.cleaned_data)) is not None:
         messages.success(request, "Provider saved. Try the link for members in a private window.")
         return redirect(_OVERVIEW)

@@ -13,6 +13,7 @@ from rest_framework.response import Response
 from tenants.api.base import StrictSerializer, actor_in, page_response, page_serializer, read_body
 from tenants.api.fields import NameField
 from tenants.api.idempotency import idempotent
+from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
 from tenants.api.serializers import EmptyBody, Shape
 from tenants.api.strict import StrictView, accepts
@@ -66,6 +67,10 @@ class _Settings(StrictSerializer):
         required=False,
         allow_null=True,
         help_text="For a first sign-in without an invitation. Null, the default, refuses that.",
+    )
+    default_limits = AccessLimits(
+        help_text="The limits of a member who joins with `default_role`. Two empty lists admit only what the member's "
+        "groups add. Null, the default, gives all clusters to a member who is in no limited group."
     )
     groups_claim = _text("The claim or attribute that lists groups. At first `groups`.")
     group_mappings = GroupMapping(many=True, required=False)

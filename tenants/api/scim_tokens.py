@@ -12,6 +12,7 @@ from rest_framework.response import Response
 from tenants.api.base import StrictSerializer, actor_in, page_response, page_serializer, read_body
 from tenants.api.fields import NameField, one_of
 from tenants.api.idempotency import idempotent
+from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
 from tenants.api.serializers import Shape
 from tenants.api.strict import StrictView, accepts
@@ -27,10 +28,15 @@ class ScimTokenBody(StrictSerializer):
     role = one_of(it for it in Role if it is not Role.OWNER)(
         required=False, help_text="The role of the members whom it adds. At first `viewer`."
     )
+    limits = AccessLimits(
+        help_text="The limits of the members whom it adds. Two empty lists admit only what a member's groups add. "
+        "Null gives all clusters to a member who is in no limited group. A new token has the limits of the "
+        "organization's newest token by default, and the first token has none."
+    )
 
 
 class ScimTokenChangeBody(ScimTokenBody):
-    """A token's changes. Existing members keep their roles."""
+    """A token's changes. Existing members keep their roles and limits."""
 
     name = NameField(required=False)
 
@@ -41,6 +47,7 @@ class ScimTokenShape(Shape):
     id = serializers.UUIDField()
     name = serializers.CharField()
     role = serializers.CharField()
+    limits = AccessLimits()
     created_at = serializers.DateTimeField()
     last_used_at = serializers.DateTimeField(allow_null=True)
 
@@ -82,7 +89,7 @@ class ScimTokenView(StrictView):
     @extend_schema(operation_id="update_scim_token", request=ScimTokenChangeBody, responses=ScimTokenShape)
     @idempotent()
     def patch(self, request: Request, scim_token_id: UUID) -> Response:
-        """Rename the SCIM token, or change the role of future members."""
+        """Rename the SCIM token, or change the role or the limits of future members."""
         body = read_body(ScimTokenChangeBody, request)
         row = scim_tokens.update_token(actor=actor_in(request), token_id=scim_token_id, **body)
         return Response(ScimTokenShape(row).data)

@@ -14,6 +14,8 @@ MAX_ADDRESS_LENGTH = 254
 CLOCK_SKEW_SECONDS = 120
 # Microsoft Entra ID never sends the first one. The second is its optional claim with the same meaning.
 _VERIFICATION_CLAIMS = ("email_verified", "xms_edov")
+# Microsoft Entra ID sends one of these instead of the groups of a user who has too many.
+_GROUP_OVERAGE_CLAIMS = ("hasgroups", "groups:src1", "groups.link", "http://schemas.microsoft.com/claims/groups.link")
 # SAML has no standard names.
 _WS = "http://schemas.xmlsoap.org/ws/2005/05/identity/claims"
 _NAME_CLAIMS = (
@@ -55,10 +57,31 @@ def values_of(claims: Claims, name: str) -> set[str]:
     return {str(it).lower() if isinstance(it, bool) else str(it) for it in values if it is not None}
 
 
+def omission_refusal(claims: Claims, groups_claim: str) -> str:
+    """Return a message if the provider says that it has left out the user's groups, or "".
+
+    Entra ID's markers speak of "groups" even where the claim has been given another name.
+    """
+    if any(values_of(claims, groups_claim)):
+        return ""
+    # These claims would have to be fetched from elsewhere (OpenID Connect Core, 5.6.2).
+    distributed = claims.get("_claim_names")
+    is_distributed = isinstance(distributed, dict) and (groups_claim in distributed or "groups" in distributed)
+    has_overage = any(values_of(claims, name) - {"false"} for name in _GROUP_OVERAGE_CLAIMS)
+    if not (is_distributed or has_overage):
+        return ""
+    return (
+        "The provider left out your groups, probably because you are in too many, and your access depends on them. "
+        "Ask the provider's administrators to send only the groups that are assigned to this application."
+    )
+
+
 def claims_refusal(claims: Claims, required: Mapping[str, str]) -> str:
     """Return which required claim is missing, as a message, or ""."""
     for name, value in required.items():
         if value not in values_of(claims, name):
+            if name.endswith("groups") and (refusal := omission_refusal(claims, name)):
+                return refusal
             return f"Your account at the provider lacks the required value of “{name}”. Ask its administrators."
     return ""
 

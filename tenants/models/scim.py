@@ -15,11 +15,12 @@ from tenants.naming import MAX_NAME_LENGTH
 
 
 class ScimToken(OwnedByOrganization):
-    """A token that opens only SCIM, stored as a keyed HMAC. `role` is that of the members whom it adds."""
+    """A token that opens only SCIM, stored as a keyed HMAC. The members whom it adds get `role` and `limits`."""
 
     id = models.UUIDField(primary_key=True, default=uuid.uuid4, editable=False)
     name = models.CharField(max_length=MAX_NAME_LENGTH)
     role = models.CharField(max_length=16)
+    limits = models.JSONField(null=True, editable=False)
     digest = models.CharField(max_length=64, unique=True)
     created_at = models.DateTimeField(db_default=Now(), editable=False)
     last_used_at = models.DateTimeField(null=True, editable=False)

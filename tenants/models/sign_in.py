@@ -54,6 +54,7 @@ class IdentityProvider(OwnedByOrganization):
     trusts_addresses = models.BooleanField(default=False)
     required_claims = models.JSONField(default=dict)
     default_role = models.CharField(max_length=16, null=True)
+    default_limits = models.JSONField(null=True, editable=False)
     groups_claim = models.TextField(default="groups")
     group_mappings = models.JSONField(default=list)
     created_at = models.DateTimeField(db_default=Now(), editable=False)

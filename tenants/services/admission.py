@@ -12,7 +12,8 @@ from django.db import transaction
 from tenants import audit, tokens
 from tenants.actor import Actor
 from tenants.errors import InvalidName, SignInRefused
-from tenants.federation.claims import Claims, address_in, claims_refusal, name_in, values_of
+from tenants.federation.claims import Claims, address_in, claims_refusal, name_in, omission_refusal, values_of
+from tenants.limits import summarize
 from tenants.models import GroupMember, IdentityProvider, MailKind, MemberGroup, Membership, ScimUser, User
 from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_name
 from tenants.roles import Role
@@ -112,9 +113,11 @@ def _join(actor: Actor, provider: IdentityProvider, user: User, subject: str, me
         organization=organization,
         user=user,
         role=provider.default_role,
-        limits=starting_limits(organization.pk, user.pk),
+        limits=starting_limits(organization.pk, user.pk, provider.default_limits),
     )
     changes = {"email": (None, user.email), "role": (None, member.role)}
+    if limits := member.effective_limits:
+        changes["limits"] = (None, summarize(limits))
     audit.record(actor, action="member.joined", target=member, changes=changes)
 
 
@@ -136,6 +139,8 @@ def _link(actor: Actor, member: Membership, subject: str, name: str) -> None:
 
 def _update_groups(actor: Actor, provider: IdentityProvider, member: Membership, claims: Claims) -> None:
     """Follow the claim for the mapped groups only. Providers leave the claim out for a user without groups."""
+    if provider.group_mappings and (refusal := omission_refusal(claims, provider.groups_claim)):
+        raise SignInRefused(refusal)
     values = values_of(claims, provider.groups_claim)
     mapped = {it["group_id"] for it in provider.group_mappings}
     joined = set(map(str, member.places.values_list("group", flat=True)))

@@ -14,12 +14,14 @@ from common.errors import Conflict, InvalidRequest, NotFound
 from tenants import audit, outbound, tokens
 from tenants.actor import Actor
 from tenants.federation import oidc, saml
+from tenants.limits import Limits, summarize
 from tenants.models import Domain, IdentityProvider, MemberGroup, Membership
 from tenants.naming import clean_name
 from tenants.roles import Permission
 from tenants.scoping import acting_in, scope
 from tenants.services.domains import domain_of, verified_domains
 from tenants.services.former_members import end_provider_sessions
+from tenants.services.limits import validate_limits
 from tenants.services.organizations import grantable_role, lock_organization
 
 MAX_TEXT_LENGTH = 1024
@@ -138,6 +140,8 @@ def _save(actor: Actor, provider: IdentityProvider, fields: dict[str, Any]) -> N
     provider.groups_claim = _clean(fields.get("groups_claim", provider.groups_claim), "groups_claim")
     role = fields.get("default_role", provider.default_role)
     provider.default_role = grantable_role(actor, role).value if role else None
+    if "default_limits" in fields:
+        _set_default_limits(provider, fields["default_limits"])
     claims = fields.get("required_claims", provider.required_claims)
     provider.required_claims = {_clean(it, "required_claims"): _clean(claims[it], "required_claims") for it in claims}
     _set_mappings(provider, fields.get("group_mappings", provider.group_mappings))
@@ -180,6 +184,12 @@ def _set_saml(provider: IdentityProvider, fields: dict[str, Any]) -> None:
     provider.certificates = saml.clean_certificates(fields.get("certificates", provider.certificates))
 
 
+def _set_default_limits(provider: IdentityProvider, limits: Limits | None) -> None:
+    if limits is not None:
+        validate_limits(provider.organization_id, limits, field="default_limits")
+    provider.default_limits = limits.to_json() if limits else None
+
+
 def _set_mappings(provider: IdentityProvider, mappings: list[dict[str, Any]]) -> None:
     pairs = dict.fromkeys((_clean(it["value"], "group_mappings"), str(it["group_id"])) for it in mappings)
     if unknown := {group_id for _, group_id in pairs} - _group_ids(provider.organization_id):
@@ -213,6 +223,7 @@ def _clean(text: str, field: str) -> str:
 
 def _describe(provider: IdentityProvider) -> dict[str, Any]:
     return {name: getattr(provider, name) for name in _AUDITED} | {
+        "default_limits": summarize(Limits.from_json(provider.default_limits)),
         "certificates": saml.describe_certificates(provider.certificates),
         "required_claims": sorted(f"{name} = {value}" for name, value in provider.required_claims.items()),
         "group_mappings": sorted(f"{it['value']} = {it['group_id']}" for it in provider.group_mappings),

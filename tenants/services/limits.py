@@ -11,7 +11,7 @@ from tenants import audit, selectors
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import InvalidMember
 from tenants.limits import KEPT_WHILE_LIMITED, MAX_CLUSTERS, STAGES, Limits, StoredLimits, summarize
-from tenants.models import Audience, AuditEvent, Credential, Invitation, MemberGroup, Membership, User
+from tenants.models import Audience, AuditEvent, Credential, Invitation, MemberGroup, Membership, ScimToken, User
 from tenants.roles import Permission, Role
 from tenants.services.delegation import require_rights_of, require_rights_over
 from tenants.services.organizations import lock_member, lock_organization
@@ -58,11 +58,11 @@ def refuse_lockout(actor: Actor) -> None:
 
 
 def save_limits(
-    row: Membership | MemberGroup | Invitation | Credential, limits: Limits | None
+    row: Membership | MemberGroup | Invitation | Credential | ScimToken, limits: Limits | None
 ) -> dict[str, tuple[object, object]]:
     """Validate and write a row's limits in the caller's transaction, and return the change for its audit event."""
     if limits is not None:
-        _validate(row.organization_id, limits)
+        validate_limits(row.organization_id, limits)
         if isinstance(row, Credential):
             _validate_credential(row)
     if (before := Limits.from_json(row.limits)) == limits:
@@ -72,27 +72,30 @@ def save_limits(
     return {"limits": (summarize(before), summarize(limits))}
 
 
-def starting_limits(organization_id: UUID, user_id: UUID) -> StoredLimits | None:
-    """Return the limits of a member whom a provider admits. Neither leaving nor ignoring an invitation lifts any."""
+def starting_limits(organization_id: UUID, user_id: UUID, default: StoredLimits | None) -> StoredLimits | None:
+    """Return the limits of a member whom a provider or a directory admits, which are at most its `default`.
+
+    Neither leaving the organization nor ignoring an invitation lifts any limits.
+    """
     removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
     invitations = Invitation.objects.for_organization(organization_id).filter(accepted_at=None, limits__isnull=False)
     invitation = invitations.filter(email__iexact=User.objects.get(pk=user_id).email).order_by("created_at").last()
-    if invitation and not invitation.revoked_at:
-        stored: StoredLimits | None = invitation.limits
-        return stored
+    if invitation and not invitation.revoked_at and (offered := Limits.from_json(invitation.limits)):
+        return offered.within(Limits.from_json(default)).to_json()
     was_limited = invitation or removals.filter(changes__limited_account__0=str(user_id)).exists()
-    return Limits().to_json() if was_limited else None
+    return Limits().to_json() if was_limited else default
 
 
-def _validate(organization_id: UUID, limits: Limits) -> None:
+def validate_limits(organization_id: UUID, limits: Limits, *, field: str = "limits") -> None:
+    """Raise `InvalidRequest` unless the limits name only known stages and the organization's own clusters."""
     if unknown := limits.stages - set(STAGES):
-        raise InvalidRequest(f"Unknown stage “{min(unknown)}”. Choose from: {', '.join(STAGES)}.", field="limits")
+        raise InvalidRequest(f"Unknown stage “{min(unknown)}”. Choose from: {', '.join(STAGES)}.", field=field)
     if len(limits.clusters) > MAX_CLUSTERS:
-        raise InvalidRequest(f"Limits can name {MAX_CLUSTERS} clusters. Choose a stage instead.", field="limits")
+        raise InvalidRequest(f"Limits can name {MAX_CLUSTERS} clusters. Choose a stage instead.", field=field)
     # A deleted cluster counts too, because its backups outlive it.
     own = Audience.objects.for_organization(organization_id).filter(pk__in=limits.clusters)
     if missing := limits.clusters - set(own.values_list("pk", flat=True)):
-        raise InvalidRequest(f"There is no cluster {min(missing)} in this organization.", field="limits")
+        raise InvalidRequest(f"There is no cluster {min(missing)} in this organization.", field=field)
 
 
 def _validate_credential(credential: Credential) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from types import EllipsisType
 from uuid import UUID
 
 from django.db import transaction
@@ -14,10 +15,12 @@ from common.errors import Conflict, NotFound
 from tenants import audit, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import InvalidToken
+from tenants.limits import Limits
 from tenants.models import ScimToken
 from tenants.naming import clean_name
 from tenants.roles import Permission, Role, permissions_of
 from tenants.scoping import scope
+from tenants.services.limits import save_limits
 from tenants.services.organizations import grantable_role, lock_organization
 
 MAX_TOKENS = 5
@@ -36,31 +39,51 @@ def get_token(actor: Actor, token_id: UUID) -> ScimToken:
     return row
 
 
+def limits_for_new_token(actor: Actor) -> Limits | None:
+    """Return the newest token's limits, so that a rotation does not lift them by accident."""
+    newest = tokens_of(actor).first()
+    return Limits.from_json(newest.limits) if newest else None
+
+
 @transaction.atomic
-def create_token(*, actor: Actor, name: str, role: str = Role.VIEWER) -> tuple[ScimToken, str]:
+def create_token(
+    *, actor: Actor, name: str, role: str = Role.VIEWER, limits: Limits | EllipsisType | None = ...
+) -> tuple[ScimToken, str]:
     """Create a token, and return it with its secret. Raises `Conflict`, `InvalidRequest`, `NotPermitted`."""
     actor.require(Permission.SIGN_IN_WRITE)
     organization = lock_organization(actor.organization)
     if tokens_of(actor).count() >= MAX_TOKENS:
         raise Conflict(f"An organization can have {MAX_TOKENS} SCIM tokens. Revoke one first.")
+    if isinstance(limits, EllipsisType):
+        limits = limits_for_new_token(actor)
     secret = "fpscim_" + tokens.random_text(40)
     values = {"name": clean_name(name), "role": grantable_role(actor, role).value}
     row = ScimToken.objects.create(organization=organization, digest=tokens.digest(secret), **values)
-    audit.record(actor, action="scim_token.created", target=row, changes={it: (None, values[it]) for it in values})
+    changes = {"name": (None, row.name), "role": (None, row.role), **save_limits(row, limits)}
+    audit.record(actor, action="scim_token.created", target=row, changes=changes)
     return row, secret
 
 
 @transaction.atomic
-def update_token(*, actor: Actor, token_id: UUID, name: str | None = None, role: str | None = None) -> ScimToken:
-    """Change the name, or the role of future members. Raises `InvalidRequest`, `NotFound`, `NotPermitted`."""
+def update_token(
+    *,
+    actor: Actor,
+    token_id: UUID,
+    name: str | None = None,
+    role: str | None = None,
+    limits: Limits | EllipsisType | None = ...,
+) -> ScimToken:
+    """Change the name, or the access of future members. Raises `InvalidRequest`, `NotFound`, `NotPermitted`."""
     actor.require(Permission.SIGN_IN_WRITE)
     lock_organization(actor.organization)
     row = get_token(actor, token_id)
     before = {"name": row.name, "role": row.role}
     row.name = row.name if name is None else clean_name(name)
     row.role = row.role if role is None else grantable_role(actor, role).value
-    if changes := {it: (old, getattr(row, it)) for it, old in before.items() if old != getattr(row, it)}:
-        row.save(update_fields=list(changes))
+    row.save(update_fields=list(before))
+    changes = {} if isinstance(limits, EllipsisType) else save_limits(row, limits)
+    changes.update({it: (old, getattr(row, it)) for it, old in before.items() if old != getattr(row, it)})
+    if changes:
         audit.record(actor, action="scim_token.changed", target=row, changes=changes)
     return row
 
@@ -73,8 +96,8 @@ def revoke_token(*, actor: Actor, token_id: UUID) -> None:
     row.delete()
 
 
-def authenticate(secret: str, *, is_write: bool, source_address: str, request_id: str) -> tuple[Actor, Role]:
-    """Return a token's actor and its role for new members, and set the database's scope. Raises `InvalidToken`.
+def authenticate(secret: str, *, is_write: bool, source_address: str, request_id: str) -> tuple[Actor, ScimToken]:
+    """Return a secret's actor and token, and set the database's scope. Raises `InvalidToken`.
 
     A write locks the organization. Directories send changes in parallel, and a PATCH reads what it changes.
     """
@@ -98,4 +121,4 @@ def authenticate(secret: str, *, is_write: bool, source_address: str, request_id
         request_id=request_id,
         suspension_reason=organization.suspension_reason,
         is_closing=organization.closes_at is not None,
-    ), Role(row.role)
+    ), row

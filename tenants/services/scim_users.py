@@ -16,7 +16,7 @@ from common.errors import Conflict, InvalidRequest, NotPermitted
 from tenants import audit
 from tenants.actor import Actor
 from tenants.errors import InvalidMember, NameTaken
-from tenants.limits import Limits
+from tenants.limits import Limits, StoredLimits, summarize
 from tenants.models import AuditEvent, Invitation, MemberGroup, Membership, ScimUser, User
 from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_line
 from tenants.roles import Permission, Role, permissions_of
@@ -44,6 +44,7 @@ class Directory:
 
     actor: Actor
     role: Role
+    limits: StoredLimits | None
     member_limit: MemberLimit
     sign_up_refusal: Callable[[str], str]
 
@@ -186,6 +187,8 @@ def _join(directory: Directory, row: ScimUser) -> None:
         # The database computes this column again, and leaves no cluster to a member whose limited groups are gone.
         _members(actor).filter(pk=member.pk).update(group_limits=access["group_limits"])
         changes = {"email": (None, user.email), "role": (None, member.role)}
+        if limits := Limits.from_json(member.limits):
+            changes["limits"] = (None, summarize(limits))
         audit.record(actor, action="member.provisioned", target=member, changes=changes)
     row.user, row.former_access, row.group_ids = user, None, []
     row.save()
@@ -198,7 +201,7 @@ def _first_access(directory: Directory, user: User) -> dict[str, Any]:
         revoke_invitation(actor=directory.actor, invitation_id=invitation.pk)
         return {"role": invitation.role, "limits": invitation.limits, "group_limits": None}
     removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
-    former, limits = role, starting_limits(organization_id, user.pk)
+    former, limits = role, starting_limits(organization_id, user.pk, directory.limits)
     # A directory creates a user again who has closed their account, and the audit trail no longer names them.
     if known := find_former_member(organization_id, user.email):
         former, limits = Role(known.role), Limits().to_json() if known.was_limited else limits

@@ -214,6 +214,6 @@ def test_mails_and_tasks_reach_only_those_who_can_see_the_cluster(resources, tri
 
 def test_joining_through_a_provider_lifts_no_limits(acorn, tester, charlie, api):
     send(api(tester), "delete", f"members/{tester.membership.pk}", 204)
-    assert [starting_limits(acorn.pk, it.user.pk) for it in (tester, charlie)] == [NOTHING, None]
+    assert [starting_limits(acorn.pk, it.user.pk, None) for it in (tester, charlie)] == [NOTHING, None]
     make_invitation(acorn, email=charlie.user.email, limits=TEST, expires_at=timezone.now())
-    assert starting_limits(acorn.pk, charlie.user.pk) == TEST
+    assert starting_limits(acorn.pk, charlie.user.pk, None) == TEST

@@ -87,7 +87,7 @@ def test_the_console_takes_pasted_metadata_and_saves_its_own_form_unchanged(alic
     assert (
         "SHA-256" in client.post(address, form | {"group_mappings": "CN=S,DC=c = sales\r\n\nSales"}, follow=True).text
     )
-    shown = {it.name: it.value() or "" for it in client.get(address).context["form"]}
+    shown = {it.name: it.value() for it in client.get(address).context["form"] if it.value()}
     assert client.post(address, shown).status_code == 302
     assert not AuditEvent.objects.filter(action="identity_provider.updated").exists()
     saved = api(alice).get(PROVIDER).json()
@@ -107,6 +107,7 @@ def test_a_bad_setting_names_its_field_and_changes_nothing(alice, charlie, api):
         "metadata": "https://id.test/metadata",
         "sign_in_url": "javascript:alert(1)",
         "default_role": "owner",
+        "default_limits": {"stages": ["production"]},
         "client_secret": "only for OIDC",
         "issuer": "a" * 1025,
         "required_claims": {str(it): "a" for it in range(21)},

@@ -21,6 +21,7 @@ from tenants.api.throttling import ReadThrottle, WriteThrottle
 from tenants.api.views import PlanLookup
 from tenants.auth import request_id_of, sign_up, source_address_of
 from tenants.errors import InvalidToken, NameTaken
+from tenants.roles import Role
 from tenants.services import scim_tokens
 from tenants.services.scim_users import Directory
 
@@ -33,12 +34,14 @@ def scim(request: HttpRequest, plans: PlanLookup, resource: str = "") -> HttpRes
     origin = {"source_address": source_address_of(request), "request_id": request_id_of(request)}
     body = request.body  # before any lock
     try:
-        actor, role = scim_tokens.authenticate(secret, is_write=request.method not in SAFE_METHODS, **origin)
+        actor, token = scim_tokens.authenticate(secret, is_write=request.method not in SAFE_METHODS, **origin)
         if seconds := _seconds_to_wait(request, actor):
             return _error(429, "The organization has sent too many requests.", {"Retry-After": str(seconds)})
         from tenants.api.scim.server import serve  # noqa: PLC0415
 
-        directory = Directory(actor, role, plans.member_limit, partial(sign_up.refusal, is_invited=True))
+        directory = Directory(
+            actor, Role(token.role), token.limits, plans.member_limit, partial(sign_up.refusal, is_invited=True)
+        )
         with transaction.atomic():
             answer = serve(directory, request, resource, body)
             transaction.set_rollback(answer.status >= HTTPStatus.BAD_REQUEST)
