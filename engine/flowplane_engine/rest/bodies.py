@@ -20,6 +20,8 @@ NO_KEY: Final = "0"
 
 # A later client sends its new members with these values as long as its user does not set them.
 _UNSET_VALUES: Final = (b"[]", b"{}", b"false", b'""')
+# For these members of Tasklist's v1 API, `false` is a demand. Ignoring it would do the opposite.
+_V1_FLAGS: Final = ("allowOverrideAssignment", "assigned")
 _Body = TypeVar("_Body", bound="Body")
 
 
@@ -68,7 +70,7 @@ def read_body(content: bytes, kind: type[_Body]) -> _Body:
         text = content.removeprefix(codecs.BOM_UTF8).decode().strip()
         members = {name: value for name, value in split(text or "{}").items() if bytes(value) != b"null"}
         for name in [name for name in members if name not in known]:
-            if bytes(members.pop(name)) not in _UNSET_VALUES:
+            if bytes(members.pop(name)) not in _UNSET_VALUES or name in _V1_FLAGS:
                 raise invalid_argument(f"This engine knows no member {name[:100]!r} here, only: {', '.join(known)}.")
         body = msgspec.json.decode(msgspec.json.encode(members), type=kind, strict=False)
     except UnicodeError:
