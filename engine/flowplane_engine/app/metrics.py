@@ -80,6 +80,11 @@ class _NodeCollector(Collector):
         ]
         for name, text, value in gauges:
             yield GaugeMetricFamily(f"flowplane_engine_{name}", text, value=value)
+        text = "What the history has lost before the end of its retention, in the last 7 days"
+        losses = GaugeMetricFamily("flowplane_engine_history_losses", text, labels=("kind", "cause"))
+        for loss in self._status["history_losses"] or ():
+            losses.add_metric((loss["kind"], loss["cause"]), loss["count"])
+        yield losses
         for name, text in COUNTERS.items():
             total = sum(getattr(partition.counts, name) for partition in partitions)
             yield CounterMetricFamily(f"flowplane_engine_{name}", text, value=total)

@@ -30,6 +30,7 @@ from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.roles import Generation
 from flowplane_engine.contract.sender_keys import ReadSenderKeys
 from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.snapshotting import SnapshotFailed
 from flowplane_engine.rpc.http import HttpError, HttpHead
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.support.channel import Channel, ChannelClosed
@@ -285,6 +286,9 @@ class ViewChild:
             self._is_connected.set()
             for replica in self._node.replicas.values() if self.stored != Stored() else ():
                 replica.snapshotting.viewed_position = self.stored.positions.get(replica.id)
+            if self.stored.needs_snapshot:
+                with suppress(Unavailable, SnapshotFailed):
+                    await self._node.take_snapshots()
             await asyncio.sleep(_REPORT_SECONDS)
             if progress.is_current and self._is_at_rest:
                 with suppress(TimeoutError):

@@ -64,6 +64,8 @@ class ViewHost:
             "view_node": active,
             "unviewed_records": child.unviewed_records if child.is_running else 0,
             "attention": election.views[active].attention if active in election.views else None,
+            # Only the active view counts, because clients read its history.
+            "history_losses": msgspec.to_builtins(child.stored.losses) if child.is_active else None,
         }
 
     async def request(self, call: ClientRequest) -> Response:

@@ -12,6 +12,7 @@ from flowplane_engine.contract.documents import Mark, ReadDocuments, Replica, Wr
 from flowplane_engine.contract.events import Appended, AppendEvents
 from flowplane_engine.contract.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
 from flowplane_engine.contract.http_connectors import ReadModels
+from flowplane_engine.contract.losses import Loss
 from flowplane_engine.contract.sender_keys import ReadSenderKeys
 from flowplane_engine.log.client import LogAccess
 from flowplane_engine.log.heads import Head
@@ -198,6 +199,8 @@ class Stored(msgspec.Struct):
         event_position: the last record of the event log that is on this view's disk.
         needs_copy: it lacks records that the logs no longer have.
         last_gap: the end of the newest gap in its history or events.
+        losses: what it has lost early in the last week; None until it has opened its file.
+        needs_snapshot: it cannot store a record, and can continue only from a later snapshot.
         lacks_events: its file cannot take those that wait in the event log.
         rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
         quiet_for: the seal for which it has stopped, and given the log servers its last positions.
@@ -217,6 +220,8 @@ class Stored(msgspec.Struct):
     rewritten_erasures: tuple[str, ...] = ()
     quiet_for: int = 0
     runs_connectors: bool | None = None
+    losses: tuple[Loss, ...] | None = None
+    needs_snapshot: bool = False
 
 
 class Presence(msgspec.Struct, tag="Sightings"):

@@ -10,12 +10,14 @@ from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.events import EVENT_STREAM
+from flowplane_engine.contract.losses import LossCause, LossKind
 from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.events.records import decode_record
 from flowplane_engine.log.client import RequestFailed
 from flowplane_engine.log.heads import Head
 from flowplane_engine.log.holes import read_consecutive
 from flowplane_engine.projection.database import transaction
+from flowplane_engine.projection.losses import LossCounter
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -107,7 +109,9 @@ class EventFollower:
                 if not self._follower.may_skip():
                     return False
                 until = decode_record(records[0][1])[0].received_at if records else self._follower.progress.now
-                self._store.note_gap(self._history, until, is_certain=first > head.first)
+                if self._store.note_gap(self._history, until, is_certain=first > head.first):
+                    losses = LossCounter(self._history, LossCause.LOG_TRUNCATED, self._follower.progress.now)
+                    losses.add(LossKind.RECORDS, first - 1 - position)
                 self._store_position(head.id, first - 1)
             elif not records or not self._store.has_room:
                 return False

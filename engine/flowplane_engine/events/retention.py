@@ -6,7 +6,8 @@ import math
 from contextlib import closing
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.projection.database import measure_bytes, shrink_file, transaction
+from flowplane_engine.contract.losses import LossKind
+from flowplane_engine.projection.database import release_unused, transaction
 from flowplane_engine.projection.retention import EVENTS_MS
 
 if TYPE_CHECKING:
@@ -14,13 +15,11 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
 
     from flowplane_engine.events.store import EventStore
+    from flowplane_engine.projection.losses import LossCounter
 
-# A full disk leaves the file this much. Deleting the last events would hardly help the engine.
-_MIN_BYTES: Final = 16 * 1024 * 1024
 # More than a commit adds, so that deleting catches up with a flood.
 _AT_ONCE: Final = 2000
 _SLICES: Final = 50
-_MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
 _OLDEST: Final = f"SELECT number, received_at, length(content) FROM events ORDER BY number LIMIT {_AT_ONCE}"
 _OLDEST_ARRIVAL: Final = "SELECT received_at FROM events ORDER BY number LIMIT 1"
 _UNCOUNT_TYPES: Final = """
@@ -29,22 +28,25 @@ FROM (SELECT source, type, count(*) AS deleted FROM events NOT INDEXED WHERE num
 WHERE (event_types.source, event_types.type) = (old.source, old.type)"""
 
 
-def share_disk(max_bytes: int, room_bytes: int, view_bytes: int, events_bytes: int) -> tuple[int, int]:
+def share_disk(max_bytes: int, view_bytes: int, events_bytes: int) -> tuple[int, int]:
     """Return the limits of the view's file and of the events'. Each gets half, and what the other does not use.
 
     Args:
         max_bytes: what both may take together.
-        room_bytes: by how much they can grow before the engine needs the space. Below 0, they must shrink.
         view_bytes: what the view's file holds now.
         events_bytes: what the file of events holds now.
     """
-    budget = max(min(max_bytes, view_bytes + events_bytes + room_bytes), 0)
-    for_events = max(budget - min(view_bytes, budget // 2), min(_MIN_BYTES, max_bytes // 2))
-    return budget - min(events_bytes, budget // 2), for_events
+    half = max_bytes // 2
+    return max_bytes - min(events_bytes, half), max_bytes - min(view_bytes, half)
 
 
 def delete_events(
-    store: EventStore, max_bytes: int, now: int, delete_cases: Callable[[int], Iterator[None]], kept_ms: int = EVENTS_MS
+    store: EventStore,
+    max_bytes: int,
+    now: int,
+    delete_cases: Callable[[int, LossCounter], Iterator[None]],
+    losses: LossCounter,
+    kept_ms: int = EVENTS_MS,
 ) -> Iterator[None]:
     """Delete the oldest events and cases until none is too old and the file is this small. Yields between steps.
 
@@ -54,19 +56,17 @@ def delete_events(
         return
     while _delete_oldest(store, now - kept_ms, math.inf):
         yield
-    yield from delete_cases(max_bytes)
+    yield from delete_cases(max_bytes, losses)
     while (excess_bytes := store.used_bytes - max_bytes) > 0 and store.last_number:
         (oldest,) = store.database.execute(_OLDEST_ARRIVAL).fetchone()
         # A short time at once, because the cases of the engine's records may fill the file between a few events.
-        _delete_oldest(store, oldest + 1 + max(now - oldest, 0) // _SLICES, excess_bytes)
+        _delete_oldest(store, oldest + 1 + max(now - oldest, 0) // _SLICES, excess_bytes, losses)
         yield
-        yield from delete_cases(max_bytes)
-    # In steps, because the pages that it moves pass through the write-ahead log, on a disk that may be full.
-    while measure_bytes(store.database)[1] > _MAX_UNUSED_BYTES and shrink_file(store.database, 4000):
-        yield
+        yield from delete_cases(max_bytes, losses)
+    yield from release_unused(store.database)
 
 
-def _delete_oldest(store: EventStore, before: int, excess_bytes: float) -> bool:
+def _delete_oldest(store: EventStore, before: int, excess_bytes: float, losses: LossCounter | None = None) -> bool:
     database = store.database
     if number := _find_last_to_delete(database, before, excess_bytes):
         with transaction(database):
@@ -74,7 +74,9 @@ def _delete_oldest(store: EventStore, before: int, excess_bytes: float) -> bool:
                 delete_dependents(number)
             database.execute(_UNCOUNT_TYPES, (number,))
             database.execute("DELETE FROM event_types WHERE count <= 0")
-            database.execute("DELETE FROM events WHERE number <= ?", (number,))
+            count = database.execute("DELETE FROM events WHERE number <= ?", (number,)).rowcount
+            if losses:
+                losses.add(LossKind.EVENTS, count)
     return bool(number)
 
 

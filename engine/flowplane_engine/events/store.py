@@ -96,11 +96,16 @@ class EventStore:
         explanation = "It is kept, but new events wait in the log, and monitors and Kafka sources rest."
         return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, self._opened_at, "events")]
 
-    def note_gap(self, history: sqlite3.Connection, until: int, *, is_certain: bool = False) -> None:
-        """Store that events are missing between the newest one and this time, if that is later or `is_certain`."""
+    def note_gap(self, history: sqlite3.Connection, until: int, *, is_certain: bool = False) -> bool:
+        """Store that events are missing between the newest one and this time, if that is later or `is_certain`.
+
+        Return whether there is such a gap.
+        """
         newest = self.database.execute("SELECT received_at FROM events ORDER BY number DESC LIMIT 1").fetchone() or (0,)
-        if newest[0] < until or is_certain:
+        has_gap = bool(newest[0] < until or is_certain)
+        if has_gap:
             add_gap(history, "events", min(newest[0], until - 1), max(newest[0], until))
+        return has_gap
 
     def sync(self) -> None:
         """Put what is stored on the disk. A commit does not wait for that, because the event log has its events."""

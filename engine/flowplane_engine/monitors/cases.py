@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_engine.contract.losses import LossKind
 from flowplane_engine.monitors.counts import Touched, recounting
 from flowplane_engine.monitors.names import Names, delete_unused_names
 
@@ -12,6 +13,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.monitors.names import Activity
+    from flowplane_engine.projection.losses import LossCounter
 
 MAX_STEPS: Final = 500
 _DELETED_AT_ONCE: Final = 4000
@@ -73,7 +75,7 @@ class Cases:
             database.executemany("INSERT OR IGNORE INTO monitor_steps VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
         return len(added) - len(rows)
 
-    def delete_some(self, before: int) -> bool:
+    def delete_some(self, before: int, losses: LossCounter | None = None) -> bool:
         """Delete the oldest of the cases that got no step from this time on, and return whether there were any.
 
         A case goes as a whole, because the rest of one would show a start that the process does not have.
@@ -83,6 +85,8 @@ class Cases:
             with recounting(database, self.monitor, [Touched(number, first_at, 0) for number, first_at in oldest]):
                 database.executemany("DELETE FROM monitor_steps WHERE case_number = ?", [row[:1] for row in oldest])
             delete_unused_names(database, self.monitor)
+        if losses:
+            losses.add(LossKind.CASES, len(oldest))
         return bool(oldest or database.execute(_DELETE_KEYLESS, values).rowcount)
 
     def _admit(self, steps: Sequence[Step], touched: dict[int, Touched]) -> list[tuple[int | None, ...]]:

@@ -21,6 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.monitors.tracker import Tracker
     from flowplane_engine.monitors.trackers import Trackers
     from flowplane_engine.projection.follower import Follower
+    from flowplane_engine.projection.losses import LossCounter
     from flowplane_engine.settings.retention import Retention
     from flowplane_engine.settings.store import SettingsStore
     from flowplane_engine.stalls.finder import StallFinder
@@ -99,10 +100,10 @@ class Monitors:
         evaluated = {tracker.monitor.id for tracker in self._list_trackers() if tracker.is_evaluated}
         return [monitor_id for monitor_id in self.definitions if monitor_id not in evaluated]
 
-    def make_room(self, max_bytes: int) -> Iterator[None]:
+    def make_room(self, max_bytes: int, losses: LossCounter) -> Iterator[None]:
         """Delete old cases while the file of events is larger than this. Yields between transactions."""
         if self._trackers:
-            yield from self._trackers.make_room(max_bytes)
+            yield from self._trackers.make_room(max_bytes, losses)
 
     async def run(self) -> None:
         """Run until this is cancelled."""

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.monitors.definition import Monitor
     from flowplane_engine.monitors.dependencies import Dependencies
+    from flowplane_engine.projection.losses import LossCounter
 
 # What arrives in this time is stored in one transaction.
 _IDLE_SECONDS: Final = 0.25
@@ -89,7 +90,7 @@ class Trackers:
                 self._delete_some(next(iter(self._deletions)))
         return bool(self._deletions)
 
-    def make_room(self, max_bytes: int) -> Iterator[None]:
+    def make_room(self, max_bytes: int, losses: LossCounter) -> Iterator[None]:
         """Delete the cases that are older than all events, until the file is this small. Yields between transactions.
 
         Otherwise the cases of a busy engine would drive out every event.
@@ -102,7 +103,7 @@ class Trackers:
             first_event = execute("SELECT received_at FROM events ORDER BY number LIMIT 1").fetchone() or ()
             before = min(filter(None, (*times, *first_event)))
             with transaction(self._database):
-                have_deleted = [it.cases.delete_some(before) for it in self._trackers.values()]
+                have_deleted = [it.cases.delete_some(before, losses) for it in self._trackers.values()]
             if not any(have_deleted):
                 return
             yield

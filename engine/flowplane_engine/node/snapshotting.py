@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.log.errors import LogDamaged, LogUnavailable
 from flowplane_engine.node.background import BackgroundWork
-from flowplane_engine.node.view_lag import measure_lag
+from flowplane_engine.node.view_lag import keeps_unviewed
 from flowplane_engine.support.children import python_command
 from flowplane_engine.support.redaction import describe_failure
 
@@ -77,8 +77,10 @@ class Snapshotting:
     def unneeded_position(self) -> int:
         """The position up to which this node, its view and the archive do not need the log. Serving comes first."""
         covered = self._snapshots.covered_position
-        viewed, is_short = self.viewed_position, self._disk.is_low or self.is_peer_short_of_disk
-        if viewed is not None and not is_short and measure_lag(self._log, viewed, self._disk) <= 1:
+        viewed = self.viewed_position
+        if viewed is not None and keeps_unviewed(
+            self._log, viewed, self._disk, is_peer_short_of_disk=self.is_peer_short_of_disk
+        ):
             covered = min(covered, viewed)
         waits = self.waits_for_archive and self._has_room_for(MAX_UNARCHIVED_BYTES)
         if covered > self.archived_position and not waits:

@@ -1,4 +1,4 @@
-"""Measures how much of its room in the log a view's lag takes. Above 1, the log is truncated without the view."""
+"""Measures how much of its room in the log a view's lag takes. Above 1, the view may lose records."""
 
 from __future__ import annotations
 
@@ -21,12 +21,31 @@ PATIENCE_SECONDS: Final = 60.0
 
 
 def measure_lag(log: Log, viewed_position: int, disk: DataDisk) -> float:
-    """Return the lag in one log. It is estimated from the records' mean size until the viewed ones are deleted."""
-    records = log.last_position - log.first_position + 1
-    if (unviewed := min(log.last_position - viewed_position, records)) <= 0:
+    """Return the lag in one log."""
+    if not (unviewed_bytes := _measure_unviewed(log, viewed_position)):
         return 0.0
     room = min(MAX_UNVIEWED_BYTES, disk.free_bytes // 2, disk.spare_bytes) // max(len(disk.snapshot_bytes), 1)
-    return log.size * unviewed / records / max(room, _MIN_ROOM_BYTES)
+    return unviewed_bytes / max(room, _MIN_ROOM_BYTES)
+
+
+def keeps_unviewed(log: Log, viewed_position: int, disk: DataDisk, *, is_peer_short_of_disk: bool) -> bool:
+    """Return whether to keep the records that the view has not stored. Deleting them leaves a gap in the history."""
+    unviewed_bytes = _measure_unviewed(log, viewed_position)
+    if unviewed_bytes <= _MIN_ROOM_BYTES:
+        return True
+    if not disk.is_low:
+        return not is_peer_short_of_disk and measure_lag(log, viewed_position, disk) <= 1
+    in_all_logs = unviewed_bytes * max(len(disk.snapshot_bytes), 1)
+    would_end_shortage = disk.spare_bytes + in_all_logs >= 0
+    would_fill_disk = in_all_logs > min(MAX_UNVIEWED_BYTES, disk.free_bytes // 2)
+    return not would_end_shortage and not would_fill_disk
+
+
+def _measure_unviewed(log: Log, viewed_position: int) -> float:
+    """Return the bytes of those records. They are estimated from the mean size until the viewed ones are deleted."""
+    records = log.last_position - log.first_position + 1
+    unviewed = min(log.last_position - viewed_position, records)
+    return log.size * unviewed / records if unviewed > 0 else 0.0
 
 
 class ViewLag:

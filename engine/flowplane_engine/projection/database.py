@@ -92,7 +92,9 @@ TRACE_TABLES: Final = {
     "failed_attempts": "(instance INT, element INT, failed_at INT, worker TEXT, retries INT)",
 }
 # All tables that come from the log or describe it.
-HISTORY_TABLES: Final = (*_TABLES, *TRACE_TABLES, *ADDED_TABLES, "gaps", "source", "tree_sizes")
+HISTORY_TABLES: Final = (*_TABLES, *TRACE_TABLES, *ADDED_TABLES, "gaps", "losses", "source", "tree_sizes")
+_MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
+_RELEASED_PAGES: Final = 1000
 _SETTINGS: Final = """
 PRAGMA auto_vacuum = INCREMENTAL;
 PRAGMA journal_mode = WAL;
@@ -103,8 +105,14 @@ PRAGMA temp_store = MEMORY;
 PRAGMA secure_delete = FAST;
 CREATE TABLE IF NOT EXISTS source (identity);
 CREATE TABLE IF NOT EXISTS tree_sizes (root INTEGER PRIMARY KEY, size INT, has_changed INT);
+CREATE TABLE IF NOT EXISTS losses (day INT, kind TEXT, cause TEXT, count INT, last_at INT,
+    PRIMARY KEY (day, kind, cause)) WITHOUT ROWID;
 CREATE TEMP TABLE omitted_elements (key INTEGER PRIMARY KEY, ended_at INT);
 """
+
+
+class HistoryDamaged(Exception):
+    """SQLite can read the file, but its rows fit neither the log nor a snapshot."""
 
 
 def connect(file: Path | str) -> sqlite3.Connection:
@@ -181,6 +189,8 @@ def count_rebuilds(database: sqlite3.Connection) -> int:
 
 def is_damage(error: Exception) -> bool:
     """Return whether an error says that the file is damaged."""
+    if isinstance(error, HistoryDamaged):
+        return True
     return str(getattr(error, "sqlite_errorname", "")).startswith(("SQLITE_CORRUPT", "SQLITE_NOTADB"))
 
 
@@ -196,6 +206,14 @@ def shrink_file(database: sqlite3.Connection, pages: int = 0) -> bool:
     finally:
         database.executescript(f"PRAGMA busy_timeout = {patience_ms}")
     return not is_busy
+
+
+def release_unused(database: sqlite3.Connection, tolerated_bytes: int = _MAX_UNUSED_BYTES) -> Iterator[None]:
+    """Shrink the file in steps, because the pages that move pass through the write-ahead log on a short disk."""
+    if measure_bytes(database)[1] <= tolerated_bytes:
+        return
+    while measure_bytes(database)[1] and shrink_file(database, _RELEASED_PAGES):
+        yield
 
 
 def measure_bytes(database: sqlite3.Connection) -> tuple[int, int]:

@@ -10,19 +10,23 @@ from enum import StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.losses import LossCause, LossKind
 from flowplane_engine.log import frames
 from flowplane_engine.log.client import LogClient, RequestFailed, make_tls_context
 from flowplane_engine.log.server import USER
 from flowplane_engine.log.stream import READ_RECORDS, stream_name
-from flowplane_engine.projection.database import clear_tables, measure_bytes
+from flowplane_engine.projection.database import HistoryDamaged, clear_tables
+from flowplane_engine.projection.losses import LossCounter
+from flowplane_engine.projection.lost_records import undo_lost_records
 from flowplane_engine.projection.projection import OtherLog, Projection
 from flowplane_engine.storage.records import RecordReader
 from flowplane_engine.storage.snapshots import SnapshotDamaged, list_snapshots, read_snapshot
+from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import SECOND
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Awaitable, Callable
+    from collections.abc import Awaitable, Callable, Iterator
 
     from flowplane_engine.contract.protocol import LogRange, Progress
     from flowplane_engine.log.client import LogAccess
@@ -37,11 +41,13 @@ _STORED_BYTES: Final = 512 * 1024
 # From this load on, the view lets the log grow for a while, unless a client waits.
 _BUSY_EVENTS_PER_SECOND: Final = 1000
 _BUSY_ROUND_SECONDS: Final = 0.9
-# With less spare space, the view gives up its tables before the engine has to reject work.
+# With less spare space, the view pauses, and leaves the rest to the engine. It resumes at twice as much.
 MIN_SPARE_BYTES: Final = 16 * 1024 * 1024
 # A standby without history copies another view in seconds, while reading a long log under load takes minutes.
 _MAX_REPLAYED_RECORDS: Final = 1000
 _CURRENT_MS: Final = 10 * SECOND
+# What an event raises if it does not fit the tables.
+_MISFITS: Final = (LookupError, TypeError, AssertionError)
 
 
 class ViewState(StrEnum):
@@ -65,7 +71,8 @@ class Follower:
         others: each follows a further log as far as a report says, and returns whether it has got there.
     """
 
-    def __init__(self, database: sqlite3.Connection, progress: Progress) -> None:
+    def __init__(self, database: sqlite3.Connection, progress: Progress, *, was_damaged: bool = False) -> None:
+        """With `was_damaged`, an empty file has replaced a damaged one."""
         self.progress = progress
         self.as_of = 0
         self.steady_as_of = 0.0
@@ -82,13 +89,17 @@ class Follower:
         self._client: LogClient | None = None
         self._access: LogAccess | None = None
         self._should_clear = False
-        self._needed_bytes = 0
+        self._is_paused = False
+        # Why empty tables lack the log's beginning. None if that is no loss, as after a rebuild that a person wanted.
+        self._cause_if_empty = LossCause.DAMAGE if was_damaged else None
+        # For each partition with a record that does not fit the tables: the position of the first snapshot that helps.
+        self._skips_to: dict[int, int] = {}
         self._load()
 
     @property
     def state(self) -> ViewState:
         """Whether the view shows the present."""
-        if self._needed_bytes:
+        if self._is_paused:
             return ViewState.NO_SPACE
         if not self.as_of or self._should_clear or min(self.positions.values()) < 0:
             return ViewState.REBUILDING
@@ -103,6 +114,14 @@ class Follower:
     def positions(self) -> dict[int, int]:
         """The last record of each partition that is stored."""
         return {partition: projection.position for partition, projection in self._projections.items()}
+
+    @property
+    def needs_snapshot(self) -> bool:
+        """Whether it waits for a snapshot that the node has not taken yet."""
+        return any(
+            max(list_snapshots(Path(self.progress.logs[partition].snapshots)), default=0) < position
+            for partition, position in self._skips_to.items()
+        )
 
     def follow(self, progress: Progress) -> None:
         """Read up to the positions in this report."""
@@ -140,6 +159,7 @@ class Follower:
         """Forget the history, and read what the log and its snapshots still have."""
         self.rebuilt_at = self.progress.now
         self._is_rebuild_wanted = True
+        self._cause_if_empty = None
         self._begin_again()
 
     def _begin_again(self) -> None:
@@ -176,11 +196,9 @@ class Follower:
             pass
         except OtherLog:
             logger.warning("view_rebuilt reason=other_log")
+            self._count_losses(LossCause.DAMAGE).add(LossKind.RECORDS, sum(self.positions.values()))
+            self._cause_if_empty = None
             self._begin_again()
-        except (LookupError, TypeError, AssertionError):
-            # An event does not fit the tables, and would fail again after the restart.
-            self._clear()
-            raise
         else:
             if all(reached) and not self._should_clear:
                 self.as_of, self._is_rebuild_wanted = progress.now, False
@@ -194,36 +212,57 @@ class Follower:
     def _clear(self) -> None:
         clear_tables(self._database)
         self._should_clear, self.as_of = False, 0
+        self._skips_to.clear()
         self._load()
 
     def _check_space(self) -> bool:
-        spare_bytes = self.progress.spare_bytes
-        if spare_bytes >= max(self._needed_bytes, MIN_SPARE_BYTES):
-            self._needed_bytes = 0
-        elif not self._needed_bytes:
+        """Pause or resume, and return whether there is space. The tables stay: they may be the only copy."""
+        has_space = self.progress.spare_bytes >= (2 if self._is_paused else 1) * MIN_SPARE_BYTES
+        if not has_space and not self._is_paused:
             logger.warning("view_paused reason=no_space")
-            # More than it frees, or it would begin again at once.
-            self._needed_bytes = 2 * (measure_bytes(self._database)[0] + MIN_SPARE_BYTES)
-            self._clear()
-        return not self._needed_bytes
+            if not self._is_rebuild_wanted:
+                self._cause_if_empty = self._cause_if_empty or LossCause.LOG_TRUNCATED
+        self._is_paused = not has_space
+        return has_space
+
+    def _count_losses(self, cause: LossCause) -> LossCounter:
+        return LossCounter(self._database, cause, self.progress.now)
 
     # One partition ----------------------------------------------------------------------------------------------------
 
     async def _read(self, partition: int, log: LogRange) -> bool:
         """Store the records up to the log's end, and return whether that has worked."""
+        try:
+            return await self._read_in_order(partition, log)
+        except _MISFITS as error:
+            logger.error("view_skips_records partition=%d reason=%s", partition, describe_failure(error))
+            if partition in self._skips_to and self._cause_if_empty is LossCause.DAMAGE:
+                # A new file has not helped, and must not replace the one that was set aside.
+                raise
+            if partition in self._skips_to:
+                # Not even a snapshot fits the tables, so the view exits and sets its file aside.
+                raise HistoryDamaged from error
+            # The record would fail again. A gap up to the next snapshot costs less than a rebuild.
+            self._skips_to[partition] = log.last
+            self._load()
+            return False
+
+    async def _read_in_order(self, partition: int, log: LogRange) -> bool:
         projection = self._projections[partition]
         if not await self._verify(partition, log):
             return False
         if not projection.position and log.last > _MAX_REPLAYED_RECORDS and not self.progress.is_active:
             self.needs_copy = True
             return False
-        if projection.position < log.first - 1 and not (self.may_skip() and await self._restore(projection, log)):
-            return False
+        if projection.position < log.first - 1 or partition in self._skips_to:
+            if not (self.may_skip() and await self._skip_records(partition, log)):
+                return False
+            projection = self._projections[partition]
         if not await self._store_records(projection, partition, log.last):
             return False
         # These are behind only after an upgrade.
         tasks, last = projection.tasks, projection.position
-        if tasks.position < log.first - 1 and not await self._restore(tasks, log, last):
+        if tasks.position < log.first - 1 and not await self._restore_tasks(tasks, log, last):
             return False
         return await self._store_records(tasks, partition, last)
 
@@ -265,21 +304,51 @@ class Follower:
         self._verified.add(partition)
         return True
 
-    async def _restore(self, projection: Projection | TasksAndDecisions, log: LogRange, last: int = 2**63) -> bool:
+    async def _skip_records(self, partition: int, log: LogRange) -> bool:
         """Continue from the oldest snapshot that the log follows, which leaves the most history."""
-        for position, path in sorted(list_snapshots(Path(log.snapshots)).items()):
-            if log.first - 1 <= position <= last:
-                try:
-                    state = read_snapshot(path, position).state
-                except (OSError, ValueError, SnapshotDamaged):
-                    continue
-                logger.info("view_continues_from_snapshot from=%d to=%d", projection.position, position)
-                for _ in projection.restore(state, position):
-                    await asyncio.sleep(0)
-                    if self.progress.spare_bytes < MIN_SPARE_BYTES:
-                        return False
-                return True
+        first = max(log.first - 1, self._skips_to.get(partition, 0))
+        is_other_log = False
+        for position, state in _read_snapshots(log, first):
+            try:
+                return await self._skip_to(partition, state, position)
+            except OtherLog:
+                # The view may have been interrupted while it read a later snapshot.
+                is_other_log = True
+        if is_other_log:
+            raise OtherLog
         return False
+
+    async def _skip_to(self, partition: int, state: memoryview, position: int) -> bool:
+        stored = self._projections[partition].position
+        cause = LossCause.LOG_TRUNCATED if stored else self._cause_if_empty
+        if partition in self._skips_to:
+            cause = LossCause.DAMAGE
+        # Below 0, an interrupted attempt has counted the records already.
+        if cause and stored >= 0:
+            self._count_losses(cause).add(LossKind.RECORDS, position - stored)
+        try:
+            is_restored = await self._restore(self._projections[partition], state, position)
+        except OtherLog:
+            if not undo_lost_records(self._database, partition, state, self._count_losses(LossCause.DAMAGE)):
+                raise
+            self._projections[partition] = Projection(self._database, partition)
+            is_restored = await self._restore(self._projections[partition], state, position)
+        if is_restored:
+            self._skips_to.pop(partition, None)
+        return is_restored
+
+    async def _restore_tasks(self, tasks: TasksAndDecisions, log: LogRange, last: int) -> bool:
+        for position, state in _read_snapshots(log, log.first - 1, last):
+            return await self._restore(tasks, state, position)
+        return False
+
+    async def _restore(self, projection: Projection | TasksAndDecisions, state: memoryview, position: int) -> bool:
+        logger.info("view_continues_from_snapshot from=%d to=%d", projection.position, position)
+        for _ in projection.restore(state, position):
+            await asyncio.sleep(0)
+            if self.progress.spare_bytes < MIN_SPARE_BYTES:
+                return False
+        return True
 
     async def _fetch_many(self, partition: int, after: int, last: int) -> list[bytes]:
         """Return the messages for one transaction."""
@@ -314,3 +383,14 @@ class Follower:
                 tls = make_tls_context(access.identity_file) if access.identity_file else None
                 await self._client.connect(access.address, USER, access.password, tls)
             return self._client
+
+
+def _read_snapshots(log: LogRange, first: int, last: int = 2**63) -> Iterator[tuple[int, memoryview]]:
+    """Yield the position and state of each readable snapshot in this range, the oldest first."""
+    for position, path in sorted(list_snapshots(Path(log.snapshots)).items()):
+        if first <= position <= last:
+            try:
+                state = read_snapshot(path, position).state
+            except (OSError, ValueError, SnapshotDamaged):
+                continue
+            yield position, state

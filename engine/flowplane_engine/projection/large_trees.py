@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.losses import LossKind
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.retention import delete_instances
 from flowplane_engine.projection.variable_writes import WRITE_BYTES, forget_writes
@@ -16,6 +17,8 @@ from flowplane_engine.projection.variable_writes import WRITE_BYTES, forget_writ
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Callable, Iterator
+
+    from flowplane_engine.projection.losses import LossCounter
 
 # The `is_partial` of an instance that has lost elements here. Setting it tells the exports of `omitted_elements`.
 SHORTENED: Final = 2
@@ -88,7 +91,8 @@ class TreeSampler:
 class LargeTrees:
     """The large trees in a view that may take so many bytes."""
 
-    def __init__(self, database: sqlite3.Connection, max_bytes: int) -> None:
+    def __init__(self, database: sqlite3.Connection, max_bytes: int, losses: LossCounter) -> None:
+        self._losses = losses
         self._database = database
         self._max_bytes = max_bytes
         self._large = f"FROM tree_sizes WHERE size > {max(int(_LARGE_SHARE * max_bytes), 5 * _SAMPLE_BYTES)}"
@@ -145,7 +149,7 @@ class LargeTrees:
     def _delete_between(self, root: int, first: int, last: int) -> Iterator[None]:
         database, start = self._database, first
         while keys := database.execute(_ENDED_CALLS, (root, start, last)).fetchall():
-            delete_instances(database, keys)
+            delete_instances(database, keys, self._losses)
             (start,) = keys[-1]
             yield
         for (instance,) in database.execute(_WITH_ELEMENTS, (root, first, last)).fetchall():
@@ -158,7 +162,8 @@ class LargeTrees:
         execute, keys = self._database.execute, "(SELECT key FROM omitted_elements)"
         with transaction(self._database):
             execute("DELETE FROM omitted_elements")
-            if execute(_OMIT, (instance, first, last)).rowcount:
+            if count := execute(_OMIT, (instance, first, last)).rowcount:
+                self._losses.add(LossKind.STEPS, count)
                 execute("UPDATE instances SET is_partial = ? WHERE key = ?", (SHORTENED, instance))
                 forget_writes(self._database, instance)
                 for table, column in (

@@ -4,13 +4,16 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.losses import LossKind
 from flowplane_engine.projection.aggregates import ADD_PACE
-from flowplane_engine.projection.database import TRACE_TABLES, measure_bytes, shrink_file, transaction
+from flowplane_engine.projection.database import TRACE_TABLES, measure_bytes, release_unused, transaction
 from flowplane_engine.support.times import DAY, HOUR
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Callable, Iterator, Sequence
+
+    from flowplane_engine.projection.losses import LossCounter
 
 COMPLETED_MS: Final = 7 * DAY
 # Instances that were canceled or had an incident: these are the ones that people ask about.
@@ -22,7 +25,6 @@ PAST_MS: Final = 8 * 7 * DAY
 _ACTIVITY_MS: Final = 25 * HOUR
 _PACE_BY_MINUTE_MS: Final = 3 * HOUR
 _AT_ONCE: Final = 500
-_MAX_UNUSED_BYTES: Final = 4 * 1024 * 1024
 
 _DELETE_LARGE_VALUES: Final = "DELETE FROM {0} WHERE rowid IN (SELECT rowid FROM {0} ORDER BY rowid LIMIT {1})"
 _HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
@@ -56,46 +58,65 @@ def delete_old(
         database.execute("DELETE FROM workers WHERE seen_at < ?", (now - COMPLETED_MS,))
 
 
-def delete_large_values(database: sqlite3.Connection, max_bytes: int) -> Iterator[None]:
+def delete_large_values(database: sqlite3.Connection, max_bytes: int, losses: LossCounter) -> Iterator[None]:
     """Delete earlier values, and then cut large ones, until the file is this small. Yields between transactions."""
     for table, at_once in (("earlier_values", 200), ("large_values", 8)):
         query = _DELETE_LARGE_VALUES.format(table, at_once)
-        while measure_bytes(database)[0] > max_bytes and database.execute(query).rowcount:
+        while measure_bytes(database)[0] > max_bytes:
+            with transaction(database):
+                count = database.execute(query).rowcount
+                losses.add(LossKind.VALUES, count)
+            if not count:
+                break
             yield
 
 
 def make_room(
-    database: sqlite3.Connection, max_bytes: int, now: int, measure_exempt: Callable[[], int] = int
+    database: sqlite3.Connection, max_bytes: int, now: int, losses: LossCounter, measure_exempt: Callable[[], int] = int
 ) -> Iterator[None]:
     """Delete the oldest history until the file is this small, or has none left. Yields between transactions.
 
     `measure_exempt` returns the bytes that do not count. They may grow meanwhile.
     """
+
+    def measure_excess() -> int:
+        return measure_bytes(database)[0] - max_bytes - measure_exempt()
+
     for outcome, _ in _OUTCOMES:
-        while measure_bytes(database)[0] > max_bytes + measure_exempt() and (
-            _delete_evaluations(database, _find_oldest(database, outcome) or now + 1)
-            or _delete_instances(database, outcome, now + 1)
+        # The batches begin small, so that a small excess costs only a few instances.
+        at_once = 1
+        while (excess := measure_excess()) > 0 and (
+            _delete_evaluations(database, _find_oldest(database, outcome) or now + 1, losses, at_once)
+            or _delete_instances(database, outcome, now + 1, losses, at_once)
         ):
             # Messages are kept as far back as the instances that they belong to.
             (oldest,) = database.execute("SELECT min(started_at) FROM instances WHERE state = 'completed'").fetchone()
-            _delete_messages(database, min(oldest or now, now - HOUR))
+            _delete_messages(database, min(oldest or now, now - HOUR), losses)
+            left = measure_excess()
+            still_needed = at_once * left // max(excess - left, 1)
+            at_once = max(min(still_needed, 2 * at_once, _AT_ONCE), 1)
             yield
-    while measure_bytes(database)[0] > max_bytes + measure_exempt() and _delete_messages(database, now + 1):
+    while measure_excess() > 0 and _delete_messages(database, now + 1, losses):
         yield
-    if measure_bytes(database)[1] > _MAX_UNUSED_BYTES:
-        shrink_file(database)
+    yield from release_unused(database)
 
 
-def _delete_instances(database: sqlite3.Connection, outcome: str, before: int) -> bool:
+def _delete_instances(
+    database: sqlite3.Connection, outcome: str, before: int, losses: LossCounter | None = None, at_once: int = _AT_ONCE
+) -> bool:
     query = f"SELECT key FROM instances WHERE {outcome} AND started_at < ?1 AND ended_at < ?1 ORDER BY started_at"
-    keys = database.execute(f"{query} LIMIT {_AT_ONCE}", (before,)).fetchall()
-    delete_instances(database, keys)
+    keys = database.execute(f"{query} LIMIT ?2", (before, at_once)).fetchall()
+    delete_instances(database, keys, losses)
     return bool(keys)
 
 
-def delete_instances(database: sqlite3.Connection, keys: Sequence[tuple[int]]) -> None:
-    """Delete instances that have ended."""
+def delete_instances(
+    database: sqlite3.Connection, keys: Sequence[tuple[int]], losses: LossCounter | None = None
+) -> None:
+    """Delete instances that have ended. Give `losses` unless they have expired or a person has asked for this."""
     with transaction(database):
+        if losses:
+            losses.add(LossKind.INSTANCES, len(keys))
         database.executemany("DELETE FROM tree_sizes WHERE root = ?", keys)
         for table in ("elements", "variables", "incidents"):
             database.executemany(f"DELETE FROM {table} WHERE instance = ?", keys)
@@ -110,19 +131,27 @@ def _find_oldest(database: sqlite3.Connection, outcome: str) -> int:
     return int((database.execute(query).fetchone() or (0,))[0])
 
 
-def _delete_evaluations(database: sqlite3.Connection, before: int) -> bool:
+def _delete_evaluations(
+    database: sqlite3.Connection, before: int, losses: LossCounter | None = None, at_once: int = _AT_ONCE
+) -> bool:
     """The evaluation of a decision outside any instance counts as a completed instance."""
     old = "SELECT evaluation FROM decision_instances WHERE instance IS NULL AND evaluated_at < ? ORDER BY evaluated_at"
-    query = f"DELETE FROM decision_instances WHERE evaluation IN ({old} LIMIT {_AT_ONCE})"
-    return bool(database.execute(query, (before,)).rowcount)
+    query = f"DELETE FROM decision_instances WHERE evaluation IN ({old} LIMIT ?)"
+    with transaction(database):
+        count = database.execute(query, (before, at_once)).rowcount
+        if losses:
+            losses.add(LossKind.DECISIONS, count)
+    return bool(count)
 
 
-def _delete_messages(database: sqlite3.Connection, before: int) -> bool:
+def _delete_messages(database: sqlite3.Connection, before: int, losses: LossCounter | None = None) -> bool:
     ended = "SELECT key FROM messages WHERE state IN ('received', 'late', 'unmatched') AND published_at < ? LIMIT ?"
     unused = "SELECT name, correlation_key FROM topics WHERE seen_at < ? LIMIT ?"
     values, changes = (before, 4 * _AT_ONCE), database.total_changes
     with transaction(database):
-        database.execute(f"DELETE FROM messages WHERE key IN ({ended})", values)
+        count = database.execute(f"DELETE FROM messages WHERE key IN ({ended})", values).rowcount
+        if losses:
+            losses.add(LossKind.MESSAGES, count)
         database.execute(f"DELETE FROM topics WHERE (name, correlation_key) IN ({unused})", values)
     return database.total_changes > changes
 

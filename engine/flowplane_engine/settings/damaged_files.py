@@ -62,6 +62,11 @@ def set_view_aside(data: Path) -> Path:
     return set_aside(data / FOLDER)
 
 
+def measure_damaged_view(data: Path) -> int:
+    """Return the bytes that `release_damaged_view` can free."""
+    return sum(file.stat().st_size for file in data.glob(f"{FOLDER}.damaged-*/view.db*"))
+
+
 def release_damaged_view(data: Path, *, needs_room: bool) -> None:
     """Delete a damaged view once it is no longer reported. If the disk runs short before, only its name stays."""
     for folder in data.glob(f"{FOLDER}.damaged-*"):

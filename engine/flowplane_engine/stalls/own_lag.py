@@ -20,8 +20,8 @@ def find_own_lag(follower: Follower) -> list[Stall]:
     progress, since = follower.progress, follower.as_of or follower.progress.now
     if follower.state is ViewState.NO_SPACE:
         summary = "The history is paused"
-        explanation = "The disk is nearly full, so the history has given its space to the engine and shows nothing."
-        advice = "Give the cluster a larger disk, or let instances finish. The history then rebuilds itself."
+        explanation = "The disk is nearly full, so the history stores nothing new. It keeps what it has."
+        advice = "Give the cluster a larger disk, or let instances finish. The history then catches up."
     elif progress.now - since < _MAX_AGE_MS:
         return []
     elif progress.is_current:

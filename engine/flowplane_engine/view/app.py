@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.alerts.alerts import Alerts
 from flowplane_engine.contract.key_variables import KeyVariable
-from flowplane_engine.contract.protocol import Section
+from flowplane_engine.contract.protocol import FOLDER, Section
 from flowplane_engine.drafts.store import DraftStore
 from flowplane_engine.erasure.erasures import Erasures
 from flowplane_engine.events.follower import EventFollower
@@ -19,16 +19,18 @@ from flowplane_engine.http_connectors.runtime import HttpConnectors
 from flowplane_engine.http_connectors.settings import ConnectorSettings
 from flowplane_engine.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.monitors.monitors import Monitors
-from flowplane_engine.projection.follower import Follower
+from flowplane_engine.projection.follower import Follower, ViewState
 from flowplane_engine.queries.commands import NodeCommands
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
 from flowplane_engine.replication.replicator import RETRY_SECONDS
 from flowplane_engine.senders.keys import SenderKeys
+from flowplane_engine.settings.damaged_files import was_set_aside
 from flowplane_engine.settings.retention import Retention
 from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.sources.dependencies import Dependencies
 from flowplane_engine.sources.sources import Sources
+from flowplane_engine.stalls.early_deletions import find_early_deletions
 from flowplane_engine.stalls.finder import StallFinder
 from flowplane_engine.stalls.holds import Holds
 from flowplane_engine.stalls.missing_nodes import find_missing_nodes
@@ -70,7 +72,7 @@ class View:
         self.database = database
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
-        self.follower = Follower(database, progress)
+        self.follower = Follower(database, progress, was_damaged=was_set_aside(Path(settings.data, FOLDER)))
         self.events = EventStore(self.follower, settings)
         self.event_follower = EventFollower(self.events, self.follower, database)
         self.follower.others.append(self.event_follower.follow)
@@ -128,12 +130,16 @@ class View:
 
     def find_stalls(self, now: int | None) -> list[Stall]:
         """Return what is stuck at this time, the most urgent first. Without one, only what lags."""
+        if self.follower.state is ViewState.NO_SPACE and not self.follower.as_of:
+            # The view has started paused, so every wait in its tables may have ended long ago.
+            now = None
         in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
         progress = self.follower.progress
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]
         unreadable = [stall for it in (self.store, self.events, self._replicator) if it for stall in it.find_stalls()]
-        return [*of_nodes, *in_workflows, *lags, *self.sender_keys.find_stalls(), *unreadable]
+        deletions = find_early_deletions(self.database, progress.now)
+        return [*of_nodes, *in_workflows, *lags, *deletions, *self.sender_keys.find_stalls(), *unreadable]
 
     def _forget_copies(self) -> None:
         self.stalls.forget()

@@ -1,22 +1,34 @@
-"""Keeps the history and the outside events within their retention, and the view's share of the disk."""
+"""Keeps the history and the outside events within their retention, and the view's share of the disk.
+
+The history may be the only copy. So it is deleted early only if that ends the shortage, and each deletion is counted.
+"""
 
 from __future__ import annotations
 
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.contract.history import ORIGINALS
+from flowplane_engine.contract.losses import LossCause
 from flowplane_engine.events.retention import delete_events, share_disk
 from flowplane_engine.projection import retention
-from flowplane_engine.projection.database import measure_bytes
+from flowplane_engine.projection.database import measure_bytes, release_unused, shrink_file
+from flowplane_engine.projection.deletable import measure_deletable
 from flowplane_engine.projection.follower import MIN_SPARE_BYTES
 from flowplane_engine.projection.large_trees import LargeTrees
-from flowplane_engine.settings.damaged_files import release_damaged_view
+from flowplane_engine.projection.losses import LossCounter
+from flowplane_engine.settings.damaged_files import measure_damaged_view, release_damaged_view
 from flowplane_engine.support.times import DAY
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Generator, Iterator
 
     from flowplane_engine.view.app import View
+
+# The oldest history makes room well before the view would have to pause, and miss the newest.
+_WANTED_SPARE_BYTES: Final = 4 * MIN_SPARE_BYTES
+# A short disk leaves the file of events this much. Deleting the last events would hardly help the engine.
+_MIN_EVENTS_BYTES: Final = 16 * 1024 * 1024
 
 
 def delete_expired(view: View) -> Iterator[None]:
@@ -26,24 +38,99 @@ def delete_expired(view: View) -> Iterator[None]:
     return retention.delete_old(view.database, view.retention_time, *(it * DAY for it in days))
 
 
-def keep_within_disk(view: View) -> Iterator[None]:
-    """Delete the past of large instance trees, and then what is oldest. Yields between transactions."""
-    database, max_bytes, progress = view.database, view.settings.max_bytes, view.follower.progress
-    large, before = LargeTrees(database, max_bytes), measure_bytes(database)[0]
-    # History goes long before the tables would have to.
-    room = progress.spare_bytes - 4 * MIN_SPARE_BYTES
-    release_damaged_view(Path(view.settings.data), needs_room=room < 0)
-    if progress.has_peer_with_room:
-        # Lists, copies and backups would lack what this view deletes. If its disk fills up, it gets a copy later.
-        room = max_bytes
-    # No instance or event is deleted for the sake of these.
-    yield from retention.delete_large_values(database, min(max_bytes - view.events.used_bytes, before + room))
-    used = measure_bytes(database)[0]
-    if used > before + room or used + view.events.used_bytes > max_bytes:
+def keep_within_limit(view: View) -> Iterator[None]:
+    """Keep history and events within `--view-disk`. Yields between transactions."""
+    database = view.database
+    max_bytes = view.settings.max_bytes
+    now = view.follower.progress.now
+    losses = LossCounter(database, LossCause.SIZE_LIMIT, now)
+    large = LargeTrees(database, max_bytes, losses)
+    release_damaged_view(Path(view.settings.data), needs_room=False)
+    if _measure_used(view) > max_bytes:
         yield from large.shorten()
-    used = measure_bytes(database)[0]
-    counted = max(used - large.measure(), 0)
-    for_view, for_events = share_disk(max_bytes, room + before - used, counted, view.events.used_bytes)
-    yield from retention.make_room(database, for_view, progress.now, large.measure)
-    kept_ms = progress.now - view.retention_time + view.retention.periods.event_days * DAY
-    yield from delete_events(view.events, for_events, progress.now, view.monitors.make_room, kept_ms)
+
+    def measure_history() -> int:
+        return max(measure_bytes(database)[0] - large.measure(), 0)
+
+    for_history, _ = share_disk(max_bytes, measure_history(), view.events.used_bytes)
+    tolerated = yield from _find_tolerated_excess(view, measure_history() - for_history)
+    # Values go first, so that no instance or event is deleted for their sake.
+    for_values = max_bytes + tolerated + large.measure() - view.events.used_bytes
+    yield from retention.delete_large_values(database, for_values, losses)
+    yield from retention.make_room(database, for_history + tolerated, now, losses, large.measure)
+    _, for_events = share_disk(max_bytes, measure_history(), view.events.used_bytes)
+    yield from _delete_events(view, for_events, losses)
+
+
+def _find_tolerated_excess(view: View, excess_bytes: int) -> Generator[None, None, int]:
+    """Return by how much the history may stay above its limit.
+
+    If running instances alone exceed the limit, no deletion reaches it. Ended instances then keep half of the limit.
+    """
+    deletable = yield from measure_deletable(view.database, excess_bytes)
+    if deletable >= excess_bytes:
+        return 0
+    surplus = max(deletable - view.settings.max_bytes // 2, 0)
+    # Without a surplus, what the view stores during this round must not count as an excess either.
+    return excess_bytes - surplus if surplus else excess_bytes + view.settings.max_bytes
+
+
+def is_disk_short(view: View) -> bool:
+    """Return whether the disk is short, and no other node has room for the history.
+
+    Lists, copies and backups would lack what one view deletes. So a view rather pauses while another one has room.
+    """
+    progress = view.follower.progress
+    return progress.spare_bytes < _WANTED_SPARE_BYTES and not progress.has_peer_with_room
+
+
+def end_disk_shortage(view: View) -> Iterator[None]:
+    """Delete the oldest history and events if that ends the disk's shortage, and otherwise nothing."""
+    if not is_disk_short(view):
+        return
+    data = Path(view.settings.data)
+    missing = _WANTED_SPARE_BYTES - view.follower.progress.spare_bytes - _measure_unreleased(view)
+    needed = missing - measure_damaged_view(data)
+    if missing > 0 and needed < _measure_used(view):
+        in_events = max(view.events.used_bytes - _MIN_EVENTS_BYTES, 0)
+        in_history = yield from measure_deletable(view.database, needed)
+        if in_history + in_events >= needed and is_disk_short(view):
+            release_damaged_view(data, needs_room=True)
+            yield from _free(view, needed, in_events)
+    for database in (view.database, *([view.events.database] if view.events.exists else [])):
+        yield from release_unused(database, 0)
+        # This also empties the write-ahead log.
+        shrink_file(database, 1)
+
+
+def _free(view: View, needed_bytes: int, in_events: int) -> Iterator[None]:
+    """Free so many bytes. History and events give them in proportion to their sizes."""
+    if needed_bytes <= 0:
+        return
+    database = view.database
+    now = view.follower.progress.now
+    losses = LossCounter(database, LossCause.DISK_SHORTAGE, now)
+    target = _measure_used(view) - needed_bytes
+    yield from retention.delete_large_values(database, target - view.events.used_bytes, losses)
+    if _measure_used(view) > target:
+        yield from LargeTrees(database, view.settings.max_bytes, losses).shorten()
+    excess = max(_measure_used(view) - target, 0)
+    from_events = excess * in_events // _measure_used(view)
+    yield from retention.make_room(database, target - view.events.used_bytes + from_events, now, losses)
+    yield from _delete_events(view, max(target - measure_bytes(database)[0], _MIN_EVENTS_BYTES), losses)
+
+
+def _delete_events(view: View, max_bytes: int, losses: LossCounter) -> Iterator[None]:
+    now = view.follower.progress.now
+    kept_ms = now - view.retention_time + view.retention.periods.event_days * DAY
+    return delete_events(view.events, max_bytes, now, view.monitors.make_room, losses, kept_ms)
+
+
+def _measure_used(view: View) -> int:
+    return measure_bytes(view.database)[0] + view.events.used_bytes
+
+
+def _measure_unreleased(view: View) -> int:
+    """Return the bytes that the files hold without data. While a backup reads them, deleting more frees nothing."""
+    files = (file for name in ORIGINALS.values() for file in Path(view.settings.data).glob(f"{name}*"))
+    return max(sum(file.stat().st_size for file in files) - _measure_used(view), 0)

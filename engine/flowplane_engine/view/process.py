@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import sqlite3
 import time
 from contextlib import suppress
 from http import HTTPStatus
@@ -21,11 +22,12 @@ from flowplane_engine.core.seal import SEALED_REASON
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
+from flowplane_engine.projection.losses import list_losses
 from flowplane_engine.replication.replicator import RETRY_SECONDS
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.view.app import View
-from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
+from flowplane_engine.view.disk_use import delete_expired, end_disk_shortage, is_disk_short, keep_within_limit
 from flowplane_engine.view.dispatch import count_events, respond_later, sends_commands
 from flowplane_engine.view.probing import add_probe
 from flowplane_engine.view.restored_history import open_history
@@ -49,6 +51,8 @@ _POLL_SECONDS: Final = 0.01
 _MIRROR_SECONDS: Final = 1.0
 _UPKEEP_SECONDS: Final = 10.0
 _UPKEEPS_BETWEEN_DELETIONS: Final = 60
+# A shortage that ends within half a minute costs no history.
+_UPKEEPS_BEFORE_EARLY_DELETION: Final = 4
 _NOT_STORED: Final = "The log servers cannot store the change now."
 _UNCONFIRMED: Final = "The engine has not confirmed the request, which may have taken effect. Check it later."
 
@@ -198,13 +202,15 @@ class ViewProcess:
         view.events.sync()
         return Stored(
             state=ViewState.BEHIND if may_lack_settings and follower.is_complete else follower.state,
-            positions={} if follower.state is ViewState.NO_SPACE else follower.positions,
+            positions=follower.positions,
             attention=view.alerts.evaluator.attention,
             tracing=find_tracing(view.exports.list_all(), self._settings.cluster),
             is_replicated=replicator.is_replicated or replicator.mirror.seen is not None,
             event_position=view.event_follower.find_position(events.id) if events else 0,
             needs_copy=follower.needs_copy,
             last_gap=self._database.execute("SELECT coalesce(max(until), 0) FROM gaps").fetchone()[0],
+            losses=list_losses(self._database, self._progress.now),
+            needs_snapshot=follower.needs_snapshot,
             rebuilt_at=follower.rebuilt_at,
             lacks_events=view.event_follower.is_blocked,
             rewritten_erasures=view.erasures.list_rewritten(),
@@ -301,6 +307,7 @@ class ViewProcess:
 
     async def _keep_up(self, view: View) -> None:
         rounds, periods = 0, view.retention.periods
+        short_rounds = 0
         while True:
             await asyncio.sleep(_UPKEEP_SECONDS)
             now = view.retention_time
@@ -309,10 +316,18 @@ class ViewProcess:
                 await _run_in_steps(delete_expired(view))
                 if self._is_active.is_set() and not self._progress.sealed_for:
                     view.repairs.delete_old(now)
-            await _run_in_steps(keep_within_disk(view))
+            await _run_in_steps(keep_within_limit(view))
+            short_rounds = short_rounds + 1 if is_disk_short(view) else 0
+            if short_rounds >= _UPKEEPS_BEFORE_EARLY_DELETION:
+                await _run_in_steps(end_disk_shortage(view))
             rounds += 1
 
 
 async def _run_in_steps(steps: Iterator[None]) -> None:
-    for _ in steps:
-        await asyncio.sleep(0)
+    try:
+        for _ in steps:
+            await asyncio.sleep(0)
+    except sqlite3.OperationalError as error:
+        # Even a deletion needs a little space. The view keeps answering, and a later round tries again.
+        if error.sqlite_errorcode != sqlite3.SQLITE_FULL:
+            raise

@@ -17,6 +17,7 @@ import msgspec
 
 from flowplane_engine.contract.documents import EXPORTED
 from flowplane_engine.contract.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.contract.losses import LossCause, LossKind
 from flowplane_engine.events.restoring import restore_events
 from flowplane_engine.events.store import EventStore
 from flowplane_engine.exports.exports import Exports
@@ -26,6 +27,7 @@ from flowplane_engine.projection import database as tables
 from flowplane_engine.projection.database import HISTORY_TABLES, open_database, read_origin, transaction
 from flowplane_engine.projection.follower import Follower
 from flowplane_engine.projection.gaps import add_gap
+from flowplane_engine.projection.losses import LossCounter
 from flowplane_engine.projection.projection import OtherLog, Projection
 from flowplane_engine.replication.files import Files
 from flowplane_engine.replication.part import Origin, write_documents
@@ -84,6 +86,8 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
         except _MISFITS as error:
             # The view then begins at the restored state, and stores the gap.
             logger.error("history_not_restored reason=%s", describe_failure(error))
+            (ended,) = database.execute("SELECT count(*) FROM instances WHERE state != 'active'").fetchone()
+            LossCounter(database, LossCause.DAMAGE, progress.now).add(LossKind.INSTANCES, ended)
             tables.clear_tables(database)
         follower = Follower(database, progress)
         yield from restore_events(restored, plan.until, lambda: EventStore(follower, settings), database)

@@ -8,11 +8,13 @@ from unittest.mock import patch
 from urllib.parse import urlencode
 
 import msgspec
+from flowplane_engine.contract.losses import LossCause
 from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.contract.routes import match_path
 from flowplane_engine.outbound import probes
 from flowplane_engine.projection.aggregates import store_presence
 from flowplane_engine.projection.database import connect, open_database
+from flowplane_engine.projection.losses import LossCounter, list_losses
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
@@ -54,6 +56,13 @@ class ViewScenario(Scenario):
     @property
     def now(self):
         return self.engine.state.now
+
+    @property
+    def losses(self):
+        return LossCounter(self.database, LossCause.SIZE_LIMIT, self.now)
+
+    def count_losses(self):
+        return {(it.kind, it.cause): it.count for it in list_losses(self.database, self.now)}
 
     def do(self, command, *arguments, **options):
         before = len(self.log)

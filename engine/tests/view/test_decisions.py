@@ -58,7 +58,7 @@ def test_evaluations_expire_and_make_room():
         evaluate(scenario, total=1)
     list(delete_old(scenario.database, scenario.now, 5000))
     assert len(scenario.find("decision-instances")) == 2
-    list(make_room(scenario.database, 0, scenario.now))
+    list(make_room(scenario.database, 0, scenario.now, scenario.losses))
     assert scenario.find("decision-instances") == []
 
 

@@ -7,7 +7,7 @@ from flowplane_engine.contract.protocol import ViewSettings
 from flowplane_engine.feeds.rows.journal import RowJournal
 from flowplane_engine.feeds.transitions.journal import TransitionJournal
 from flowplane_engine.projection.database import measure_bytes
-from flowplane_engine.view.disk_use import keep_within_disk
+from flowplane_engine.view.disk_use import keep_within_limit
 from tests.bpmn import build as b
 from tests.core.growth import PAY, each
 from tests.view.scenario import ViewScenario
@@ -39,7 +39,7 @@ def run(*path, items=6000, text=200, journal=None, is_upgraded=False):
 
 def make_room(scenario):
     scenario.view.follower.progress.now = scenario.now
-    list(keep_within_disk(scenario.view))
+    list(keep_within_limit(scenario.view))
     assert scenario.ask("instances", process="other", state="completed")["total"] == 50
 
 

@@ -6,7 +6,6 @@ import sqlite3
 from contextlib import closing
 
 import pytest
-from flowplane_engine.projection.retention import delete_large_values
 from tests.bpmn.build import catch, end, message, process, service_task, start
 from tests.cluster.client import wait_until
 from tests.cluster.nodes import Cluster
@@ -75,6 +74,7 @@ def test_a_damaged_file_and_a_request_rebuild_it_from_snapshot_and_log(node, cli
     assert client.keys(order="asc") == keys
     assert [it.read_bytes()[:6] for it in node.folder.glob("view.damaged-*/view.db")] == [b"damage"]
     assert [it["summary"] for it in client.ask("stalls")["items"]] == ["The file view.db was damaged"]
+    wait_until(lambda: [it["cause"] for it in node.status()["history_losses"]] == ["damage"])
 
     wait_until(lambda: not node.status()["unviewed_records"])
     keys += truncate_log(node, client)
@@ -97,7 +97,7 @@ def test_a_view_of_another_log_is_not_continued(node, client, tmp_path):
     assert (len(client.keys(variable="origin = own")), client.keys(variable="origin = other")) == (2, [])
 
 
-def test_the_view_gives_up_its_space_before_the_engine_lacks_any(tmp_path):
+def test_the_view_pauses_before_the_engine_lacks_space(tmp_path):
     with mounted(tmp_path, 192) as disk:
         options, wrapper = ("--view", "yes", "--disk-reserve", "16"), [*disk.enter, "env", "-C", ROOT]
         with NodeProcess(disk.path / "data", *options, wrapper=wrapper) as node, ViewClient(node.port) as client:
@@ -170,7 +170,7 @@ def test_a_get_returns_a_whole_value_or_says_that_it_cannot(node, client):
     path = f"variables/{client.post('variables/search')['items'][0]['variableKey']}"
     assert json.loads(client.get(path)["value"]) == quotes
     with closing(sqlite3.connect(node.folder / "view/view.db", isolation_level=None, timeout=60)) as database:
-        list(delete_large_values(database, 0))
+        database.execute("DELETE FROM large_values")
     assert json.loads(client.get(path)["value"]) == quotes
     client.post(f"process-instances/{key}/cancellation")
     assert_refused(client.send("GET", path), 410, "only the start")

@@ -167,7 +167,7 @@ def test_a_large_value_follows_its_variable_and_is_the_first_to_make_room():
     scenario.set(key, a=LARGE + "2", b=1)
     assert read() == [(f'"{LARGE}2"', False), ("1", False)]
     assert scenario.database.execute("SELECT name FROM large_values").fetchall() == [("a",)]
-    list(retention.delete_large_values(scenario.database, 0))
+    list(retention.delete_large_values(scenario.database, 0, scenario.losses))
     assert read()[0] == (f'"{LARGE}'[:65536], True)
 
 

@@ -151,7 +151,7 @@ def test_earlier_values_are_bounded_but_the_first_ones_stay(monkeypatch):
     inputs = {it["name"]: it for it in step(scenario, key, "ship")["variables"]["inputs"]}
     assert (inputs["note"]["value"], inputs["file"]["is_cut_off"]) == (None, True)
     assert first(scenario, key) == (given, True)
-    list(retention.delete_large_values(scenario.database, 0))
+    list(retention.delete_large_values(scenario.database, 0, scenario.losses))
     assert first(scenario, key) == ({}, False)
 
 

@@ -10,7 +10,7 @@ from flowplane_engine.projection.database import clear_tables
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.projection.retention import delete_instances
 from flowplane_engine.storage.records import StoredBatch
-from flowplane_engine.view.disk_use import delete_expired, keep_within_disk
+from flowplane_engine.view.disk_use import delete_expired, keep_within_limit
 from msgspec.structs import replace
 from tests.bpmn.build import call, catch, end, message, process, service_task, start
 from tests.dmn.build import DISCOUNT
@@ -252,7 +252,7 @@ def test_the_retention_decides_when_history_and_events_go(scenario, days):
     for seconds, count in ((days * DAY - 1000, 1), (2000, 0)):
         scenario.wait(seconds)
         scenario.catch_up()
-        list(delete_expired(scenario.view)), list(keep_within_disk(scenario.view))
+        list(delete_expired(scenario.view)), list(keep_within_limit(scenario.view))
         assert len(scenario.keys(process="process")) == len(scenario.case_keys()) == count
         assert len(scenario.ask("events")["items"]) == count
     assert "neil" not in dump(scenario)

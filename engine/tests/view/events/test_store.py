@@ -37,7 +37,9 @@ def add(scenario, body):
 
 
 def trim(scenario, max_bytes):
-    list(delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.monitors.make_room))
+    list(
+        delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.monitors.make_room, scenario.losses)
+    )
 
 
 def ids(scenario, **parameters):
@@ -161,20 +163,15 @@ def test_cases_that_fill_the_file_go_by_their_age_and_spare_later_events(scenari
     assert (ids(scenario), scenario.ask("monitors/orders")["case_count"]) == (["2", "1"], 2000)
     trim(scenario, 0)
     assert (ids(scenario), scenario.ask("monitors/orders")["case_count"]) == ([], 0)
+    assert scenario.count_losses()["events", "size_limit"] == 3
+    assert scenario.count_losses()["cases", "size_limit"] >= 2000
 
 
 @pytest.mark.parametrize(
-    ("room", "view", "events", "limits"),
-    [
-        (5000, 900, 0, (1000, 500)),
-        (5000, 100, 950, (500, 900)),
-        (5000, 700, 700, (500, 500)),
-        (-200, 300, 300, (200, 200)),
-        (-900, 300, 300, (0, 16)),
-    ],
+    ("view", "events", "limits"), [(900, 0, (1000, 500)), (100, 950, (500, 900)), (700, 700, (500, 500))]
 )
-def test_the_view_and_the_events_share_their_disk(room, view, events, limits):
-    assert share_disk(*(it * MEGABYTE for it in (1000, room, view, events))) == tuple(it * MEGABYTE for it in limits)
+def test_the_view_and_the_events_share_their_disk(view, events, limits):
+    assert share_disk(*(it * MEGABYTE for it in (1000, view, events))) == tuple(it * MEGABYTE for it in limits)
 
 
 def test_the_file_of_a_later_release_is_left_alone(scenario, tmp_path):

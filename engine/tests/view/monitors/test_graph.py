@@ -168,7 +168,11 @@ def test_a_case_is_deleted_as_a_whole_with_its_last_event(scenario):
     scenario.wait(60)
     scenario.send_cases(["going on"], "shipped", ago=0)
     scenario.catch_up()
-    list(delete_events(scenario.view.events, 2**30, scenario.now + EVENTS_MS, scenario.view.monitors.make_room))
+    list(
+        delete_events(
+            scenario.view.events, 2**30, scenario.now + EVENTS_MS, scenario.view.monitors.make_room, scenario.losses
+        )
+    )
     assert scenario.case_keys() == ["going on"]
     assert edges(scenario) == {("placed", "paid"): 1, ("paid", "shipped"): 1}
 

@@ -1,0 +1,39 @@
+"""What the history has lost before the end of its retention. The control plane reads these names."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+
+class LossKind(StrEnum):
+    """What is counted."""
+
+    INSTANCES = "instances"
+    STEPS = "steps"
+    VALUES = "values"
+    DECISIONS = "decisions"
+    MESSAGES = "messages"
+    EVENTS = "events"
+    CASES = "cases"
+    # Records of a log that the view has not read, which leave a gap.
+    RECORDS = "records"
+
+
+class LossCause(StrEnum):
+    """Why it was lost."""
+
+    SIZE_LIMIT = "size_limit"
+    DISK_SHORTAGE = "disk_shortage"
+    LOG_TRUNCATED = "log_truncated"
+    DAMAGE = "damage"
+
+
+class Loss(msgspec.Struct, frozen=True):
+    """The recent losses of one kind and cause. The names are strings, because a later release may send others."""
+
+    kind: str
+    cause: str
+    count: int
+    last_at: int
