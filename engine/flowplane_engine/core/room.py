@@ -21,9 +21,12 @@ BYTES_OF_NEW_WORK: Final = 4096
 PAUSE_MS: Final = 10
 # A loop uses these up in about a quarter of a minute.
 _DEFAULT_STEPS: Final = 1_000_000
-# A multi-instance task with 50,000 items fits, also on the smallest size.
 _MIN_DEFAULT_MEGABYTES: Final = 48
 _DEFAULT_MEGABYTES_WITHOUT_LIMIT: Final = 512
+# From this share of the memory limit on, new work is rejected. The remainder lets running instances continue.
+LOW_MEMORY_SHARE: Final = 0.8
+# What a node needs without instances. On the smallest size, the rest fits a multi-instance task with 50,000 items.
+_NODE_MEGABYTES: Final = 60
 
 
 class Limits(NamedTuple):
@@ -64,7 +67,10 @@ class Room:
         """A third of the memory is far above real work, and leaves the node room for everything else."""
         third = max(self.memory_bytes // MEGABYTE // 3, _MIN_DEFAULT_MEGABYTES)
         megabytes = third if self.memory_bytes else _DEFAULT_MEGABYTES_WITHOUT_LIMIT
-        return Limits(megabytes, _DEFAULT_STEPS, megabytes)
+        # Messages are paged to disk. A large instance stays in memory, so it must stop before new work is rejected.
+        free = int(LOW_MEMORY_SHARE * self.memory_bytes) // MEGABYTE - _NODE_MEGABYTES
+        for_instance = max(min(megabytes, free), 1) if self.memory_bytes else megabytes
+        return Limits(for_instance, _DEFAULT_STEPS, megabytes)
 
     def find_limits(self, controls: Controls) -> Limits:
         """Return the limits that apply."""

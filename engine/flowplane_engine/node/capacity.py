@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ctypes
+import logging
 import mmap
 import os
 import time
@@ -11,6 +12,8 @@ from enum import StrEnum
 from math import inf
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.budgets import LARGE_BYTES
+from flowplane_engine.core.room import LOW_MEMORY_SHARE
 from flowplane_engine.node.background import BackgroundWork
 
 if TYPE_CHECKING:
@@ -18,11 +21,15 @@ if TYPE_CHECKING:
 
     from flowplane_engine.storage.disk import DataDisk
 
-# The remainder lets running instances continue.
-LOW_MEMORY_SHARE: Final = 0.8
+logger = logging.getLogger(__name__)
+
+# Below this limit, the node's own code leaves hardly any room for work.
+_MIN_LIMIT_MEGABYTES: Final = 80
 # From here to a shortage, memory is kept for the processes that have not run away.
 _TIGHT_SHARE: Final = 0.7
 _CHECK_SECONDS: Final = 0.2
+# Finding the largest instance reads all of them.
+_LARGEST_SECONDS: Final = 2.0
 _MEGABYTE: Final = 1024 * 1024
 # While memory is full, running instances may still grow into this much.
 _RESERVE_BYTES: Final = 16 * _MEGABYTE
@@ -57,11 +64,17 @@ class Capacity:
     Attributes:
         is_tight: memory was close to a shortage, or in one, when `shortage` was last found.
         is_exporting: a snapshot is being written from a page file.
+        measure_largest: returns the bytes of the largest instance in memory, with all that it has called.
     """
 
     def __init__(self, disk: DataDisk, memory_limit_bytes: int, memory_size_bytes: int = 0) -> None:
         """The limit is for this process, and the size for all of the node's processes. 0 means unlimited."""
+        if 0 < memory_limit_bytes < _MIN_LIMIT_MEGABYTES * _MEGABYTE:
+            logger.warning("memory_limit_too_low needed_megabytes=%d", _MIN_LIMIT_MEGABYTES)
         self.disk = disk
+        self.measure_largest: Callable[[], int] = int
+        self._largest_bytes = 0
+        self._largest_due_at = 0.0
         self.is_tight = self.is_exporting = False
         self.memory_limit_bytes = memory_limit_bytes
         self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes or inf
@@ -132,7 +145,17 @@ class Capacity:
             return Shortage.MEMORY_FULL
         if self.disk.is_low:
             return Shortage.DISK_LOW
-        return Shortage.MEMORY_LOW if used >= self._low_bytes else None
+        is_low = used >= self._low_bytes and used >= self._low_bytes + self._find_tolerance()
+        return Shortage.MEMORY_LOW if is_low else None
+
+    def _find_tolerance(self) -> float:
+        """One large instance may take half of the room for growth, so that it alone never has new work rejected."""
+        if (now := time.monotonic()) >= self._largest_due_at:
+            self._largest_bytes = self.measure_largest()
+            self._largest_due_at = now + _LARGEST_SECONDS
+        if self._largest_bytes <= LARGE_BYTES:
+            return 0
+        return min(self._largest_bytes, (self._full_bytes - self._low_bytes) / 2)
 
 
 def return_free_memory() -> None:

@@ -87,6 +87,7 @@ class Node(ABC):
         self.view_lag = ViewLag(
             lambda: [(it.log, it.snapshotting.viewed_position) for it in self.replicas.values()], capacity.disk
         )
+        capacity.measure_largest = self._measure_largest
         self._folder = folder
         self._was_ready = False
         self._is_stopping = False
@@ -232,6 +233,9 @@ class Node(ABC):
         if self.is_ready:
             return "blocked" if self.capacity.shortage is Shortage.DISK_FULL else "serving"
         return "starting"
+
+    def _measure_largest(self) -> int:
+        return max((it.tree_size for state in self.list_states() for it in state.instances.values()), default=0)
 
     async def take_snapshots(self) -> dict[int, int]:
         """Take a snapshot of each partition now, and return their positions.

@@ -213,8 +213,7 @@ def test_a_large_tree_finishes_once_a_person_has_allowed_it():
     assert scenario.results[key]
 
 
-def test_a_tree_that_was_above_the_budget_before_an_upgrade_goes_on(monkeypatch):
-    monkeypatch.setattr("flowplane_engine.core.room._MIN_DEFAULT_MEGABYTES", 1)
+def test_a_tree_that_was_above_the_budget_before_an_upgrade_goes_on():
     scenario = limited(CALL_EACH)
     key = scenario.start(LARGE)
     run_until_idle(scenario)
@@ -222,6 +221,12 @@ def test_a_tree_that_was_above_the_budget_before_an_upgrade_goes_on(monkeypatch)
     for _ in LARGE["items"]:
         scenario.complete("pay")
     assert scenario.results[key]
+
+
+@pytest.mark.parametrize("limit", [80, 96, 128, 144, 192, 1024])
+def test_the_default_budget_fits_between_an_idle_node_and_a_shortage(limit):
+    idle_megabytes = 56
+    assert idle_megabytes + Room(limit * MEGABYTE).default_limits.instance_megabytes < 0.8 * limit
 
 
 @pytest.mark.product

@@ -70,6 +70,18 @@ def test_one_start_gets_an_incident_and_the_node_needs_no_more_memory_after_a_re
         node.gateway.CancelProcessInstance(pb.CancelProcessInstanceRequest(processInstanceKey=key))
 
 
+@pytest.mark.parametrize(("limit", "text_bytes"), [(128, 3_500_000), (128, 4000), (90, 500_000)])
+def test_an_instance_that_is_stopped_at_a_small_limit_leaves_room_for_other_processes(tmp_path, limit, text_bytes):
+    model = process(start(), call("call", "process", loop=loop("=items")), process_id="big")
+    with NodeProcess(tmp_path / "data", "--memory-limit", str(limit)) as node:
+        node.deploy(ONE_TASK, model)
+        node.create({"items": [0] * 5000, "text": "x" * text_bytes}, "big")
+        node.wait_until(lambda: b"flowplane_engine_incidents 1" in node.request("/metrics")[1])
+        node.wait_until(lambda: node.status()["reason"] == "")
+
+        assert {node.create({"text": "x" * 50_000}) for _ in range(40)} == node.waiting_instances()
+
+
 # The smallest size, as the chart and a local region start it.
 IN_A_POD, LOCAL = ("--memory-limit", "128"), ("--memory-limit", "320", "--memory-size", "384")
 
