@@ -11,7 +11,15 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.backup import segments
 from flowplane_engine.backup.bucket import PARALLEL_REQUESTS
-from flowplane_engine.backup.contents import ERASURES_FILE, MANIFEST, NO_DIGEST, Manifest, Reason, TransferFailed
+from flowplane_engine.backup.contents import (
+    DAMAGED_BACKUPS,
+    ERASURES_FILE,
+    MANIFEST,
+    NO_DIGEST,
+    Manifest,
+    Reason,
+    TransferFailed,
+)
 from flowplane_engine.storage.backup_location import Keys, parse_owner
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import sync_tree
@@ -42,6 +50,7 @@ class Archive:
         self._bucket = bucket
         self._keys = Keys(prefix)
         self._folder = folder
+        self._segment_digests: dict[str, str] = {}
 
     # Writing ----------------------------------------------------------------------------------------------------------
 
@@ -54,16 +63,37 @@ class Archive:
             newest = max(filter(None, found), key=lambda manifest: manifest.taken_at, default=None)
             if newest is None or newest.archive is None:
                 return
-            if reads_content:
-                self._read_chain(newest.archive, None)
-            else:
-                self._trace(newest.archive)
+            if not self._is_intact(newest.archive, reads_content=reads_content):
+                self._note_damaged_backups(newest.archive, reads_content=reads_content)
+                return
         except TransferFailed as error:
             # The chain may be intact. A new one would leave the time since its last restore point uncovered.
             if error.reason not in (Reason.BACKUP_DAMAGED, Reason.NEWER_FORMAT):
                 raise
             return
         newest.write(self._folder)
+
+    def _is_intact(self, chain: Chain, *, reads_content: bool) -> bool:
+        try:
+            if reads_content:
+                self._read_chain(chain, None)
+            else:
+                self._trace(chain)
+        except TransferFailed as error:
+            if error.reason is not Reason.BACKUP_DAMAGED:
+                raise
+            return False
+        return True
+
+    def _note_damaged_backups(self, damaged: Chain, *, reads_content: bool) -> None:
+        """Write which backups need the damaged part of a chain. Those that end before it can still be restored."""
+        numbers = []
+        for number in self._list_backups():
+            with suppress(TransferFailed):
+                chain = self._find_backup(number).archive
+                if chain and chain.chain == damaged.chain and not self._is_intact(chain, reads_content=reads_content):
+                    numbers.append(number)
+        (self._folder / DAMAGED_BACKUPS).write_text(" ".join(map(str, numbers)))
 
     def append(self, number: int | None, *, writes_point: bool) -> None:
         """Add the folder's files to the chain that its manifest names, and store that as a backup or restore point."""
@@ -118,9 +148,12 @@ class Archive:
         for day in reversed(self._bucket.list_folder(self._keys.points)):
             yield from reversed(self._list_points(day))
 
-    def _newest_backups(self) -> Iterator[str]:
+    def _list_backups(self) -> list[int]:
         names = (name.removesuffix("/") for name in self._bucket.list_folder(self._keys.backups))
-        for number in sorted((int(name) for name in names if name.isdecimal()), reverse=True):
+        return sorted((int(name) for name in names if name.isdecimal()), reverse=True)
+
+    def _newest_backups(self) -> Iterator[str]:
+        for number in self._list_backups():
             yield self._keys.backup(number) + MANIFEST
 
     def _read_manifests(self, keys: Iterator[str]) -> Iterator[Manifest]:
@@ -203,7 +236,11 @@ class Archive:
         max_bytes = 2 * chain.size + _SEGMENT_OVERHEAD_BYTES
 
         def download(name: str) -> str:
-            return self._bucket.download(folder + name, target and target / name, max_bytes)
+            key = folder + name
+            # Backups share segments, so checking several of them reads each segment once.
+            if target or key not in self._segment_digests:
+                self._segment_digests[key] = self._bucket.download(key, target and target / name, max_bytes)
+            return self._segment_digests[key]
 
         with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
             if reduce(segments.chain_digest, pool.map(download, names), digest) != chain.digest:

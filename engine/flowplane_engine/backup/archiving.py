@@ -34,6 +34,8 @@ _POLL_SECONDS: Final = 0.5
 # A restore point begins this share of the interval early, plus twice the time of the slowest recent one.
 _EARLY_SHARE: Final = 0.15
 _RECENT_POINTS: Final = 5
+# Long enough for the control plane to read it after an outage of its own.
+_DAMAGE_REPORTED_MS: Final = 24 * 3_600_000
 
 
 class Archiver:
@@ -60,6 +62,11 @@ class Archiver:
         return {
             "unarchived_records": sum(max(count, 0) for count in pending) if self._interval_ms else 0,
             "archive_failure": (self._failure or "") if self._is_responsible else "",
+            "damaged_backups": [
+                (number, found_at)
+                for number, found_at in self._writer.damaged_backups.items()
+                if read_wall_ms() - found_at < _DAMAGE_REPORTED_MS
+            ],
         }
 
     async def find_archived_ends(self) -> list[int] | None:

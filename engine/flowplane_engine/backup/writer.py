@@ -19,6 +19,7 @@ from msgspec import structs
 from flowplane_engine import __version__
 from flowplane_engine.backup.contents import (
     BACKUP_FORMAT,
+    DAMAGED_BACKUPS,
     MANIFEST,
     Chain,
     Counts,
@@ -89,6 +90,8 @@ class BackupWriter:
         erasures: ErasureCopy,
     ) -> None:
         self.on_replaced: Callable[[], None] = lambda: None
+        # When each was found, by the backup's number.
+        self.damaged_backups: dict[int, int] = {}
         self._view = view
         self._erasures = erasures
         self._last_written: Manifest | None = None
@@ -162,6 +165,10 @@ class BackupWriter:
     async def _find_newest(self, *, reads_content: bool) -> Manifest | None:
         with self._scratch_folder() as folder:
             await self._transfer(FindNewest(reads_content), folder)
+            if (folder / DAMAGED_BACKUPS).exists():
+                logger.error("archive_not_continued reason=chain_damaged")
+                numbers = map(int, (folder / DAMAGED_BACKUPS).read_text().split())
+                self.damaged_backups |= dict.fromkeys(numbers, read_wall_ms())
             return Manifest.read(folder) if (folder / MANIFEST).exists() else None
 
     async def _write(

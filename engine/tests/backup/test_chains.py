@@ -53,6 +53,7 @@ def test_a_backup_does_not_build_on_a_damaged_or_missing_segment(node, prefix, t
     back_up(node, 4)
 
     assert chain_of(prefix, 1) != chain_of(prefix, 2) == chain_of(prefix, 3) != chain_of(prefix, 4)
+    assert {number for number, _ in node.status()["damaged_backups"]} == {1, 2, 3}
     assert prefix.fetch(node, 3) == "backup_damaged"
     assert restored_instances(prefix, 4, tmp_path) == created
 

@@ -102,3 +102,39 @@ def test_a_salvage_keeps_the_history_from_before_the_damage(node, client):
     wait_until(lambda: count_losses(node).get(("instances", "damage")) == 1)
     client.deploy(process(start(), service_task("new")))
     assert [client.start()] == client.keys(element="new")
+
+
+def test_a_damaged_file_counts_as_a_loss(node, client):
+    make_history(node, client)
+    node.stop()
+    for file in (node.folder / "view").iterdir():
+        file.write_bytes(b"damage" * 1000)
+    node.start()
+
+    wait_until(lambda: set(count_losses(node)) == {("records", "damage")})
+    assert b'flowplane_engine_history_losses{cause="damage",kind="records"}' in node.request("/metrics")[1]
+
+
+@pytest.mark.chaos
+def test_a_lasting_shortage_ends_with_the_oldest_instances(tmp_path):
+    with mounted(tmp_path, 320) as disk:
+        wrapper = [*disk.enter, "env", "-C", ROOT]
+        with (
+            NodeProcess(disk.path / "data", "--view", "yes", wrapper=wrapper) as node,
+            ViewClient(node.port, retries=True) as client,
+        ):
+            client.deploy(ONE_TASK)
+            for _ in range(10):
+                newest = [client.start(text="x" * 60_000) for _ in range(40)]
+                complete_jobs(client)
+            wait_until(lambda: node.status()["view"] == "current" and not node.status()["unviewed_records"])
+            truncate_log(node, client)
+
+            # The engine's reserve is 128 MB, and the view wants 64 MB more.
+            disk.fill(free_megabytes=192 - 14)
+
+            wait_until(lambda: node.status()["disk_free_bytes"] > 191 * 2**20)
+            kept = client.ask("instances", state="completed")
+            assert kept["total"] > 100
+            assert kept["items"][0]["key"] == newest[-1]
+            wait_until(lambda: count_losses(node) == {("instances", "disk_shortage"): 400 - kept["total"]})

@@ -74,7 +74,6 @@ def test_a_damaged_file_and_a_request_rebuild_it_from_snapshot_and_log(node, cli
     assert client.keys(order="asc") == keys
     assert [it.read_bytes()[:6] for it in node.folder.glob("view.damaged-*/view.db")] == [b"damage"]
     assert [it["summary"] for it in client.ask("stalls")["items"]] == ["The file view.db was damaged"]
-    wait_until(lambda: [it["cause"] for it in node.status()["history_losses"]] == ["damage"])
 
     wait_until(lambda: not node.status()["unviewed_records"])
     keys += truncate_log(node, client)
