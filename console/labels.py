@@ -204,6 +204,8 @@ def label_for(value: Any) -> Label:
         verdict = value.verdict if value.is_open or value.can_retry else None
         return Label("Paused for maintenance", "waits") if is_planned else label_for(verdict or value.state)
     if isinstance(value, BackupDetail):
+        if value.is_damaged:
+            return Label("Damaged", "stops")
         return label_for(OperationState.CANCELLED if value.is_cancelled else value.row.state)
     if isinstance(value, StepState):
         return _STEPS[value]

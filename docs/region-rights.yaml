@@ -27,6 +27,10 @@ rules:
   - apiGroups: [""]
     resources: [pods]
     verbs: [list, watch, delete]
+  # A deletion report names the volumes that outlast their claims.
+  - apiGroups: [""]
+    resources: [persistentvolumes]
+    verbs: [get, list]
   # A patch expands a volume.
   - apiGroups: [""]
     resources: [persistentvolumeclaims]

@@ -6,10 +6,11 @@ import re
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, fields, replace
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 from provisioning.domain.enums import STEP_TITLES, Condition, ConditionStatus, ConditionType, StepKind, is_true
+from provisioning.domain.history_losses import ALERTED_FOR, REPORTED_FOR, HistoryState
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster
 from provisioning.planner import Action, RepairDrift
 
@@ -56,6 +57,7 @@ TEXTS = {
     ConditionType.DELETING: ConditionText("Deletion", "Requested", "Not requested", is_negative=True),
     ConditionType.MANAGEABLE: ConditionText("Management port", "Reachable", "Unreachable"),
     ConditionType.REVOCATIONS_DELIVERED: ConditionText("Revocations", "Delivered", "Not delivered"),
+    ConditionType.HISTORY_KEPT: ConditionText("History", "Complete", "Incomplete"),
 }
 
 
@@ -113,6 +115,22 @@ def as_failing_over(conditions: Sequence[Condition]) -> tuple[Condition, ...]:
         else condition
         for condition in conditions
     )
+
+
+def derive_history(
+    desired: DesiredCluster, observed: ObservedCluster | None, previous: Sequence[Condition], *, now: datetime
+) -> tuple[Condition, ...]:
+    """Return `HistoryKept` if it is False. A known loss stays while the engine cannot tell."""
+    state, message = observed.history if observed else (HistoryState.UNKNOWN, "")
+    known = next((condition for condition in previous if condition.type is ConditionType.HISTORY_KEPT), None)
+    if state == HistoryState.UNKNOWN and known and known.reason != HistoryState.PAUSED:
+        age = now - datetime.fromisoformat(known.last_transition_at)
+        state = known.reason if age < ALERTED_FOR else HistoryState.DELETED_EARLY
+        message = known.message if age < REPORTED_FOR else ""
+    if not message or desired.lifecycle is Lifecycle.DELETED:
+        return ()
+    entry = ConditionStatus.FALSE, str(state), message
+    return (Condition(ConditionType.HISTORY_KEPT, *entry, observed_generation=desired.spec_generation),)
 
 
 def with_transitions(

@@ -204,6 +204,7 @@ service:
 storage:
   # StorageClass of the volumes. Empty uses the Kubernetes default. Prefer a class with encryption, reclaimPolicy Retain
   # (volumes survive a deleted namespace) and WaitForFirstConsumer (volumes are created where the pod runs).
+  # With Retain, you delete the volumes of deleted and moved clusters yourself. Flowplane lists them as orphans.
   className: ""
   # Number and total size of other claims in the namespace, such as the former engine's. They are added to the quota.
   retained:

@@ -318,7 +318,11 @@ def poll_seconds(operation: OperationDetail | None) -> int:
 
 def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) -> list[str]:
     """Return the messages that the operation's steps or a notice already shows."""
-    shown = [detail.archive_warning, *([operation.waits_for, operation.error_message] if operation else [])]
+    shown = [
+        detail.archive_warning,
+        detail.history_warning,
+        *([operation.waits_for, operation.error_message] if operation else []),
+    ]
     if refusal := policy.maintenance_refusal(detail.situation):
         shown += [condition.message for condition in detail.conditions if code_of(condition) == refusal.code]
     return shown

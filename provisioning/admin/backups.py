@@ -17,6 +17,7 @@ class BackupAdmin(OperatorAdmin):
         "cluster",
         "organization",
         "state",
+        "damage",
         "reason",
         "release",
         "created_at",

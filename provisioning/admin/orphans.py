@@ -20,7 +20,7 @@ from django.utils.timesince import timesince
 from django.views.decorators.http import require_POST
 
 from common.errors import Conflict
-from provisioning.domain.enums import OrphanState, PauseReason
+from provisioning.domain.enums import OrphanKind, OrphanState, PauseReason
 from provisioning.models import Cluster, Installation, Orphan
 from provisioning.monitoring.installation import measure_authority_seconds, measure_backup_seconds
 from provisioning.services import orphans, stale_database
@@ -161,6 +161,8 @@ class OrphanAdmin(OperatorAdmin):
 
 
 def _preview_context(entry: Orphan) -> dict[str, Any]:
+    if entry.kind == OrphanKind.VOLUMES:
+        return {}
     row, error = orphans.preview_adoption(entry)
     adoption = [_describe_field(row, name) for name in _ADOPTION_FIELDS] if row else []
     return {

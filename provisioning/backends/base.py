@@ -35,6 +35,22 @@ class FoundCluster:
     fencing_token: int = 0
 
 
+@dataclass(frozen=True, slots=True)
+class FoundVolume:
+    """A volume in a region.
+
+    Attributes:
+        cluster_id: the cluster that has or had its claim; None if that is not one of Flowplane's.
+        is_retained: it keeps its data when its claim is deleted. None if Flowplane may not read that.
+        is_released: its claim is gone.
+    """
+
+    name: str
+    cluster_id: UUID | None
+    is_retained: bool | None
+    is_released: bool = False
+
+
 class DnsRecords(Protocol):
     """Points the host names of moved clusters to their regions. Methods raise like those of `ClusterBackend`."""
 
@@ -145,6 +161,9 @@ class ClusterBackend(Protocol):
 
     def list_resources(self, cluster_id: UUID) -> Sequence[str]:
         """Return the kinds and names of all resources that `delete` removes, worded for the customer."""
+
+    def list_volumes(self, cluster_id: UUID | None = None) -> Sequence[FoundVolume]:
+        """Return the volumes that a cluster has claimed, or all of the region. `delete` leaves the retained ones."""
 
     def delete_backup(self, backup: BackupRef) -> bool:
         """Delete a batch of a backup's objects from the store, without the engine. Return True if none is left."""

@@ -22,9 +22,10 @@ class ConditionType(StrEnum):
     UP_TO_DATE = "UpToDate"
     STALLED = "Stalled"
     DELETING = "Deleting"
-    # A cluster has these two only while they are False.
+    # A cluster has these only while they are False.
     MANAGEABLE = "Manageable"
     REVOCATIONS_DELIVERED = "RevocationsDelivered"
+    HISTORY_KEPT = "HistoryKept"
 
 
 class ConditionStatus(StrEnum):
@@ -206,6 +207,14 @@ class BackupState(OpenEnum):
     REMOVED = "removed"
 
 
+class BackupDamage(OpenEnum):
+    """Why a completed backup cannot be restored."""
+
+    NONE = ""
+    INCOMPLETE = "incomplete"
+    UNREADABLE = "unreadable"
+
+
 class PauseReason(OpenEnum):
     """Why a cluster's reconciliation is paused until an operator has reviewed it."""
 
@@ -240,6 +249,7 @@ class OrphanKind(StrEnum):
     CLUSTER = "cluster"
     BACKUP = "backup"
     MISSING_CLUSTER = "loss"
+    VOLUMES = "volumes"
 
 
 class OrphanState(StrEnum):

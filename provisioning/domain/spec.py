@@ -293,6 +293,8 @@ class ObservedCluster:
         archive_failure: why the engine's last attempt to archive its log failed, or "".
         attention: 0 if the view has no open alert, otherwise a number that is higher for a later alert. None if the
             view cannot tell. It is all that Flowplane learns about alerts.
+        history: a `HistoryState`, and a message about what the history has lost.
+        damaged_backups: the number of each backup that the engine has found damaged, with the time in ms since 1970.
         waits_for: a message that says what the cluster is waiting for, or "".
         endpoint: the address for clients; None until the cluster has one.
         age_seconds: the age of this observation; 0 if it is fresh.
@@ -324,6 +326,8 @@ class ObservedCluster:
     damage: str = ""
     archive_failure: str = ""
     attention: int | None = None
+    history: tuple[str, str] = ("", "")
+    damaged_backups: tuple[tuple[int, int], ...] = ()
     waits_for: str = ""
     endpoint: Endpoint | None = None
     age_seconds: float = 0.0

@@ -17,6 +17,7 @@ from django.db.models.functions import Coalesce, Now
 
 from provisioning import sql
 from provisioning.domain.enums import (
+    BackupDamage,
     BackupReason,
     BackupState,
     FormerState,
@@ -73,7 +74,9 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
 
     def backup_overdue(self) -> ClusterQuerySet:
         """Return running clusters that missed a scheduled backup. `newest_at` is their last backup or creation."""
-        completed = Backup.objects.taken().filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
+        completed = (
+            Backup.objects.taken().undamaged().filter(IS_MANAGED, cluster=OuterRef("pk"), state=BackupState.COMPLETED)
+        )
         newest_at = Coalesce(Subquery(completed.order_by("-number").values("finished_at")[:1]), F("created_at"))
         allowed = ExpressionWrapper(
             F("backup_every_hours") * timedelta(hours=MAX_BACKUP_PERIODS), output_field=models.DurationField()
@@ -390,6 +393,10 @@ class BackupQuerySet(OrganizationQuerySet["Backup"]):
         """Exclude pinned backups. Their data is older than their rows, so none counts as the newest backup."""
         return self.filter(as_of=None)
 
+    def undamaged(self) -> BackupQuerySet:
+        """Exclude backups that are known to be damaged."""
+        return self.filter(damage=BackupDamage.NONE)
+
 
 class Backup(OwnedByOrganization):
     """A backup of one cluster: its request, its location and the result of its last restore test.
@@ -415,6 +422,16 @@ class Backup(OwnedByOrganization):
     finished_at = models.DateTimeField(null=True, blank=True)
     as_of = models.DateTimeField(null=True, blank=True, verbose_name="point in time")
     error_message = models.TextField(blank=True)
+    damage = models.CharField(
+        max_length=12,
+        choices=[choice for choice in choices_of(BackupDamage) if choice[0]],
+        blank=True,
+        default="",
+        db_default="",
+    )
+    # This outlasts a repair, so that an engine's earlier report does not mark the backup again.
+    damage_found_at = models.DateTimeField(null=True, blank=True)
+    check_due_at = models.DateTimeField(db_default=Now(), editable=False, verbose_name="next check")
     # From the last restore test: when the copy was healthy, the recovery time and the data loss.
     verified_at = models.DateTimeField(null=True, blank=True, verbose_name="restore tested")
     recovery_seconds = models.FloatField(null=True, blank=True, verbose_name="recovery time in seconds")

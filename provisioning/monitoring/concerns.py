@@ -30,6 +30,7 @@ from provisioning.domain.enums import (
     StepState,
     label_of,
 )
+from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.releases import version_order
 from provisioning.domain.spec import Lifecycle
 from provisioning.domain.verdicts import Verdict
@@ -177,6 +178,11 @@ def _restarting(rows: ClusterQuerySet) -> QuerySet[Cluster]:
     return rows.managed().alias(exits_since=since).filter(lifecycle=Lifecycle.RUNNING, exits_since__gt=Now() - _HOUR)
 
 
+def _losing_history(rows: ClusterQuerySet) -> ClusterQuerySet:
+    is_lost = Q(conditions__contains=[{"reason": HistoryState.LOST}])
+    return rows.managed().filter(is_lost | Q(conditions__contains=[{"reason": HistoryState.PAUSED}]))
+
+
 def _certificate_due(rows: ClusterQuerySet) -> ClusterQuerySet:
     """Select clusters whose certificate is in its last third or damaged. Normally it is reissued within seconds."""
     drifted = rows.managed().filter(conditions__contains=[{"reason": "RepairDrift"}])
@@ -250,6 +256,12 @@ CONCERNS = {
         lambda _row: conditions.REVOCATION_UNDELIVERED,
         is_urgent=True,
     ),
+    "history": Concern(
+        "History paused or lost",
+        Cluster,
+        _losing_history,
+        lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.HISTORY_KEPT),
+    ),
     "certificate": Concern("Certificate expiring", Cluster, _certificate_due, _pending_action_of),
     "cleanup": Concern(
         "Store cleanup failing", Cluster, lambda rows: rows.exclude(cleanup_error=""), lambda row: row.cleanup_error
@@ -312,6 +324,9 @@ CONCERNS = {
         "Backups failed in 24 h",
         Backup,
         lambda rows: rows.filter(~is_cancelled(), state=BackupState.FAILED, created_at__gt=Now() - _DAY),
+    ),
+    "backup_damaged": Concern(
+        "Backups damaged", Backup, lambda rows: rows.filter(state=BackupState.COMPLETED).exclude(damage="")
     ),
     "restore_test": Concern("Restore tests failed", Backup, _failed_restore_test),
     "move_failed": Concern(

@@ -38,7 +38,7 @@ from provisioning.planner import (
 )
 from provisioning.policy.actions import may_skip_repair
 from provisioning.reconciler import delays, engine_access, metering, moving, observing, results
-from provisioning.services import ReconcileResult
+from provisioning.services import ReconcileResult, retained_volumes
 from provisioning.services.resizes import begin_growth
 from provisioning.services.store_imports import provide_backup
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
@@ -168,7 +168,9 @@ def _check_and_act(
         _check_deletion_limit(inputs)
         if action.step not in inputs.attempts.tried_steps:
             engine_access.collect_unobserved(inputs.row, backend, observed)
+            volumes = backend.list_volumes(inputs.row.pk)
             services.record_deletion_report(inputs, backend.list_resources(inputs.row.pk))
+            retained_volumes.record_at_deletion(inputs.row, volumes)
     action_result = _act(action, backend, inputs, observed)
     executed = action_result is not ActionResult.NONE
     return ReconcileResult(

@@ -26,7 +26,7 @@ from provisioning.domain.enums import OrphanKind
 from provisioning.domain.spec import BackupRef
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Orphan, Region
-from provisioning.services import backups, orphans, regions, stale_database, store_cleanup
+from provisioning.services import backups, orphans, regions, retained_volumes, stale_database, store_cleanup
 from provisioning.sql import is_unavailable
 from tenants import tokens
 
@@ -288,6 +288,17 @@ def _take_inventory(backend: ClusterBackend) -> tuple[list[FoundCluster], set[UU
     except Temporary as error:
         logger.warning("cannot list backups for the inventory: %s (%s)", error.message, error.internal)
         return found, None
+
+
+def find_retained_volumes() -> None:
+    """Record the volumes that have outlasted their claims. This changes nothing in the regions."""
+    responses = call_regions(_writable_regions(), lambda backend: backend.list_volumes(), INVENTORY_TIMEOUT_SECONDS)
+    for region, response in responses:
+        if isinstance(response, Exception):
+            _log_if_error(region, response, "could not list the volumes of region %s: %s")
+            continue
+        with _error_boundary(region, "could not record the volumes of region %s"):
+            retained_volumes.record_found(region, response)
 
 
 def publish_keys() -> None:

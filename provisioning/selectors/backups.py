@@ -12,6 +12,7 @@ from common.errors import NotFound
 from provisioning import policy
 from provisioning.domain.enums import (
     OPEN_STATES,
+    BackupDamage,
     BackupReason,
     BackupState,
     OperationKind,
@@ -25,6 +26,11 @@ from tenants.actor import Actor
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
 
+_DAMAGE_CAUSES: dict[str, str] = {
+    BackupDamage.INCOMPLETE: "the backup store lacks a part of it",
+    BackupDamage.UNREADABLE: "an engine could not read it",
+}
+
 
 @dataclass(frozen=True, slots=True)
 class BackupDetail:
@@ -36,8 +42,17 @@ class BackupDetail:
 
     @property
     def error_message(self) -> str:
-        """Why it or its last restore test failed, as the team reads it."""
-        return without_notes(self.row.error_message)
+        """Why it is damaged, or why it or its last restore test failed, as the team reads it."""
+        message = without_notes(self.row.error_message)
+        if not self.is_damaged:
+            return message
+        cause = _DAMAGE_CAUSES.get(self.row.damage, "a check has failed")
+        return f"{message} This backup is damaged: {cause}. Use another one, and take a new backup.".lstrip()
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether it was completed, but cannot be restored."""
+        return bool(self.row.damage) and self.row.state == BackupState.COMPLETED
 
     @property
     def is_of_former_engine(self) -> bool:
@@ -109,9 +124,20 @@ def surplus_backups(row: Cluster, *, kept: int) -> set[UUID]:
     """Return the scheduled backups beyond the newest `kept`.
 
     The backup that most recently passed a restore test is always kept, because it is known to work. A former engine's
-    backups are neither counted nor removed.
+    backups are neither counted nor removed. A damaged backup does not count, so it never replaces a whole one.
     """
     completed = Backup.objects.filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
-    verified = completed.filter(verified_at__isnull=False).order_by("-verified_at").values_list("pk", flat=True)[:1]
-    scheduled = completed.filter(reason=BackupReason.SCHEDULED).values_list("pk", flat=True)
-    return set(scheduled[kept:]) - set(verified)
+    verified = (
+        completed.undamaged()
+        .filter(verified_at__isnull=False)
+        .order_by("-verified_at")
+        .values_list("pk", flat=True)[:1]
+    )
+    surplus = set()
+    newer_count = 0
+    for backup_id, damage in completed.filter(reason=BackupReason.SCHEDULED).values_list("pk", "damage"):
+        if newer_count >= kept:
+            surplus.add(backup_id)
+        elif not damage:
+            newer_count += 1
+    return surplus - set(verified)

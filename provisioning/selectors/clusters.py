@@ -87,6 +87,11 @@ class ClusterDetail:
         return is_managed(self.row.release_id)
 
     @property
+    def history_warning(self) -> str:
+        """What the history has lost early or why it is paused, or ""."""
+        return conditions.message_of(self.conditions, ConditionType.HISTORY_KEPT)
+
+    @property
     def archive_warning(self) -> str:
         """Why the engine cannot archive its log; "" if it can, or does not try."""
         return archive_warning(self.conditions)

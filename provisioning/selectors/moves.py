@@ -107,6 +107,8 @@ def _find_newest(row: Cluster, *, is_second_site: bool) -> RecoverySource | None
     if row.is_recovering and row.data_source and (point is None or point.at <= row.data_source.taken_at):
         return RecoverySource(row.data_source.taken_at, row.data_source, is_second_site)
     backups = Backup.objects.taken().filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED).order_by("-number")
+    if not is_second_site:  # its copy of a damaged backup may be whole
+        backups = backups.undamaged()
     for backup in backups.filter(created_at__gt=point.at) if point else backups:
         if any(bucket.keys(f"{row.pk}/1/{backup.number}/manifest.json")):
             return RecoverySource(backup.taken_at, backup, is_second_site)

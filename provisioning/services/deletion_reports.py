@@ -1,13 +1,14 @@
-"""Deletion reports say what a deletion removes, what the backup store still keeps, and when the last of that was gone.
+"""Deletion reports say what a deletion removes, what store and region still keep, and when the last of that was gone.
 
 A report is written before the removal, and is accurate once that has succeeded. Each cleanup of the store updates it.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from datetime import UTC, datetime, timedelta
 from typing import Any
+from uuid import UUID
 
 from django.db import transaction
 from django.db.models import QuerySet
@@ -25,6 +26,9 @@ ARCHIVE = "Log archive"
 # An entry of `kept` is a name, which may be followed by this and a remark.
 SEPARATOR = ", "
 BEING_DELETED = f"{SEPARATOR}being deleted"
+VOLUME = "PersistentVolume "
+_RETAINED = f"{SEPARATOR}with its data: the region retains it, and only an operator can delete it"
+_MAYBE_RETAINED = f"{SEPARATOR}if the region retains volumes: Flowplane is not allowed to check that"
 
 EMPTY_REPORT: Mapping[str, Any] = {
     "removed": [],
@@ -79,12 +83,41 @@ def update_deletion_report(
         archive = [_describe_archive(archive_kept_until)] if has_archive else []
         report["archive_kept_until"] = _iso(archive_kept_until)
         report["store_emptied_at"] = (before["store_emptied_at"] or _iso(database_now())) if is_store_empty else None
-    report["kept"] = [] if is_store_empty else [*_describe_backups(row), *archive]
+    volumes = [entry for entry in before["kept"] if entry.startswith(VOLUME)]
+    report["kept"] = volumes if is_store_empty else [*_describe_backups(row), *archive, *volumes]
     names = dict.fromkeys([*before["removed"], *map(_name_of, before["kept"])])
     still_kept = set(map(_name_of, report["kept"]))
     report["removed"] = [name for name in names if name not in still_kept]
     if report != operation.deletion_report:
         Operation.objects.filter(pk=operation.pk).update(deletion_report=report)
+
+
+@transaction.atomic
+def update_volumes(
+    cluster_id: UUID, *, kept: Collection[str], unknown: Collection[str] = (), gone: Collection[str] = ()
+) -> None:
+    """Move volumes between the two lists of a cluster's report, if it has one."""
+    reported = Operation.objects.filter(cluster=cluster_id, kind=OperationKind.DELETE, deletion_report__isnull=False)
+    operation = reported.order_by("-created_at").select_for_update(no_key=True).first()
+    if operation is None:
+        return
+    report = dict(operation.deletion_report or EMPTY_REPORT)
+    for name in sorted({*kept, *unknown, *gone}):
+        title = VOLUME + name
+        # The entry of a deleted claim names its volume too.
+        removed = [entry.removesuffix(f"{SEPARATOR}volume {name}") for entry in report["removed"] if entry != title]
+        still_kept = [entry for entry in report["kept"] if _name_of(entry) != title]
+        if name in gone:
+            removed.append(title)
+        else:
+            still_kept.append(title + (_RETAINED if name in kept else _MAYBE_RETAINED))
+        report |= {"removed": removed, "kept": still_kept}
+    Operation.objects.filter(pk=operation.pk).update(deletion_report=report)
+
+
+def may_keep_volumes(organization_id: UUID) -> bool:
+    """Return whether any of an organization's reports lists a volume as kept."""
+    return Operation.objects.for_organization(organization_id).filter(deletion_report__kept__icontains=VOLUME).exists()
 
 
 def is_purged(row: Cluster) -> bool:

@@ -358,6 +358,8 @@ def _lock_found_orphan(orphan_id: UUID) -> Orphan:
         raise NotFound("There is no such entry in the orphan list.")
     if entry.state == OrphanState.MISSING:
         raise Conflict("This cluster is missing from its region, so there is nothing to adopt or delete.")
+    if entry.kind == OrphanKind.VOLUMES:
+        raise Conflict("Flowplane cannot adopt or delete volumes. Delete them in the region, and this entry closes.")
     if entry.state != OrphanState.FOUND:
         raise Conflict("This orphan has already been handled: it is being deleted, was adopted, or no longer exists.")
     return entry

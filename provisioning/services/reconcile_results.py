@@ -15,7 +15,15 @@ from django.db.models.functions import Now
 
 from provisioning import planner
 from provisioning import selectors as read
-from provisioning.conditions import MAX_REVOCATION_DELAY, as_failing_over, derive, from_json, to_json, with_transitions
+from provisioning.conditions import (
+    MAX_REVOCATION_DELAY,
+    as_failing_over,
+    derive,
+    derive_history,
+    from_json,
+    to_json,
+    with_transitions,
+)
 from provisioning.domain.availability import MAX_FAILOVER, MAX_PLANNED_PAUSE, can_fail_over
 from provisioning.domain.enums import (
     OPEN_STATES,
@@ -31,7 +39,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backups, drills, resizes
+from provisioning.services import backup_damage, backups, drills, resizes
 from provisioning.services.operations import open_operation
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, rolled_back_fields
 from provisioning.services.webhook_events import announce_health, announce_operation
@@ -40,6 +48,8 @@ from tenants import services as tenancy
 from tenants.actor import SYSTEM
 
 MAX_EXITS = 20
+# These read the cluster's data source, if it has one.
+_RESTORING_KINDS = (OperationKind.CREATE, OperationKind.RESTORE_BACKUP)
 # No watch reports the end of a failover, so the cluster is observed again after this time.
 FAILOVER_POLL_SECONDS = 1.0
 
@@ -95,6 +105,7 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
     Raises:
         Fenced: another reconciliation has taken the lease, and nothing was written.
     """
+    _mark_damaged_backups(inputs, result)
     if inputs.open_operation_id is None and not result.finishes_deletion:
         _write_observed(inputs, result)
         return
@@ -108,6 +119,14 @@ def record_reconciliation(inputs: read.ReconcileInput, result: ReconcileResult) 
             _finish_deletion(inputs, operation)
         if operation is not None and operation.state == OperationState.SUCCEEDED:
             _handle_success(inputs, operation)
+
+
+def _mark_damaged_backups(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
+    """This needs no lease, because a backup is damaged whichever worker has learned of it."""
+    if result.observed is not None:
+        backup_damage.record_reported(inputs.row, result.observed.damaged_backups)
+    if inputs.situation.operation in _RESTORING_KINDS and inputs.row.data_source_id is not None:
+        backup_damage.record_failed_restore(inputs.row.data_source_id, result.error_message)
 
 
 def _write_backup(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
@@ -132,6 +151,8 @@ def _handle_success(inputs: read.ReconcileInput, operation: Operation) -> None:
     row = inputs.row
     if row.is_rolling_out or row.previous_release_id is not None:
         Cluster.objects.filter(pk=row.pk).update(previous_release=None, is_rolling_out=False, rollout_deadline=None)
+    if operation.kind in _RESTORING_KINDS and row.data_source_id is not None:
+        backup_damage.record_restored(row.data_source_id)
     # During maintenance the recovery time is unknown. The test is cancelled when the maintenance ends.
     is_measured = row.drill_of_id is not None and row.region.maintenance_since is None
     if operation.kind == OperationKind.CREATE and is_measured:
@@ -202,6 +223,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
     is_interrupted = should_serve and not is_true(derived, ConditionType.AVAILABLE)
     if is_interrupted and _is_failing_over(inputs, result):
         derived = as_failing_over(derived)
+    derived += derive_history(inputs.desired, observed, previous, now=inputs.now)
     conditions = with_transitions(derived, previous, now=inputs.now.isoformat())
     is_available = is_true(conditions, ConditionType.AVAILABLE)
     # Some clients may reach an engine that Flowplane cannot, so its data counts from then on too.

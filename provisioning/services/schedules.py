@@ -84,7 +84,7 @@ def _start_drill(row: dict[str, Any]) -> bool:
     """
     next_due = Now() + timedelta(days=row["drill_every_days"])
     claimed = Cluster.objects.filter(pk=row["pk"], drill_due_at=row["drill_due_at"])
-    usable = Backup.objects.taken().filter(IS_MANAGED, cluster=row["pk"], state=BackupState.COMPLETED)
+    usable = Backup.objects.taken().undamaged().filter(IS_MANAGED, cluster=row["pk"], state=BackupState.COMPLETED)
     newest = usable.order_by("-number").first()
     if not claimed.update(drill_due_at=next_due) or newest is None:
         return False

@@ -302,6 +302,7 @@ REASONS = {
     "provisioning.OperationStep.state": "one of their states",
     "provisioning.OperationStep.waits_for": "Flowplane's own message, never an engine's log line",
     "provisioning.Backup.reason": "one of the reasons for a backup",
+    "provisioning.Backup.damage": "one of the kinds of damage",
     "provisioning.Backup.state": "one of its states; the data is in the backup store",
     "provisioning.Backup.error_message": "Flowplane's own message, never an engine's log line",
     "provisioning.Orphan.kind": "cluster or backup",

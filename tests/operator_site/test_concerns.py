@@ -93,6 +93,7 @@ def break_rows(person):
         "stalled": {"conditions": [{"type": "Stalled", "status": "True", "reason": "DataMissing"}]},
         "management": {"conditions": [{"type": "Manageable", "status": "False", "reason": "PortUnreachable"}]},
         "revocation": {"revocation_undelivered_since": EARLIER},
+        "history": {"conditions": [{"type": "HistoryKept", "status": "False", "reason": "HistoryLost"}]},
         "overdue": {"due_at": EARLIER},
         "held": {"pause_reason": PauseReason.STALE_DATABASE},
         "backup": {"backup_every_hours": 1, "created_at": EARLIER},
@@ -123,6 +124,7 @@ def break_rows(person):
     rows["move_remains"] = other
     rows["fleet_upgrade"] = make_fleet_upgrade(other, "stopped")
     rows["backup_failed"] = update(make_backup(other), state=BackupState.FAILED)
+    rows["backup_damaged"] = make_backup(other, damage="incomplete")
     rows["restore_test"] = make_backup(other, error_message="The last restore test failed.")
     states = {"missing": OrphanState.MISSING, "removing": OrphanState.REMOVING, "orphans": OrphanState.FOUND}
     rows |= {name: update(make_orphan(person), state=state) for name, state in states.items()}

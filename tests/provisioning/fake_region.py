@@ -12,7 +12,7 @@ from types import SimpleNamespace
 from typing import Any
 from uuid import UUID
 
-from provisioning.backends.base import FoundCluster
+from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
@@ -135,8 +135,11 @@ class FakeRegion:
     crashing_release: str = ""
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
+    volumes: list[FoundVolume] = field(default_factory=list)
     restore_failure: str = "The backup cannot be read."
     archive_failure: str = ""
+    history: tuple[str, str] = ("", "")
+    damaged_backups: tuple[tuple[int, int], ...] = ()
     client_failure: str = ""
     management_failure: str = ""
     archived_ends: list[int] | None = None
@@ -201,6 +204,8 @@ class FakeRegion:
             else "",
             drift=cluster.drift,
             has_outdated_settings=any(node.settings_digest != self.settings_digest for node in cluster.nodes.values()),
+            history=self.history,
+            damaged_backups=self.damaged_backups,
             archive_failure=self.archive_failure,
             client_failure=self.client_failure,
             management_failure=self.management_failure,
@@ -368,6 +373,9 @@ class FakeRegion:
         self._raise("list_resources", self.faults)
         nodes = self.clusters.get(cluster_id, FakeCluster()).nodes
         return (*(f"Node {node_id}" for node_id in sorted(nodes)), *self.former.observe(cluster_id).locations)
+
+    def list_volumes(self, cluster_id: UUID | None = None) -> list[FoundVolume]:
+        return [volume for volume in self.volumes if cluster_id in (None, volume.cluster_id)]
 
     def delete_backup(self, backup: BackupRef) -> bool:
         self._enter("delete_backup", 0)

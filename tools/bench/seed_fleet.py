@@ -29,7 +29,7 @@ FROM (SELECT *, row_number() OVER (ORDER BY id) AS n FROM provisioning_cluster) 
 INSERT INTO provisioning_release (version, upgrades_from, is_offered) VALUES ('1.5.9', '{}', true);
 UPDATE provisioning_cluster AS c SET
     conditions = jsonb_build_array(conditions -> 0, conditions -> 1, conditions -> 3, (conditions -> 2) || CASE trouble
-        WHEN 0 THEN '{"status": "False", "message": "The engine''s disk is full. No data is lost."}'::jsonb
+        WHEN 0 THEN '{"status": "False", "message": "The engine''s disk is full."}'::jsonb
         WHEN 1 THEN '{"reason": "ArchiveFailing", "message": "The log is not being archived."}'
         ELSE '{"message": ""}' END),
     exits = (SELECT coalesce(jsonb_agg(jsonb_build_object('node_id', 0, 'run', i, 'cause', 'It was killed.',

@@ -66,6 +66,21 @@ groups:
           concern: backup_failed
           summary: A backup has failed within the last hour.
           runbook: docs/runbook.md#a-backup-failed-or-is-overdue
+      - alert: FlowplaneBackupDamaged
+        expr: max without (instance, pod) (flowplane_concerns{concern="backup_damaged"}) > 0
+        labels: {severity: warning}
+        annotations:
+          concern: backup_damaged
+          summary: Backups in {{ $labels.region }} are damaged.
+          runbook: docs/runbook.md
+      - alert: FlowplaneHistoryLost
+        expr: max without (instance, pod) (flowplane_concerns{concern="history"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          concern: history
+          summary: Clusters in {{ $labels.region }} have paused their history, or have lost a part of it.
+          runbook: docs/runbook.md
       - alert: FlowplaneRestoreTestFailed
         expr: max without (instance, pod) (flowplane_concerns{concern="restore_test"}) > 0
         labels: {severity: warning}

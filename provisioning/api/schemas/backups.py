@@ -48,7 +48,10 @@ class BackupSchema(ResponseSchema):
         help_text="For the reason `point_in_time`, the time whose data it holds. Otherwise null.",
     )
     finished_at = serializers.DateTimeField(source="row.finished_at", allow_null=True)
-    error_message = serializers.CharField(allow_blank=True, help_text="Why the backup or its last restore test failed.")
+    is_damaged = serializers.BooleanField(help_text="If true, it was completed, but a restore is expected to fail.")
+    error_message = serializers.CharField(
+        allow_blank=True, help_text="Why the backup is damaged, or why it or its last restore test failed."
+    )
     verified_at = serializers.DateTimeField(
         source="row.verified_at", allow_null=True, help_text="When the last restore test succeeded."
     )

@@ -62,7 +62,8 @@ class ReceiptSchema(serializers.Serializer[Any]):
     removed = serializers.ListField(child=serializers.CharField(), help_text="The kind and name of each resource.")
     kept = serializers.ListField(
         child=serializers.CharField(),
-        help_text="The backups and the log archive that are still kept. An entry moves to `removed` when it is gone.",
+        help_text="The backups, log archive and volumes that are still kept. "
+        "An entry moves to `removed` when it is gone.",
     )
     archive_kept_until = serializers.DateTimeField(
         allow_null=True, help_text="When the log archive expires. Null if none is kept."

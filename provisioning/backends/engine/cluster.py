@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from provisioning.backends.engine.node import NodeStatus
+from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DesiredSize, TaskState
 
@@ -22,6 +23,12 @@ def least_advanced(downloads: Iterable[tuple[TaskState, str]]) -> tuple[TaskStat
 def choose_attention(reported: Iterable[int | None]) -> int | None:
     """Return the latest alert that any node knows of, or None if no node has heard from a view."""
     return max((attention for attention in reported if attention is not None), default=None)
+
+
+def choose_history(reported: Iterable[tuple[str, str]]) -> tuple[str, str]:
+    """Return what the active view says about the history. While two are active, one with a message counts."""
+    known = [(state, message) for state, message in reported if state != HistoryState.UNKNOWN]
+    return max(known, key=lambda entry: entry[1], default=(HistoryState.UNKNOWN, ""))
 
 
 def with_view_warning(release: str, node_id: int, message: str) -> str:

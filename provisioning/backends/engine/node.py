@@ -11,6 +11,7 @@ from http import HTTPStatus
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.client import NodeClient, RequestTimeouts
+from provisioning.backends.engine.losses import read_damaged_backups, read_history
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import BackupRef, DesiredData, DesiredPlacement, ObservedNode, TaskState
 
@@ -65,6 +66,8 @@ _TRANSFER_FAILURES = {
     "disk_full": "The engine's disk has no space for the backup. Try again when an operator has freed some.",
     "timed_out": "The backup was not copied within 15 minutes. Try again when an operator has checked the store.",
 }
+# A failed restore with one of these in its message would fail again on any node.
+UNUSABLE_BACKUP_MESSAGES = (_TRANSFER_FAILURES["backup_missing"], _TRANSFER_FAILURES["backup_damaged"], EXITS[11][1])
 _ARCHIVE_FAILURES = {
     "store_unreachable": "The engine cannot reach the backup store.",
     "store_busy": "The backup store throttles requests, or times them out.",
@@ -123,7 +126,9 @@ _STATUS_MESSAGES = {
         "The engine's disk is nearly full. Running instances continue, but new work is rejected until an "
         "operator frees space."
     ),
-    NodeStatus.DISK_FULL: "The engine's disk is full. No data is lost. Work resumes when an operator frees space.",
+    NodeStatus.DISK_FULL: (
+        "The engine's disk is full. Running instances are kept. Work resumes when an operator frees space."
+    ),
     NodeStatus.MEMORY_LOW: (
         "The engine's memory is nearly full, so it rejects new work. Running instances, buffered messages and deployed "
         "models use it: see the cluster's alerts, and free memory or choose a larger size."
@@ -157,6 +162,7 @@ class NodeReport:
         healthy_partitions: how many partitions accept commands, as far as this node can see.
         archive_failure: why its last attempt to archive the log failed, as a sentence; otherwise "".
         attention: as in `ObservedCluster`. Before release 1.7.0, only node 0 reports it.
+        history, damaged_backups: as in `ObservedCluster`.
         partitions, open_partitions: how many it runs, and how many of them take instances; 0 if it does not say.
         has_caught_up, sealed_for, is_sealed: as in `ObservedNode`.
     """
@@ -173,6 +179,8 @@ class NodeReport:
     is_sealed: bool = False
     revoked_through: int | None = None
     unaudited_changes: int = 0
+    history: tuple[str, str] = ("", "")
+    damaged_backups: tuple[tuple[int, int], ...] = ()
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
@@ -226,6 +234,8 @@ class Node:
                 is_sealed=body.get("is_sealed") is True,
                 revoked_through=int(body["revoked_through"]) if "revoked_through" in body else None,
                 unaudited_changes=int(body.get("unaudited_changes", 0)),
+                history=read_history(body),
+                damaged_backups=read_damaged_backups(body),
             )
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)

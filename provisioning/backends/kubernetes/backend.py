@@ -10,7 +10,7 @@ from typing import Any
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.base import FoundCluster
+from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.client import NodeClient
@@ -60,6 +60,7 @@ from provisioning.backends.kubernetes.observer import ClusterObserver
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.preflight import check_management_port, check_region
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
+from provisioning.backends.kubernetes.retained_volumes import list_all_volumes, list_claimed_volumes
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
 from provisioning.backends.kubernetes.throttle import Throttle
@@ -338,6 +339,10 @@ class KubernetesBackend:
     def list_resources(self, cluster_id: UUID) -> Sequence[str]:
         """See `ClusterBackend`. Objects that Kubernetes derives from these are deleted too, but not listed."""
         return tuple(list_cluster_resources(self._api, kinds_in(self._settings.values), cluster_id))
+
+    def list_volumes(self, cluster_id: UUID | None = None) -> Sequence[FoundVolume]:
+        """See `ClusterBackend`."""
+        return list_claimed_volumes(self._api, cluster_id) if cluster_id else list_all_volumes(self._api)
 
     def delete_backup(self, backup: BackupRef) -> bool:
         """See `ClusterBackend`.

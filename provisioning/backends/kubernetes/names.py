@@ -55,6 +55,11 @@ def namespace_of(cluster_id: UUID) -> str:
     return f"{_PREFIX}{cluster_id}"
 
 
+def cluster_of_namespace(name: str) -> UUID | None:
+    """Return the cluster whose namespace has this name, or None for any other name."""
+    return parse_id(name.removeprefix(_PREFIX)) if name.startswith(_PREFIX) else None
+
+
 def pod_of(node_id: int) -> str:
     return f"{ENGINE}-{node_id}"
 

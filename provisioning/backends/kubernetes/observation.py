@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
     choose_attention,
+    choose_history,
     choose_message,
     is_majority_damaged,
     least_advanced,
@@ -125,6 +126,8 @@ class Observation:
             has_reservation=RESERVED in annotations_in(self._objects.namespace),
             damage=DAMAGE_MESSAGE if self._is_damaged else "",
             archive_failure=max((state.report.archive_failure for state in self._objects.nodes.values()), default=""),
+            history=choose_history(state.report.history for state in self._objects.nodes.values()),
+            damaged_backups=tuple(it for state in self._objects.nodes.values() for it in state.report.damaged_backups),
             attention=choose_attention(state.report.attention for state in self._objects.nodes.values()),
             waits_for=self._waits_for() or data_detail or backup_detail,
             # Each further node is asked for its status, and a replicated cluster's budget is one more kind.

@@ -9,7 +9,7 @@ from typing import Any
 from uuid import UUID
 
 from common.errors import Temporary
-from provisioning.backends.base import FoundCluster
+from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.client import NodeClient
@@ -264,6 +264,10 @@ class LocalBackend:
         self._require_region()
         with translate_os_errors():
             return tuple(describe_resources(self._region, cluster_id))
+
+    def list_volumes(self, cluster_id: UUID | None = None) -> Sequence[FoundVolume]:
+        """See `ClusterBackend`. A local cluster has only its folder, which `delete` removes."""
+        return ()
 
     def delete_backup(self, backup: BackupRef) -> bool:
         """See `ClusterBackend`.

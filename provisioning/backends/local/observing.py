@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
     choose_attention,
+    choose_history,
     choose_message,
     is_majority_damaged,
     least_advanced,
@@ -48,6 +49,8 @@ class _NodeState:
     data_detail: str = ""
     archive_failure: str = ""
     attention: int | None = None
+    history: tuple[str, str] = ("", "")
+    damaged_backups: tuple[tuple[int, int], ...] = ()
     waits_for: str = ""
     last_exit: str = ""
     age_seconds: float = 0.0
@@ -89,6 +92,8 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
         keeps_previous=any(folder.keeps_previous for folder in folders),
         damage=DAMAGE_MESSAGE if is_damaged else "",
         archive_failure=max(state.archive_failure for state in states),
+        history=choose_history(state.history for state in states),
+        damaged_backups=tuple(found for state in states for found in state.damaged_backups),
         attention=choose_attention(state.attention for state in states),
         waits_for=_explain_wait(desired, states),
         last_exit=choose_message(desired.size, ((state.node.node_id, state.last_exit) for state in down_first)),
@@ -177,6 +182,8 @@ def _observe_running(
         open_partitions=report.open_partitions if takes_clients else 0,
         healthy_partitions=report.healthy_partitions if takes_clients else 0,
         archive_failure=report.archive_failure,
+        history=report.history,
+        damaged_backups=report.damaged_backups,
         attention=report.attention,
         waits_for=report.status.message,
         last_exit=record.last_exit,

@@ -42,5 +42,9 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
         age_seconds = time.monotonic() - saved["at"]
         if ProcessId.from_record(saved) == process and age_seconds < FRESH_SECONDS:
             report = NodeReport(**{field.name: saved[field.name] for field in fields(NodeReport)})
+            # JSON has no tuples.
+            state, message = report.history
+            damaged = tuple((number, found_at) for number, found_at in report.damaged_backups)
+            report = replace(report, history=(state, message), damaged_backups=damaged)
             return replace(report, status=NodeStatus(report.status)), age_seconds
     return node_of(node).report(), 0.0

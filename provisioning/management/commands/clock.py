@@ -32,6 +32,7 @@ from provisioning.reconciler.periodic import (
     DuePoller,
     clean_up_regions,
     clean_up_store,
+    find_retained_volumes,
     publish_keys,
     sync_region_records,
     take_inventories,
@@ -39,6 +40,7 @@ from provisioning.reconciler.periodic import (
 from provisioning.services import (
     alert_mails,
     automatic_restarts,
+    backup_damage,
     notice_mails,
     release_checks,
     schedules,
@@ -82,6 +84,9 @@ SLEEP_EVERY_SECONDS = 10.0
 MAINTENANCE_EVERY_SECONDS = 10.0
 SUPPORT_EVERY_SECONDS = 300.0
 INVENTORY_EVERY_SECONDS = 60.0
+BACKUP_CHECKS_EVERY_SECONDS = 60.0
+# This lists whole objects, while the inventory lists only metadata.
+VOLUMES_EVERY_SECONDS = 300.0
 ALERTS_EVERY_SECONDS = 30.0
 INVOICES_EVERY_SECONDS = 60.0
 EXCHANGE_RATES_EVERY_SECONDS = 900.0
@@ -128,6 +133,8 @@ class Command(BaseCommand):
             (SCHEDULES_EVERY_SECONDS, draining.plan_moves),
             (STORE_CLEANUP_EVERY_SECONDS, BackgroundTask(clean_up_store, is_due=store_cleanup.has_due)),
             (STORE_USAGE_EVERY_SECONDS, BackgroundTask(store_usage.measure_due_folders, is_due=backup_storage.has_due)),
+            (BACKUP_CHECKS_EVERY_SECONDS, BackgroundTask(backup_damage.check_due, is_due=backup_damage.has_due)),
+            (VOLUMES_EVERY_SECONDS, BackgroundTask(find_retained_volumes)),
             (STORES_EVERY_SECONDS, BackgroundTask(stores.StoreWatch())),
             (STORE_WORK_EVERY_SECONDS, BackgroundTask(store_keys.renew_due, is_due=store_keys.has_due)),
             (STORE_WORK_EVERY_SECONDS, BackgroundTask(store_upkeep.work_due, is_due=store_upkeep.has_due)),

@@ -16,6 +16,7 @@ from billing.providers import has_provider
 from provisioning.models import Cluster, Installation
 from provisioning.services.closing.stranded import IS_STRANDED
 from provisioning.services.closing.tables import ACCOUNT_TABLES, MENTIONS, ORGANIZATION_TABLES, OwnedTable
+from provisioning.services.deletion_reports import may_keep_volumes
 from tenants import audit
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
@@ -50,13 +51,16 @@ def erase_organization(closure: Closure, organization: Organization) -> None:
     has_lost = Cluster.objects.for_organization(key).filter(IS_STRANDED | Q(moves__has_old_engine=True)).exists()
     if has_lost:
         kept.append("Workflow data that may survive in a lost region, until it returns and an operator deletes that")
+    if has_volumes := may_keep_volumes(key):
+        kept.append("Workflow data on volumes that a region may retain, which only an operator can delete")
     _delete_references(organization)
     # The suspension stays, so that an operator can still lift its bar on the former owner and admins.
     Organization.objects.filter(pk=key).exclude(suspension_reason="").update(suspension_reason="Closed.")
     announce(closure)
     audit.record(SYSTEM, action="organization.closed", target=organization)
     regions = "the remaining regions" if has_lost else "the regions"
-    removed = [f"All workflow data, in {regions} and in the backup store", "The name and the billing details"]
+    data = "All other workflow data" if has_volumes else "All workflow data"
+    removed = [f"{data}, in {regions} and in the backup store", "The name and the billing details"]
     _complete(closure, ORGANIZATION_TABLES, removed, kept)
 
 

@@ -51,6 +51,13 @@ rules:
 - apiGroups:
   - ''
   resources:
+  - persistentvolumes
+  verbs:
+  - get
+  - list
+- apiGroups:
+  - ''
+  resources:
   - persistentvolumeclaims
   verbs:
   - list

@@ -167,7 +167,11 @@ def _load_candidates(clusters: QuerySet[Cluster], version: str) -> list[waves.Wa
 
 def usable_backups(cluster: UUID | OuterRef) -> QuerySet[Backup]:
     """Return the backups with which a cluster's upgrade can be rehearsed."""
-    return Backup.objects.taken().filter(cluster=cluster, state=BackupState.COMPLETED, release=F("cluster__release"))
+    return (
+        Backup.objects.taken()
+        .undamaged()
+        .filter(cluster=cluster, state=BackupState.COMPLETED, release=F("cluster__release"))
+    )
 
 
 def _choose_rehearsals(candidates: Sequence[waves.WaveCandidate], notes: list[str]) -> list[waves.WaveCandidate]:
