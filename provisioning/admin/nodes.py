@@ -13,12 +13,13 @@ from provisioning.models import Cluster, ClusterReading
 from tenants.admin.display import badge
 
 _TONES = {NodeStatus.SERVING: "good", NodeStatus.STARTING: "neutral", NodeStatus.STOPPING: "neutral"}
-_COLUMNS: dict[str, tuple[str, Callable[[int], str]]] = {
+_COLUMNS: dict[str, tuple[str, Callable[[Any], str]]] = {
     "uptime_ms": ("Up for", lambda ms: str(timedelta(seconds=ms // 1000))),
     "led_partitions": ("Partitions led", str),
     "cpu_millis": ("CPU", format_cores),
     "memory_bytes": ("Memory", lambda size: f"{size >> 20:,} MiB"),
     "log_bytes": ("Log size", lambda size: f"{size >> 20:,} MiB"),
+    "log_server_version": ("Log server", str),
     "disk_free_bytes": ("Free disk", lambda size: format_gib(size >> 20)),
     "unarchived_records": ("Records to archive", "{:,}".format),
     "unviewed_records": ("Records to view", "{:,}".format),

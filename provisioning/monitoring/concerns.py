@@ -189,6 +189,19 @@ def _certificate_due(rows: ClusterQuerySet) -> ClusterQuerySet:
     return drifted.filter(conditions__icontains=CERTIFICATE_DRIFT)
 
 
+def _with_outdated_log_server(rows: ClusterQuerySet) -> QuerySet[Cluster]:
+    running = rows.managed().filter(lifecycle=Lifecycle.RUNNING)
+    outdated = running.filter(reading__nodes__contains=[{"is_log_server_outdated": True}])
+    return outdated.annotate(node_figures=F("reading__nodes"))
+
+
+def _explain_log_server(row: Any) -> str:
+    node = next(node for node in row.node_figures if node.get("is_log_server_outdated"))
+    if version := node.get("log_server_version"):
+        return f"Its log server is nats-server {version}, which can lose acknowledged commands in a power cut."
+    return "Its release came with a log server that can lose acknowledged commands in a power cut. Upgrade the cluster."
+
+
 def _with_remains(rows: ClusterQuerySet) -> QuerySet[Cluster]:
     failing = Move.objects.filter(HAS_REMAINS | ~Q(published_name="")).exclude(error_message="")
     message = Subquery(failing.filter(cluster=OuterRef("pk")).values("error_message")[:1])
@@ -319,6 +332,7 @@ CONCERNS = {
         lambda rows: rows.counted().filter(release__supported_until__lt=Now() - _DAY),
         lambda row: f"It runs {row.release_id}.",
     ),
+    "log_server": Concern("Log server outdated", Cluster, _with_outdated_log_server, _explain_log_server),
     "unverified": Concern("Regions lacking an image", Region, lambda rows: rows.exclude(unverified_releases=[])),
     "backup_failed": Concern(
         "Backups failed in 24 h",

@@ -268,7 +268,7 @@ REASONS = {
     "provisioning.Cluster.required_labels": "labels that an operator gave to a region",
     "provisioning.Cluster.exits": "ids of processes and pods, with Flowplane's own sentence for each exit status",
     "provisioning.Cluster.suspension_reason": "written by an operator",
-    "provisioning.ClusterReading.nodes": "each node's status code, and numbers on its processes, disk and log",
+    "provisioning.ClusterReading.nodes": "each node's status code, log server version, and numbers on its resources",
     "provisioning.ClusterReading.logs": "lines rebuilt from the engine's event names, codes and counts; no free text",
     "provisioning.KeptFigures.name": "constant defined in the code, or a month",
     "provisioning.KeptFigures.figures": "counts, sums and ids of our own rows; health of regions and stores",

@@ -19,7 +19,7 @@ from provisioning import executor, workqueue
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
-from provisioning.models import Announcement, Cluster, Installation, KeptFigures, Region, Release
+from provisioning.models import Announcement, Cluster, ClusterReading, Installation, KeptFigures, Region, Release
 from provisioning.monitoring import survey
 from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
@@ -122,6 +122,8 @@ def break_rows(person):
     remains = {"target": draining, "old_region": draining, "has_old_engine": True, "error_message": "No."}
     other.moves.create(organization=person.organization, operation=move, number=1, is_recovery=False, **remains)
     rows["move_remains"] = other
+    ClusterReading.objects.create(cluster=other, nodes=[{"status": "serving", "is_log_server_outdated": True}])
+    rows["log_server"] = other
     rows["fleet_upgrade"] = make_fleet_upgrade(other, "stopped")
     rows["backup_failed"] = update(make_backup(other), state=BackupState.FAILED)
     rows["backup_damaged"] = make_backup(other, damage="incomplete")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from datetime import timedelta
+from types import SimpleNamespace
 
 import pytest
 from django.db import ProgrammingError, transaction
@@ -10,7 +11,7 @@ from django.db.models.functions import Now
 from django.urls import reverse
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.engine.figures import NodeFigures
+from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.models import Cluster, ClusterReading, KeptFigures, Region, RegionDay
 from provisioning.monitoring import readings
@@ -49,6 +50,27 @@ def test_the_busiest_cluster_has_used_most_cpu_since_the_reading_before(site, al
     Cluster.objects.update(lifecycle="suspended")
     readings.read_due()
     assert not ClusterReading.objects.exists()
+
+
+@pytest.mark.parametrize(
+    ("status", "version", "message"),
+    [
+        ({"log_server_version": "2.15.1", "is_log_server_outdated": True}, "2.15.1", "is nats-server 2.15.1, which"),
+        ({"log_server_version": "2.15.4", "is_log_server_outdated": False}, "2.15.4", ""),
+        ({"log_server_version": "2.15.4 free text", "is_log_server_outdated": False}, "-", ""),
+        ({"version": "1.7.0"}, "-", "Its release came with a log server that"),
+    ],
+)
+def test_the_overview_lists_clusters_with_an_outdated_log_server(site, alice, region, status, version, message):
+    cluster = create_healthy(alice, cluster_request())
+    response = SimpleNamespace(content={"state": "serving", "reason": "", **status})
+    client = SimpleNamespace(request=lambda *_, **__: response)
+    region.clusters[cluster.pk].nodes[0].figures = read_figures(client)
+
+    readings.read_due()
+
+    assert (f"{message} can lose acknowledged commands" in page(site, "index")) is bool(message)
+    assert f'"Log server">{version}<' in site.get(page_of(cluster)).text
 
 
 def test_changes_that_wait_for_the_audit_trail_make_a_cluster_due(alice, region):

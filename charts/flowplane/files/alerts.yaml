@@ -278,6 +278,13 @@ groups:
           concern: unsupported
           summary: Clusters in {{ $labels.region }} run a release whose support has ended.
           runbook: docs/runbook.md#alerts
+      - alert: FlowplaneLogServerOutdated
+        expr: max without (instance, pod) (flowplane_concerns{concern="log_server"}) > 0
+        labels: {severity: info}
+        annotations:
+          concern: log_server
+          summary: Clusters in {{ $labels.region }} have a log server that can lose acknowledged commands in a power cut.
+          runbook: docs/runbook.md#alerts
       - alert: FlowplaneImageUnverified
         expr: max without (instance, pod) (flowplane_concerns{concern="unverified"}) > 0
         for: 15m

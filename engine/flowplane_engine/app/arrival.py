@@ -11,6 +11,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 from flowplane_engine import __version__
+from flowplane_engine.log.program import describe_program
 from flowplane_engine.node.management import NOT_READY, ManagementServer, json_response
 from flowplane_engine.support.tasks import cancel_all
 
@@ -38,6 +39,7 @@ def arriving(settings: Settings) -> Iterator[Callable[[], None]]:
         "keeps_previous": False,
         "sealed_for": 0,
         "is_sealed": False,
+        **describe_program(is_used=settings.layout.has_log_server),
     }
     responses = {
         ("GET", "/healthz"): json_response({"alive": True}),

@@ -53,6 +53,7 @@ class _NodeCollector(Collector):
         gauges = [
             ("ready", "Whether commands are accepted", self._status["state"] == "serving"),
             ("archive_failing", "Whether the last attempt to archive failed", bool(self._status["archive_failure"])),
+            ("log_server_outdated", "Whether the log server is outdated", self._status["is_log_server_outdated"]),
             ("led_partitions", "Partitions that this node leads", sum(it.is_leading for it in partitions)),
             ("incidents", "Open incidents", count_waits(states)[Incident.__name__]),
             ("element_instances", "Active element instances", sum(it.count_elements() for it in states)),

@@ -36,6 +36,7 @@ from flowplane_engine.backup.view_data import ViewData
 from flowplane_engine.backup.writer import BackupWriter
 from flowplane_engine.gateway import methods, node_handlers
 from flowplane_engine.gateway.revocations import Revocations
+from flowplane_engine.log.program import warn_if_outdated
 from flowplane_engine.node.capacity import Capacity
 from flowplane_engine.node.documents import DocumentStore
 from flowplane_engine.node.event_log import EventLog
@@ -156,6 +157,8 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
     await fence.start()
     await management.start(settings.management)
     await seal.start()
+    if settings.layout.has_log_server and not settings.is_test:
+        warn_if_outdated()
     running = asyncio.create_task(node.run())
     listening, fencing = asyncio.create_task(seal.run()), asyncio.create_task(fence.run())
     stopped = watch_stop()

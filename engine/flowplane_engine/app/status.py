@@ -6,6 +6,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine import __version__
+from flowplane_engine.log.program import describe_program
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.management import NOT_READY, json_response
 from flowplane_engine.node.snapshotting import SnapshotFailed
@@ -99,6 +100,7 @@ class NodeStatus:
             "clock_ahead_ms": node.clock.ahead_ms,
             "conversion": self._versions.conversion_step,
             "keeps_previous": self._versions.keeps_previous,
+            **describe_program(is_used=node.layout.has_log_server),
             **self._archiver.describe(),
             **self._view.describe(),
             **self._seal.describe(),

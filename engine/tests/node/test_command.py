@@ -64,7 +64,8 @@ def test_a_folder_with_a_long_and_unusual_name(tmp_path):
     command = [sys.executable, "-m", "flowplane_engine", "--data", folder, "--listen", "127.0.0.1:0"]
 
     with subprocess.Popen(command, cwd=ROOT, stderr=subprocess.PIPE, text=True) as process:
-        lines = [process.stderr.readline() for _ in range(2)]
+        others = (line for line in process.stderr if "log_server_outdated" not in line)
+        lines = [next(others) for _ in range(2)]
         process.terminate()
 
     assert "listening address=127.0.0.1:" in lines[0]

@@ -35,3 +35,20 @@ def test_an_unfit_program_is_refused_before_the_folder_is_touched(tmp_path, outp
     (line,) = ended.stderr.splitlines()
     assert words in line
     assert not (tmp_path / "data").exists()
+
+
+@pytest.mark.parametrize(("version", "is_outdated"), [("2.15.3", True), ("2.15.4", False)])
+def test_an_outdated_log_server_works_and_is_reported(tmp_path, version, is_outdated):
+    program = tmp_path / "nats-server"
+    program.write_text(
+        f'#!/bin/sh\n[ "$1" = --version ] && exec echo nats-server: v{version}\nexec "{find_program()}" "$@"'
+    )
+    program.chmod(0o755)
+
+    with NodeProcess(tmp_path / "data", "--log-server-program", str(program)) as node:
+        node.deploy()
+
+        assert node.status()["log_server_version"] == version
+        assert node.status()["is_log_server_outdated"] is is_outdated
+        assert (f"log_server_outdated version={version} " in node.errors) is is_outdated
+        assert f"flowplane_engine_log_server_outdated {is_outdated:.1f}" in node.request("/metrics")[1].decode()

@@ -1,7 +1,8 @@
-"""Reads a node's figures, in any kind of region. Only numbers and a known status pass."""
+"""Reads a node's figures, in any kind of region. Only numbers, a version and a known status pass."""
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from typing import Any
 
@@ -9,6 +10,7 @@ from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.node import TIMEOUTS, NodeStatus
 
 _MAX_NUMBER = 2**53
+_VERSION = re.compile(r"[0-9]{1,3}(\.[0-9]{1,3}){2}")
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,6 +20,7 @@ class NodeFigures:
     Attributes:
         memory_bytes, cpu_ms: with its log server and its view. Before release 1.7.0, only the node's own memory.
         position: the records in the log so far.
+        is_log_server_outdated: releases before 1.8.0 do not report it, and all came with an outdated log server.
     """
 
     status: NodeStatus
@@ -32,6 +35,8 @@ class NodeFigures:
     unviewed_records: int | None = None
     failed_commands: int | None = None
     unaudited_changes: int | None = None
+    log_server_version: str | None = None
+    is_log_server_outdated: bool = False
 
 
 def read_figures(client: NodeClient) -> NodeFigures:
@@ -48,6 +53,8 @@ def read_figures(client: NodeClient) -> NodeFigures:
             cpu_ms=_number(body.get("total_cpu_ms")),
             failed_commands=_number(body.get("failed_commands")),
             unaudited_changes=_number(body.get("unaudited_changes")),
+            log_server_version=_version(body.get("log_server_version")),
+            is_log_server_outdated=body.get("is_log_server_outdated") is not False,
             led_partitions=_count_led(body),
             **{name: _number(body.get(name)) for name in same},
         )
@@ -59,6 +66,10 @@ def _count_led(body: dict[str, Any]) -> int | None:
     if not {"partitions", "node_id"} <= body.keys():
         return None
     return [partition["leader"] for partition in body["partitions"]].count(body["node_id"])
+
+
+def _version(value: object) -> str | None:
+    return value if isinstance(value, str) and _VERSION.fullmatch(value) else None
 
 
 def _number(value: object) -> int | None:
