@@ -78,7 +78,7 @@ kafka: setup-servers #: Run a Kafka broker on loopback until Ctrl-C, for the exa
 	@cd engine && exec "$(CURDIR)/$(BIN)/python" -m tests.servers.kafka --port $(or $(PORT),9092)
 
 engine-release: setup #: Install the engine's release under FLOWPLANE_CACHE, and print its folder
-	@exec $(EMBEDDED) engine-release $(ARGS)
+	@exec $(EMBEDDED) engine-release --log-server=auto $(ARGS)
 
 wheel: setup ## Build the wheels of Flowplane and its client into dist/
 	@rm -f dist/flowplane-*.whl dist/flowplane_client-*.whl

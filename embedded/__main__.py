@@ -19,6 +19,7 @@ from embedded.environment import (
 )
 from embedded.errors import SetupError
 from embedded.home import locate, prepare_cache, require_marker
+from embedded.log_server import ORIGINS, choose_log_server
 from embedded.processes import run_as_command
 
 if TYPE_CHECKING:
@@ -35,7 +36,7 @@ def _dispatch(options: argparse.Namespace) -> int:
     if options.action == "detached":
         return _exec(options.command, detached_environment())
     if options.action == "engine-release":
-        print(_install_engine(options.version))
+        print(_install_engine(options.version, options.log_server))
         return 0
     if options.action == "engine":
         arguments = options.command[1:] if options.command[:1] == ["--"] else options.command
@@ -81,6 +82,7 @@ def _parser() -> argparse.ArgumentParser:
     restore.add_argument("--identity", type=Path, metavar="FILE", help="the private key (default: the demo's own key)")
     release = actions.add_parser("engine-release", help="install the engine's release in the cache; print its folder")
     release.add_argument("--version", help="build the same code as a later version, to try an upgrade")
+    release.add_argument("--log-server", choices=ORIGINS, help="as in `flowplane engine install` (default: package)")
     engine = actions.add_parser("engine", help="run a standalone engine from that release")
     engine.add_argument("command", nargs=argparse.REMAINDER, metavar="-- ARGUMENTS")
     run = actions.add_parser("run", help="run a command in the demo's environment")
@@ -94,10 +96,11 @@ def _parser() -> argparse.ArgumentParser:
     return parser
 
 
-def _install_engine(version: str | None = None) -> Path:
+def _install_engine(version: str | None = None, log_server_origin: str | None = None) -> Path:
     home = locate()
     prepare_cache(home)
-    return provide_engine(home.cache, version=version)
+    log_server = choose_log_server(home.cache, log_server_origin) if log_server_origin else None
+    return provide_engine(home.cache, version=version, log_server=log_server)
 
 
 def _run(role: str, command: list[str]) -> int:

@@ -46,10 +46,11 @@ exec {python} -B -S -P -m flowplane_engine "$@"
 """
 
 
-def provide_engine(cache: Path, *, version: str | None = None) -> Path:
+def provide_engine(cache: Path, *, version: str | None = None, log_server: Path | None = None) -> Path:
     """Return the folder of the engine's release, building it if needed. Its program is `flowplane-engine`.
 
     `version` builds the same code as another version, for tests of upgrades or in place of a lost release.
+    `log_server` is a program that replaces the log server of the locked packages.
 
     Raises:
         SetupError: it cannot be built or installed.
@@ -57,17 +58,20 @@ def provide_engine(cache: Path, *, version: str | None = None) -> Path:
     releases = cache / "engine"
     create_readable_folder(releases)
     runtime = digest(*(lock.read_bytes() for lock in LOCKS), sys.version.encode(), bytes(PYTHON), PROGRAM.encode())
+    dependencies = digest(runtime.encode(), log_server.read_bytes()) if log_server else runtime
     # Caches which wheel these sources produce: every embedded process needs it, and a build takes a second.
-    built = releases / f".built-{digest(runtime.encode(), (version or '').encode(), *_read_sources())}"
+    built = releases / f".built-{digest(dependencies.encode(), (version or '').encode(), *_read_sources())}"
     with file_lock(releases):
         if built.exists() and (release := releases / built.read_text(encoding="utf-8")).is_dir():
             return release
         drop_unfinished(releases)
         with TemporaryDirectory(dir=releases, prefix=UNFINISHED) as folder:
             wheel = _build_wheel(Path(folder), version)
-            release = releases / f"{wheel.name.split('-')[1]}-{digest(wheel.read_bytes())}-{runtime[:8]}"
+            release = releases / f"{wheel.name.split('-')[1]}-{digest(wheel.read_bytes())}-{dependencies[:8]}"
             if not release.exists():
-                _install_release(wheel, releases / f".runtime-{runtime}", Path(folder) / "release").rename(release)
+                unfinished = Path(folder) / "release"
+                _install_release(wheel, releases / f".runtime-{runtime}", log_server, unfinished)
+                unfinished.rename(release)
         write_atomically(built, release.name)
     return release
 
@@ -115,15 +119,19 @@ def _build_wheel(folder: Path, version: str | None) -> Path:
     return next(folder.glob("*.whl"))
 
 
-def _install_release(wheel: Path, runtime: Path, unfinished: Path) -> Path:
+def _install_release(wheel: Path, runtime: Path, log_server: Path | None, unfinished: Path) -> None:
     if not runtime.exists():
         _install_runtime(unfinished)
         unfinished.rename(runtime)
     # Hard links, so that files shared between releases are stored once.
     shutil.copytree(runtime, unfinished, symlinks=True, copy_function=os.link)
     _install(unfinished / "engine", wheel)
+    if log_server:
+        packaged = unfinished / "packages/bin/nats-server"
+        # Writing through the hard link would change the other releases too.
+        packaged.unlink()
+        shutil.copy(log_server, packaged)
     make_world_readable(unfinished)
-    return unfinished
 
 
 def _install_runtime(folder: Path) -> None:

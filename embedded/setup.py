@@ -61,11 +61,12 @@ CHROMIUM = Tool(
     "chromium-headless-shell", ("chromium-headless-shell", "fonts-liberation"), "drives the console in the tests"
 )
 FAKETIME = Tool("faketime", ("faketime",), "moves a database's clock in the tests")
+STRACE = Tool("strace", ("strace",), "watches and slows down disk writes in the tests")
 FAULT_TOOLS = (
     Tool("ip", ("iproute2",), "makes a network for the engine's fault tests"),
     # Only root has that folder on the PATH.
     Tool("/usr/sbin/nft", ("nftables",), "partitions that network"),
-    Tool("strace", ("strace",), "slows a disk down in those tests"),
+    STRACE,
 )
 PDF_LIBRARIES = (
     SharedLibrary("pangoft2-1.0", ("libpangoft2-1.0-0", "fonts-liberation"), "sets the text of invoices"),
@@ -96,7 +97,7 @@ PURPOSES = {
     "product": Needs(tools=PDF_LIBRARIES),
     "faults": Needs(tools=(FAKETIME, *FAULT_TOOLS, *PDF_LIBRARIES)),
     "browser": Needs(tools=(CHROMIUM, *PDF_LIBRARIES)),
-    "servers": Needs(linked=WITH_GO, tools=(*JAVA_TOOLS, *PDF_LIBRARIES)),
+    "servers": Needs(linked=WITH_GO, tools=(STRACE, *JAVA_TOOLS, *PDF_LIBRARIES)),
     "kubernetes": Needs(linked=WITH_GO),
     "promises": Needs(tools=(CHROMIUM, *JAVA_TOOLS, *PDF_LIBRARIES)),
     "bench": Needs("bench", WITH_GO),

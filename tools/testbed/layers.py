@@ -9,6 +9,7 @@ import sys
 from collections.abc import Sequence
 from pathlib import Path
 
+from embedded.go import INSTALL
 from embedded.processes import run
 from embedded.setup import VENV
 from tools.testbed import oci
@@ -54,7 +55,7 @@ def provide_program(cache: Path, program: GoProgram, destination: str) -> Path:
 
     def build(folder: Path) -> None:
         variables = {"GOTOOLCHAIN": program.toolchain} if program.toolchain else {}
-        run_go(folder, "install", "-trimpath", "-ldflags", "-s -w", program.package, GOBIN=str(folder), **variables)
+        run_go(folder, *INSTALL, program.package, GOBIN=str(folder), **variables)
         (file,) = folder.iterdir()
         file.chmod(0o755)
         oci.write_layer(folder / "program.tar", [(file, destination)])

@@ -5,31 +5,12 @@ If needed, Go fetches the toolchain of `tools/testbed/box/go.mod` as a module.
 
 from __future__ import annotations
 
-import os
 from pathlib import Path
 
-from embedded.processes import run
+from embedded import go
 from embedded.setup import VENV
 
 
 def run_go(folder: Path, *arguments: str, **variables: str) -> str:
-    """Run Go at a low priority, with these extra environment variables, and return its output.
-
-    Raises:
-        SetupError: Go is missing or failed.
-    """
-    # Build static binaries, which run in any image, and ignore the checkout's version control state.
-    # The programs are stripped, so debug data would only cost time.
-    flags = f"{os.environ.get('GOFLAGS', '')} -buildvcs=false -gcflags=all=-dwarf=false".strip()
-    # Compiler processes are short-lived, and less frequent garbage collection saves a quarter of their time.
-    env = {
-        "GOGC": "400",
-        "GOTOOLCHAIN": "auto",
-        **os.environ,
-        "CGO_ENABLED": "0",
-        "GOFLAGS": flags,
-        "GOWORK": "off",
-        **variables,
-    }
-    purpose = f"`go {' '.join(arguments[:2])}`"
-    return run(["nice", "-n", "10", VENV / "bin" / "go", *arguments], purpose=purpose, cwd=folder, env=env)
+    """Run Go with these extra environment variables, and return its output. Raises `SetupError`."""
+    return go.run_go(VENV / "bin" / "go", folder, *arguments, **variables)
