@@ -177,7 +177,7 @@ groups:
         annotations:
           concern: management
           summary: Revocations and backups cannot reach {{ $value }} clusters in {{ $labels.region }}, which still serve.
-          runbook: docs/runbook.md
+          runbook: docs/runbook.md#flowplane-cannot-reach-a-node
       - alert: FlowplaneRevocationsUndelivered
         expr: max without (instance, pod) (flowplane_concerns{concern="revocation"}) > 0
         for: 2m
@@ -185,7 +185,7 @@ groups:
         annotations:
           concern: revocation
           summary: Revoked tokens may still work at {{ $value }} clusters in {{ $labels.region }}.
-          runbook: docs/runbook.md
+          runbook: docs/runbook.md#flowplane-cannot-reach-a-node
       - alert: FlowplaneClustersDegraded
         expr: max without (instance, pod) (flowplane_concerns{concern="degraded"}) > 0
         for: 10m
