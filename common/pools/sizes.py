@@ -72,12 +72,13 @@ CLUSTERS = Pool("calls to clusters", 12, per_organization=4, per_region=8, per_t
 STORES = Pool("calls to backup stores", 4, per_organization=2, per_target=3, reserved=1)
 # Any owner can name a slow identity provider, token issuer or DNS server.
 OUTSIDE_SERVERS = Pool("calls to outside servers", 4, per_organization=2, reserved=2)
-PAYMENTS = Pool("calls to the payment provider", 3, per_organization=2)
+PAYMENTS = Pool("calls to the payment provider", 2, per_organization=1)
 # Each PDF takes a child process with about 100 MB. Organizations alternate in the queue.
 PDFS = Pool("requests for PDFs", 1, per_organization=1, wait_seconds=120)
 # A download keeps its slot for as long as its client reads.
-DOWNLOADS = Pool("downloads", 6, per_organization=2, reserved=3)
+DOWNLOADS = Pool("downloads", 5, per_organization=2, reserved=2)
 
 WAITING_POOLS = (CLUSTERS, STORES, OUTSIDE_SERVERS, PAYMENTS, PDFS, DOWNLOADS)
+# The manual tells operators to allow 40 database connections for each web process.
 MAX_THREADS = sum(pool.size for pool in (GENERAL, ACCOUNT_FORMS, COMPANY_SIGN_INS, *WAITING_POOLS))
 MAX_QUEUED_PER_ORGANIZATION = 200

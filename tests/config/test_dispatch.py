@@ -187,6 +187,10 @@ def test_a_target_that_has_timed_out_is_refused_and_then_gets_one_call_at_a_time
     web.run(scenario)
 
 
+def test_the_pools_need_no_more_database_connections_than_the_manual_says():
+    assert MAX_THREADS <= 40
+
+
 def test_a_known_token_waits_before_its_first_run(web):
     headers = [(b"authorization", b"Bearer known")]
 
