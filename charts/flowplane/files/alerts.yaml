@@ -72,7 +72,7 @@ groups:
         annotations:
           concern: backup_damaged
           summary: Backups in {{ $labels.region }} are damaged.
-          runbook: docs/runbook.md
+          runbook: docs/runbook.md#a-backup-is-damaged
       - alert: FlowplaneHistoryLost
         expr: max without (instance, pod) (flowplane_concerns{concern="history"}) > 0
         for: 2m
@@ -80,7 +80,7 @@ groups:
         annotations:
           concern: history
           summary: Clusters in {{ $labels.region }} have paused their history, or have lost a part of it.
-          runbook: docs/runbook.md
+          runbook: docs/runbook.md#history-is-paused-or-lost
       - alert: FlowplaneRestoreTestFailed
         expr: max without (instance, pod) (flowplane_concerns{concern="restore_test"}) > 0
         labels: {severity: warning}
