@@ -23,9 +23,9 @@ BACKUP_FORMAT: Final = 4
 _WITHOUT_VIEW: Final = 3
 DOCUMENTS_FILE: Final = "documents"
 ERASURES_FILE: Final = "erasures"
-# What a chain's first segment has in place of its predecessor's digest.
 # Where a transfer leaves the numbers of the backups that it has found damaged.
 DAMAGED_BACKUPS: Final = "damaged-backups"
+# What a chain's first segment has in place of its predecessor's digest.
 NO_DIGEST: Final = "0" * 64
 
 

@@ -70,10 +70,15 @@ async def open_history(settings: ViewSettings, progress: Progress) -> sqlite3.Co
 
 
 def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Progress) -> Iterator[None]:
-    with closing(_open_copy(restored / HISTORY_COPY)) as database:
+    was_damaged = _delete_if_damaged(restored / HISTORY_COPY)
+    with closing(open_database(restored / HISTORY_COPY, None)) as database:
         if not (restored / REPLAY_PLAN).exists() or read_origin(database) == settings.origin:
             return
         plan = msgspec.json.decode((restored / REPLAY_PLAN).read_bytes(), type=ReplayPlan)
+        if was_damaged:
+            # The history now begins at the backup's snapshots.
+            lost_records = sum(steps.snapshot_position for steps in plan.partitions.values())
+            LossCounter(database, LossCause.DAMAGE, progress.now).add(LossKind.RECORDS, lost_records)
         # The log of a partition that was not added yet begins again.
         database.execute("DELETE FROM partitions WHERE id > ?", (len(plan.partitions),))
         try:
@@ -121,8 +126,8 @@ def _drop_outdated_tables(database: sqlite3.Connection, origin: str) -> None:
         tables.write_origin(database, origin)
 
 
-def _open_copy(file: Path) -> sqlite3.Connection:
-    """A checkpoint is copied page by page, so it has any damage of its original."""
+def _delete_if_damaged(file: Path) -> bool:
+    """Return whether it was damaged. A checkpoint is copied page by page, so it has any damage of its original."""
     try:
         with closing(sqlite3.connect(file)) as database:
             is_whole = database.execute("PRAGMA quick_check(1)").fetchone() == ("ok",)
@@ -133,7 +138,7 @@ def _open_copy(file: Path) -> sqlite3.Connection:
     if not is_whole:
         logger.error("history_not_restored reason=file_damaged")
         _delete(file)
-    return open_database(file, None)
+    return not is_whole
 
 
 def _replay(projection: Projection, folder: Path, plan: PartitionPlan, end: int) -> Iterator[None]:
