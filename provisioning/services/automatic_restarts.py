@@ -6,12 +6,12 @@ import logging
 from datetime import timedelta
 
 from django.db import transaction
-from django.db.models import Exists, OuterRef, Q
+from django.db.models import Exists, F, OuterRef, Q
 from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
 from provisioning.conditions import SETTINGS_CHANGED
-from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationKind
+from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationKind, OperationState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Operation
 from provisioning.services import clusters, stale_database, store_folders
@@ -20,7 +20,7 @@ from tenants.roles import Permission
 
 logger = logging.getLogger(__name__)
 
-# A setting with which no node starts keeps its restarts open, and so reaches no further clusters of the region.
+# A setting with which no node starts keeps these slots taken, and so reaches no further clusters of the region.
 PARALLEL_RESTARTS = 5
 RESTART_INTERVAL = timedelta(minutes=30)
 # Operations and the audit trail name one of these as the actor, and so say why.
@@ -28,6 +28,12 @@ NEW_STORE = "Flowplane (new backup store)"
 NEW_SETTINGS = "Flowplane (new region settings)"
 _IS_AUTOMATIC = Q(kind=OperationKind.RESTART, actor_label__in=(NEW_STORE, NEW_SETTINGS))
 _IS_OPEN = Q(state__in=OPEN_STATES)
+# A failed restart keeps its slot until a person retries it or changes the cluster.
+_HAS_STALLED = Q(
+    state=OperationState.FAILED,
+    spec_generation=F("cluster__spec_generation"),
+    cluster__conditions__contains=[{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}],
+)
 # Workers with different settings must not restart a cluster back and forth.
 _BLOCKS_RESTART = _IS_OPEN | Q(_IS_AUTOMATIC, created_at__gt=Now() - RESTART_INTERVAL)
 _IS_HEALTHY_AND_OUTDATED = [
@@ -65,8 +71,8 @@ def restart_outdated() -> None:
 
 def has_free_slot(row: Cluster) -> bool:
     """Return whether the cluster's region may have another automatic restart now."""
-    running = Operation.objects.filter(_IS_AUTOMATIC, _IS_OPEN, cluster__region=row.region_id)
-    return running.count() < PARALLEL_RESTARTS
+    unfinished = Operation.objects.filter(_IS_AUTOMATIC, _IS_OPEN | _HAS_STALLED, cluster__region=row.region_id)
+    return unfinished.count() < PARALLEL_RESTARTS
 
 
 @transaction.atomic

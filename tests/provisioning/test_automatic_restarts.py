@@ -2,6 +2,8 @@
 
 import pytest
 
+from common.errors import Permanent
+from provisioning import services
 from provisioning.models import Operation
 from provisioning.services import automatic_restarts
 from tests.provisioning.conftest import cluster_request, put_on_plan
@@ -41,3 +43,19 @@ def test_restarts_that_do_not_end_hold_back_the_rest(create_outdated, monkeypatc
     for _ in range(2):
         automatic_restarts.restart_outdated()
     assert Operation.objects.filter(kind="restart").count() == 1
+
+
+def test_a_restart_that_has_stalled_its_cluster_holds_back_the_rest(alice, create_outdated, region, monkeypatch):
+    monkeypatch.setattr(automatic_restarts, "PARALLEL_RESTARTS", 1)
+    first, second = create_outdated("resilient", "resilient")
+    region.faults["start"] = [Permanent("A policy in the region rejected the pod.")] * 10
+    automatic_restarts.restart_outdated()
+    reconcile_now(first, 3)
+    assert first.operations.get(kind="restart").state == "failed"
+
+    automatic_restarts.restart_outdated()
+    assert not second.operations.filter(kind="restart").exists()
+
+    services.request_deletion(actor=alice.actor, cluster_id=first.pk, purge=True)
+    automatic_restarts.restart_outdated()
+    assert second.operations.filter(kind="restart").exists()
