@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 import hashlib
 import re
+from contextlib import ExitStack
 from functools import cache
 from http import HTTPStatus
 from pathlib import Path
@@ -13,9 +14,14 @@ from typing import Any
 from django.conf import settings
 from django.contrib.staticfiles import finders
 from django.contrib.staticfiles.storage import StaticFilesStorage
-from django.http import FileResponse, HttpRequest
+from django.http import FileResponse, HttpRequest, HttpResponse
+from django.http.response import HttpResponseBase
 from django.utils.cache import patch_vary_headers
 from whitenoise.middleware import WhiteNoiseMiddleware
+
+from common import pools
+from common.pools.current import repeatable
+from common.pools.sizes import MAX_BUFFERED_BYTES
 
 _COMPRESSIBLE = (".css", ".js", ".svg")
 ACCEPTS_GZIP = re.compile(r"\bgzip\b(?!\s*;\s*q=0(\.0*)?\s*(,|$))")
@@ -33,8 +39,21 @@ class FingerprintedStorage(StaticFilesStorage):
 class StaticFilesMiddleware(WhiteNoiseMiddleware):
     """Adds the compression and caching that WhiteNoise only provides after `collectstatic`."""
 
-    def serve(self, static_file: Any, request: HttpRequest) -> FileResponse:  # type: ignore[override]
-        """Serve an existing file."""
+    def serve(self, static_file: Any, request: HttpRequest) -> HttpResponseBase:  # type: ignore[override]
+        """Serve an existing file. A large one keeps its thread while the client reads, so it counts as a download."""
+        response = self._build_response(static_file, request)
+        if request.method != "GET" or int(response.get("Content-Length", "0")) <= MAX_BUFFERED_BYTES:
+            return response
+        with ExitStack() as unless_sent, repeatable():
+            unless_sent.callback(response.close)
+            try:
+                pools.enter(pools.DOWNLOADS)
+            except pools.NoSlot:
+                return _refuse_large_file()
+            unless_sent.pop_all()
+        return response
+
+    def _build_response(self, static_file: Any, request: HttpRequest) -> FileResponse:
         response: FileResponse = super().serve(static_file, request)  # type: ignore[no-untyped-call]
         name = request.path_info.removeprefix(self.static_prefix)
         # During a rolling upgrade, a page of one release may get the file of another. A browser must not cache that.
@@ -55,6 +74,15 @@ def icon_shapes(name: str) -> str:
     """Return the SVG elements of an icon from the icon package."""
     source = (settings.ICONS_DIR / f"{name}.svg").read_text(encoding="utf-8")
     return "".join(re.findall(r"<path d=[^>]+>", source))
+
+
+def _refuse_large_file() -> HttpResponse:
+    return HttpResponse(
+        "Flowplane has too many downloads in progress. Try again in a few seconds.",
+        content_type="text/plain",
+        status=HTTPStatus.SERVICE_UNAVAILABLE,
+        headers={"Retry-After": "5", "Cache-Control": "no-store"},
+    )
 
 
 @cache

@@ -82,3 +82,5 @@ WAITING_POOLS = (CLUSTERS, STORES, OUTSIDE_SERVERS, PAYMENTS, PDFS, DOWNLOADS)
 # The manual tells operators to allow 40 database connections for each web process.
 MAX_THREADS = sum(pool.size for pool in (GENERAL, ACCOUNT_FORMS, COMPANY_SIGN_INS, *WAITING_POOLS))
 MAX_QUEUED_PER_ORGANIZATION = 200
+# A response of up to this size is sent after its request has released its slots.
+MAX_BUFFERED_BYTES = 2**20

@@ -7,9 +7,8 @@ import asyncio
 from hypercorn.typing import ASGIReceiveCallable, ASGIReceiveEvent, ASGISendCallable, ASGISendEvent
 
 from common.pools.request import PooledRequest
+from common.pools.sizes import MAX_BUFFERED_BYTES
 
-# A response of up to this size is sent after its request has released its slots.
-MAX_BUFFERED_BYTES = 2**20
 # A client gets this long for each chunk, or for each MiB of a larger one.
 STALLED_SECONDS = 60
 
