@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+from typing import Any
+
 from django.urls import include, path
 from drf_spectacular.views import SpectacularJSONAPIView
+from rest_framework.request import Request
 
 from billing.entitlements import count_free_organizations, plan_of
+from common import pools
 from config.web.openapi import OperatorSchemaGenerator
 from tenants.api.strict import StrictView
 from tenants.api.urls import routes
@@ -13,6 +17,11 @@ from tenants.api.urls import routes
 
 class OpenApiView(StrictView, SpectacularJSONAPIView):
     """The OpenAPI document."""
+
+    def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
+        """Leave the threads of tokens and probes, because anybody can ask for this large, generated document."""
+        super().initial(request, *args, **kwargs)
+        pools.enter(pools.DOWNLOADS)
 
 
 urlpatterns = [

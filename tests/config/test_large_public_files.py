@@ -1,4 +1,4 @@
-"""Anybody can ask for the modeler's script, so its slow readers must not hold the threads of tokens and probes."""
+"""Anybody can ask for these large files, so their readers must not hold the threads of tokens and probes."""
 
 import asyncio
 from dataclasses import replace
@@ -6,6 +6,7 @@ from dataclasses import replace
 import pytest
 
 from common import pools
+from common.pools.current import running
 from common.pools.sizes import GENERAL
 from config import asgi
 from config.web.dispatch import RequestDispatcher
@@ -57,3 +58,11 @@ def test_slow_readers_of_a_large_file_hold_up_no_probe_and_no_browser():
 def test_a_large_file_that_gets_no_slot_is_refused(monkeypatch):
     monkeypatch.setattr(pools, "DOWNLOADS", replace(pools.DOWNLOADS, size=0, wait_seconds=0))
     assert asyncio.run(get(SCRIPT)) == 503
+
+
+@pytest.mark.django_db
+def test_an_openapi_document_counts_as_a_download(client):
+    request = RequestDispatcher().create_request()
+    with running(request):
+        assert client.get("/api/v1/operator/openapi.json").status_code == 200
+        assert request.is_download
