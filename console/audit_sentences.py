@@ -69,6 +69,8 @@ SENTENCES: dict[str, str] = {
     "cluster.recover_withdrawn": "Ended a recovery before its switch",
     "cluster.region_switched": "Switched a cluster to its new region",
     "cluster.resize_requested": "Asked to resize a cluster",
+    "cluster.continue_requested": "Asked to continue a cluster without its lost data",
+    "cluster.continued_after_loss": "Continued a cluster without its lost data",
     "cluster.restart_requested": "Asked to restart a cluster",
     "cluster.restore_backup_requested": "Asked to restore a cluster’s data",
     "cluster.restore_requested": "Asked to undo a cluster’s deletion",

@@ -69,6 +69,7 @@ LABELS: dict[str, Label] = {
     OperationKind.DELETE: Label("Delete"),
     OperationKind.UNDO_DELETION: Label("Undo deletion"),
     OperationKind.REVOKE_ACCESS: Label("Revoke access"),
+    OperationKind.CONTINUE: Label("Continue without the lost data"),
     OperationKind.RESTART: Label("Restart"),
     OperationKind.MOVE: Label("Move"),
     OperationKind.RECOVER: Label("Recover"),

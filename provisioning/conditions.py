@@ -195,6 +195,8 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
     """Return whether the engine serves clients. `UpToDate` reports whether it matches the desired state."""
     if desired.lifecycle is not Lifecycle.RUNNING:
         return ConditionStatus.FALSE, _camel_case(desired.lifecycle), message
+    if observed.data_loss is not None:
+        return ConditionStatus.FALSE, "MajorityLost", observed.waits_for
     if observed.sealed_for:
         return ConditionStatus.FALSE, "Moving", f"The engine pauses for a move to another region. {message}".strip()
     if not observed.available:

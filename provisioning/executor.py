@@ -23,6 +23,7 @@ from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster
 from provisioning.planner import (
     Action,
+    ContinueAfterLoss,
     DeleteFormerData,
     DiscardPrevious,
     FinishDeletion,
@@ -193,7 +194,7 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
 
 
 def _start_task(
-    action: RepairDrift | TakeBackup | RestoreData | DiscardPrevious | SetSeal,
+    action: RepairDrift | TakeBackup | RestoreData | DiscardPrevious | SetSeal | ContinueAfterLoss,
     backend: ClusterBackend,
     desired: DesiredCluster,
     fencing_token: int,
@@ -207,6 +208,8 @@ def _start_task(
             backend.restore(desired, fencing_token=fencing_token)
         case SetSeal(node_id, number):
             backend.set_seal(desired, node_id, number, fencing_token=fencing_token)
+        case ContinueAfterLoss(node_id):
+            backend.continue_after_loss(desired, node_id, fencing_token=fencing_token)
         case DiscardPrevious():
             backend.discard_previous(desired, fencing_token=fencing_token)
         case _:

@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, replace
 from typing import assert_never
 
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import (
     STOP_GRACE_SECONDS,
@@ -92,6 +93,15 @@ class SetSeal:
 
 
 @dataclass(frozen=True, slots=True)
+class ContinueAfterLoss:
+    """Tell a surviving node that an operator has given up the lost data. The node then exits, and starts again."""
+
+    node_id: int
+    is_last: bool
+    step: StepKind = StepKind.CONTINUE
+
+
+@dataclass(frozen=True, slots=True)
 class Wait:
     """Do nothing and observe again later, because a step is still in progress."""
 
@@ -136,6 +146,7 @@ Action = (
     | RetireNodes
     | DiscardPrevious
     | SetSeal
+    | ContinueAfterLoss
     | Wait
     | RemoveCluster
     | FinishDeletion
@@ -185,6 +196,31 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
         return RepairDrift()
     if observed.data is not TaskState.DONE:
         return _plan_restore(observed)
+    # Nodes on other data than desired belong to a restore, which replaces what is left.
+    if observed.data_loss is not None and all(node.has_desired_data for node in observed.nodes):
+        return _plan_after_loss(desired, observed, observed.data_loss)
+    return _plan_nodes(desired, observed)
+
+
+def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: DataLoss) -> Action:
+    """Wait for a person's decision. No change begins to stop a node, whose memory may have records that no disk has."""
+    nodes = _observed_nodes(desired.node_ids, observed)
+    is_accepted = loss.is_accepted(desired.loss_accepted_at)
+    if stopping := [node for node in nodes if node.stopping]:
+        return _stop_nodes(stopping, StepKind.STOP_ENGINE)
+    if is_accepted and loss.lacks_folders:
+        return StartEngine(tuple(desired.node_ids), StepKind.CONTINUE)
+    if absent := tuple(node.node_id for node in nodes if not node.running):
+        return StartEngine(_next_to_start(absent, observed))
+    if not is_accepted:
+        return Wait(StepKind.AWAIT_HEALTHY)
+    # A silent node may be the previous survivor, which is still preparing its data.
+    if loss.next_node is None or not all(node.responds for node in nodes):
+        return Wait(StepKind.CONTINUE)
+    return ContinueAfterLoss(loss.next_node, is_last=loss.surviving_nodes == (loss.next_node,))
+
+
+def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
     nodes = _observed_nodes(desired.node_ids, observed)
     running = [node for node in nodes if node.running]
     outdated = [node for node in running if node.digest != desired.digest or not node.has_desired_data]
@@ -309,6 +345,8 @@ def simulate(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKi
 
 def expected_after(action: Action, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
     """Return the state that should be observed once the action has succeeded."""
+    # Nothing succeeds unless a loss ends, and a simulation would wait for that forever.
+    observed = replace(observed, data_loss=None)
     match action:
         case StartEngine():
             return _after_start(action.node_ids, desired, observed)

@@ -17,8 +17,8 @@ from typing import Any
 
 import psycopg
 from django.db import DEFAULT_DB_ALIAS, InterfaceError, OperationalError, connection
-from django.db.models import Field, Model
-from django.db.models.expressions import DatabaseDefault
+from django.db.models import F, Field, Func, IntegerField, Model
+from django.db.models.expressions import Combinable, DatabaseDefault
 from psycopg.errors import IdleInTransactionSessionTimeout, ReadOnlySqlTransaction
 
 from provisioning.domain.releases import MANAGED_PATTERN
@@ -422,3 +422,11 @@ def _execute_prepared(cursor: Any, statement: str, parameters: Mapping[str, Any]
     server.prepare_threshold = 0  # prepare on first use; Django's own cursors inline values and never prepare
     cursor.cursor = psycopg.Cursor(server)
     cursor.execute(statement, parameters)
+
+
+def shard_expression() -> Combinable:
+    """Return the expression for the organization's shard. It must match `SHARD`."""
+    last_byte = Func(
+        Func(F("organization"), function="uuid_send"), 15, function="get_byte", output_field=IntegerField()
+    )
+    return last_byte.bitand(SHARDS - 1)

@@ -153,6 +153,9 @@ class ClusterBackend(Protocol):
     def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
         """Ask a node to seal its cluster for this move if that is desired, or else to lift that seal."""
 
+    def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
+        """Tell a surviving node to continue without the data that most nodes have lost. The node then exits."""
+
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """Delete the rollback data."""
 

@@ -14,7 +14,7 @@ MAX_PLANNED_PAUSE = timedelta(minutes=1)
 
 def can_fail_over(size: DesiredSize, observed: ObservedCluster) -> bool:
     """Return whether a cluster that was just seen not to serve has all it needs to serve again in a moment."""
-    if size.replication_factor == 1 or observed.sealed_for or observed.damage:
+    if size.replication_factor == 1 or observed.sealed_for or observed.damage or observed.data_loss:
         return False
     if any(node.has_fault for node in observed.nodes):
         return False

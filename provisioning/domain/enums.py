@@ -111,6 +111,7 @@ class OperationKind(OpenEnum):
     SET_ARCHIVE = "set_archive"
     MOVE = "move"
     RECOVER = "recover"
+    CONTINUE = "continue"
     START_NEW_ENGINE = "start_new_engine"
     STOP_FORMER = "stop_former"
     DELETE_FORMER = "delete_former"
@@ -161,6 +162,7 @@ class StepKind(OpenEnum):
     CATCH_UP = "catch_up"
     SWITCH_REGION = "switch_region"
     UNSEAL = "unseal"
+    CONTINUE = "continue"
     # Never stored as a step: a repair happens during whichever step is in progress.
     REPAIR_DRIFT = "repair_drift"
 
@@ -291,6 +293,7 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.CATCH_UP: "Load the data in the new region",
     StepKind.SWITCH_REGION: "Switch the address to the new region",
     StepKind.UNSEAL: "Serve clients again",
+    StepKind.CONTINUE: "Continue from the remaining data",
     StepKind.REPAIR_DRIFT: "Repair changed objects",
 }
 
@@ -298,6 +301,7 @@ STEP_TITLES: dict[StepKind, str] = {
 _LABELS: dict[str, str] = {
     OperationKind.UNDO_DELETION: "Undo deletion",
     OperationKind.SET_ARCHIVE: "Set point-in-time recovery",
+    OperationKind.CONTINUE: "Continue without the lost data",
     OperationKind.STOP_FORMER: "Stop former engine",
     OperationKind.DELETE_FORMER: "Delete old data",
     OperationState.PENDING: "Queued",

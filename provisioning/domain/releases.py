@@ -42,6 +42,7 @@ class Feature(Enum):
     CONNECTORS = auto()
     ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
+    LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
 
 
 @dataclass(frozen=True, slots=True)
@@ -104,7 +105,7 @@ TABLE = (
             Feature.SCOPES,
         ),
     ),
-    ReleaseEntry("1.8.0", EngineKind.OWN, data_format=5),
+    ReleaseEntry("1.8.0", EngineKind.OWN, data_format=5, adds=(Feature.LOSS_DETECTION,)),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

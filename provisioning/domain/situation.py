@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from enum import Enum, auto
 
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import (
     OPEN_STATES,
     BackupState,
@@ -111,6 +112,7 @@ class Situation:
     has_store: bool = True
     operation: OperationKind | None = None
     former_engine: FormerEngineStatus | None = None
+    data_loss: DataLoss | None = None
 
     @property
     def is_managed(self) -> bool:

@@ -7,10 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
+from datetime import datetime
 from enum import StrEnum
 from hashlib import sha256
 from uuid import UUID
 
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.releases import Feature, supports
 
 # A node writes a snapshot when it stops. After this time it is killed, which loses no data.
@@ -148,6 +150,7 @@ class DesiredCluster:
         message_partitions: the partitions with which the data was first created, if there are more now; otherwise 0.
         keeps_connector_jobs: the engine must be told that its connectors are off until a person chooses.
         console_url: the cluster's page, for the links in its alerts. A change restarts nothing.
+        loss_accepted_at: when an operator decided to continue without lost data, until that is carried out.
     """
 
     cluster_id: UUID
@@ -168,6 +171,7 @@ class DesiredCluster:
     placement: DesiredPlacement = DesiredPlacement()
     keeps_connector_jobs: bool = False
     console_url: str = ""
+    loss_accepted_at: datetime | None = None
 
     @property
     def digest(self) -> str:
@@ -290,6 +294,7 @@ class ObservedCluster:
         has_outdated_settings: a running node was started before its region's settings changed.
         has_reservation: the region holds capacity for a restart of this cluster.
         damage: a message about unreadable data that keeps the engine from starting, or "".
+        data_loss: what is left if most nodes with a log server have lost their data, or None.
         archive_failure: why the engine's last attempt to archive its log failed, or "".
         attention: 0 if the view has no open alert, otherwise a number that is higher for a later alert. None if the
             view cannot tell. It is all that Flowplane learns about alerts.
@@ -324,6 +329,7 @@ class ObservedCluster:
     has_outdated_settings: bool = False
     has_reservation: bool = False
     damage: str = ""
+    data_loss: DataLoss | None = None
     archive_failure: str = ""
     attention: int | None = None
     history: tuple[str, str] = ("", "")

@@ -54,6 +54,7 @@ PRIORS: dict[StepKind, Baseline] = {
     StepKind.CATCH_UP: Baseline(median=4.0, p95=30.0),
     StepKind.SWITCH_REGION: Baseline(median=0.5, p95=5.0),
     StepKind.UNSEAL: Baseline(median=1.0, p95=10.0),
+    StepKind.CONTINUE: Baseline(median=10.0, p95=120.0),
     StepKind.REPAIR_DRIFT: Baseline(median=0.5, p95=5.0),
 }
 
@@ -71,6 +72,7 @@ REPEATING_STEPS = frozenset(
         StepKind.DELETE_FORMER,
         StepKind.SEAL,
         StepKind.UNSEAL,
+        StepKind.CONTINUE,
     }
 )
 

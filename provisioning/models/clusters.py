@@ -11,8 +11,7 @@ from uuid import UUID
 
 from django.contrib.postgres.fields import ArrayField
 from django.db import connection, models
-from django.db.models import ExpressionWrapper, F, Func, OuterRef, Q, Subquery
-from django.db.models.expressions import Combinable
+from django.db.models import ExpressionWrapper, F, OuterRef, Q, Subquery
 from django.db.models.functions import Coalesce, Now
 
 from provisioning import sql
@@ -134,14 +133,6 @@ class ClusterQuerySet(OrganizationQuerySet["Cluster"]):
         }
         columns = dict(_to_column(name, value) for name, value in changed.items())
         return sql.execute(sql.release_lease_statement(tuple(columns)), {**columns, **parameters}) == 1
-
-
-def _shard() -> Combinable:
-    """Return the expression for the organization's shard. It must match `sql.SHARD`."""
-    last_byte = Func(
-        Func(F("organization"), function="uuid_send"), 15, function="get_byte", output_field=models.IntegerField()
-    )
-    return last_byte.bitand(sql.SHARDS - 1)
 
 
 class Cluster(OwnedByOrganization):
@@ -270,6 +261,8 @@ class Cluster(OwnedByOrganization):
     is_organization_suspended = models.BooleanField(default=False, db_default=False, editable=False)
     resumes_when_lifted = models.BooleanField(default=False, db_default=False, editable=False)
     requested_restarts = models.PositiveIntegerField(default=0, db_default=0, editable=False)
+    # See `DesiredCluster`. It counts only while the operation that set it is open.
+    loss_accepted_at = models.DateTimeField(null=True, editable=False)
     is_protected = models.BooleanField(default=False)
     delete_after = models.DateTimeField(null=True, blank=True, verbose_name="undo possible until")
     spec_generation = models.PositiveIntegerField(default=1)
@@ -287,6 +280,8 @@ class Cluster(OwnedByOrganization):
     endpoint_rest = models.CharField(max_length=200, blank=True, verbose_name="address (REST)")
     # The latest `NodeExit`s with their times, oldest first.
     exits = models.JSONField(default=list, db_default=[], editable=False)
+    # The last known `ObservedCluster.data_loss`.
+    data_loss = models.JSONField(null=True, editable=False)
     # The last known `ObservedCluster.attention`.
     attention = models.BigIntegerField(default=0, db_default=0, editable=False)
     # The first reconciliation after this time reads the engine's started instances. None: the next one does.
@@ -322,7 +317,7 @@ class Cluster(OwnedByOrganization):
         ]
         indexes = [
             models.Index(fields=["due_at"], condition=Q(due_at__isnull=False), name="cluster_due"),
-            models.Index(_shard(), "due_at", condition=Q(due_at__isnull=False), name="cluster_lane"),
+            models.Index(sql.shard_expression(), "due_at", condition=Q(due_at__isnull=False), name="cluster_lane"),
             models.Index(fields=["organization", "-claimed_at"], name="cluster_served"),
             models.Index(fields=["organization", "-created_at", "-id"], name="cluster_newest_first"),
             models.Index(fields=["cleanup_due_at"], condition=Q(cleanup_due_at__isnull=False), name="cluster_cleanup"),

@@ -240,6 +240,13 @@ def _orphans(state: OrphanState) -> Callable[[QuerySet[Orphan]], QuerySet[Orphan
 
 CONCERNS = {
     "unhealthy": Concern("Unhealthy", Cluster, _unhealthy, problem_of, is_urgent=True),
+    "data_loss": Concern(
+        "Data lost on most nodes",
+        Cluster,
+        lambda rows: rows.managed().filter(lifecycle=Lifecycle.RUNNING, data_loss__isnull=False),
+        lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.AVAILABLE),
+        is_urgent=True,
+    ),
     "degraded": Concern("Serving with an unhealthy node", Cluster, _degraded, _pending_action_of),
     "stalled": Concern(
         "Stalled", Cluster, lambda rows: rows.managed().filter(conditions__contains=_STALLED), problem_of

@@ -18,6 +18,7 @@ from provisioning.errors import (
     TemporaryCluster,
     Unmanaged,
 )
+from provisioning.policy.data_loss import able_to_continue
 from provisioning.policy.moves import movable, not_moving, recoverable
 from provisioning.policy.rules import (
     able_to_archive,
@@ -36,7 +37,8 @@ from tenants.roles import Permission
 class Change(StrEnum):
     """What a user can request for an existing cluster.
 
-    `UPDATE` covers name, stage and protection. `SET_ARCHIVE` turns point-in-time recovery on or off.
+    `UPDATE` covers name, stage and protection. `SET_ARCHIVE` turns point-in-time recovery on or off. Only operators
+    request `CONTINUE`, which gives up the data that most nodes have lost.
     """
 
     UPDATE = auto()
@@ -60,10 +62,17 @@ class Change(StrEnum):
     RESTART = auto()
     MOVE = auto()
     RECOVER = auto()
+    CONTINUE = auto()
 
 
 _FORMER_ENGINE_CHANGES = frozenset({Change.START_NEW_ENGINE, Change.STOP_FORMER, Change.DELETE_FORMER})
-_DESTRUCTIVE = _FORMER_ENGINE_CHANGES | {Change.RESTORE_BACKUP, Change.RECOVER, Change.DELETE, Change.UNDO_DELETION}
+_DESTRUCTIVE = _FORMER_ENGINE_CHANGES | {
+    Change.RESTORE_BACKUP,
+    Change.RECOVER,
+    Change.CONTINUE,
+    Change.DELETE,
+    Change.UNDO_DELETION,
+}
 _WITHOUT_OWN_ENGINE = _FORMER_ENGINE_CHANGES | {Change.UPDATE, Change.GRANT_ACCESS, Change.DELETE, Change.UNDO_DELETION}
 # None of these lets an engine serve or deletes its data. An undone deletion comes back suspended.
 _DESPITE_SUSPENSION = frozenset(
@@ -122,6 +131,7 @@ def is_change_relevant(change: Change, situation: Situation) -> bool:
         Change.SUSPEND: situation.lifecycle is Lifecycle.RUNNING,
         Change.RESUME: situation.lifecycle is Lifecycle.SUSPENDED,
         Change.UNDO_DELETION: situation.deletion is not Deletion.NONE,
+        Change.CONTINUE: situation.data_loss is not None,
         Change.RECOVER: situation.is_recovering
         or (situation.region.is_lost and situation.operation is not OperationKind.RECOVER),
     }.get(change, True)
@@ -173,6 +183,7 @@ _RULES: dict[Change, tuple[Callable[[Situation], ControlPlaneError | None], ...]
     Change.SET_ARCHIVE: (able_to_archive, no_rollout),
     Change.MOVE: (no_rollout, movable),
     Change.RECOVER: (recoverable,),
+    Change.CONTINUE: (no_rollout, able_to_continue),
     Change.DELETE: (unprotected,),
     Change.UNDO_DELETION: (undoable,),
 }

@@ -50,6 +50,7 @@ _DESTRUCTIVE_KINDS = frozenset(
         OperationKind.UNDO_DELETION,
         OperationKind.RESTORE_BACKUP,
         OperationKind.RECOVER,
+        OperationKind.CONTINUE,
         OperationKind.START_NEW_ENGINE,
         OperationKind.STOP_FORMER,
         OperationKind.DELETE_FORMER,

@@ -29,7 +29,7 @@ from provisioning.models import Cluster
 from provisioning.planner import Action, RemoveCluster, RetireNodes, StopEngine
 from provisioning.workflows.audit_rules import RULES
 from tenants import audit
-from tenants.actor import Actor, PrincipalKind
+from tenants.actor import SYSTEM, Actor, PrincipalKind
 from tenants.db_time import database_now
 from tenants.models import Audience, Credential
 from tenants.services.revocations import list_revocations
@@ -45,6 +45,7 @@ SLOW_RETRY_AFTER = timedelta(minutes=1)
 SYNC_SECONDS = 3.0
 # A later release may have further operations.
 UNKNOWN_CHANGE = "cluster.setting_changed"
+CONTINUED_AFTER_LOSS = "cluster.continued_after_loss"
 _SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure", "sk": "sender_key"}
 
 
@@ -166,6 +167,9 @@ def _collect(row: Cluster, client: NodeClient, deadline: float) -> None:
 
 def _describe(change: EngineChange, credential: Credential | None) -> tuple[Actor, str, audit.Changes]:
     """The event has the time of its arrival, so that a reader who follows the trail misses none."""
+    if change.operation == "continue_after_loss":
+        # No credential is involved. The operator's decision has its own event.
+        return SYSTEM, CONTINUED_AFTER_LOSS, {"made_at": (None, change.at)}
     names = (str(credential.pk), credential.name) if credential else ("", change.client_id)
     details: dict[str, object] = {"made_at": change.at}
     if change.setting_id:

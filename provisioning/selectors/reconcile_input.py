@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import datetime
 from typing import Any
 from uuid import UUID
@@ -18,6 +18,7 @@ from provisioning.domain.enums import (
     Condition,
     ConditionStatus,
     ConditionType,
+    OperationKind,
     StepKind,
 )
 from provisioning.domain.situation import Attempts, Deletion, PendingResize, Situation
@@ -110,6 +111,8 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         is_before_release_change=annotated.pending_backup_reason in RELEASE_CHANGES.values(),
     )
     situation = situation_of(row, now=annotated.now, operation_kind=annotated.open_operation_kind)
+    if situation.operation is OperationKind.CONTINUE:
+        desired = replace(desired, loss_accepted_at=row.loss_accepted_at)
     attempts = Attempts(
         now=annotated.now,
         tried_steps=frozenset(StepKind(kind) for kind in annotated.tried_steps),

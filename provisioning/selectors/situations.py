@@ -9,6 +9,7 @@ from datetime import datetime
 from django.db.models import Count, OuterRef, Q, Subquery
 
 from provisioning import conditions, executor, policy
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import (
     MOVE_KINDS,
     OPEN_STATES,
@@ -72,6 +73,7 @@ def situation_of(row: Cluster, *, now: datetime, operation_kind: str | None) -> 
         has_store=executor.store_of(row.region_id) is not None,
         operation=OperationKind(operation_kind) if operation_kind else None,
         former_engine=former if has_former_engine else None,
+        data_loss=DataLoss.from_json(row.data_loss) if row.data_loss else None,
     )
 
 

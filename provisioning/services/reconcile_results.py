@@ -251,6 +251,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         fields |= _start_backoff_fields(inputs)
     elif _should_reset_start_attempts(inputs, result):
         fields |= {"start_attempts": 0, "start_after": None}
+    fields |= _loss_fields(result)
     fields |= _deadline_fields(inputs, result, is_start=is_start)
     if result.error_code == Fenced.code:
         # This worker holds the lease, so the region's higher fencing token came from a newer database.
@@ -262,6 +263,18 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         fields["pause_reason"] = PauseReason.NONE.value
     if result.finishes_deletion:
         fields |= {"deleted_at": inputs.now, "cleanup_due_at": inputs.now, "endpoint_grpc": "", "endpoint_rest": ""}
+    return fields
+
+
+def _loss_fields(result: ReconcileResult) -> dict[str, Any]:
+    """Record a lost majority. A decision ends once it is carried out or needless, so a later loss needs its own."""
+    observed, action = result.observed, result.action
+    if observed is None:
+        return {}
+    fields: dict[str, Any] = {"data_loss": observed.data_loss.to_json() if observed.data_loss else None}
+    is_carried_out = isinstance(action, planner.ContinueAfterLoss) and action.is_last and result.executed
+    if is_carried_out or observed.available:
+        fields["loss_accepted_at"] = None
     return fields
 
 
@@ -311,7 +324,7 @@ def _is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> bo
 
 def _should_reset_start_attempts(inputs: read.ReconcileInput, result: ReconcileResult) -> bool:
     """Return whether the engine was stopped deliberately, or is steady after its backoff has expired."""
-    if isinstance(result.action, planner.StopEngine) and result.executed:
+    if isinstance(result.action, planner.StopEngine | planner.ContinueAfterLoss) and result.executed:
         return True
     after, observed = inputs.row.start_after, result.observed
     has_passed = after is not None and after <= inputs.now
@@ -418,6 +431,9 @@ def _current_position(steps: Sequence[OperationStep], inputs: read.ReconcileInpu
     kind = result.step or (result.action.step if result.action else None)
     if kind is None and inputs.desired.lifecycle is not Lifecycle(inputs.row.lifecycle):
         kind = StepKind.UNDO_WINDOW
+    if kind is StepKind.AWAIT_HEALTHY and inputs.desired.loss_accepted_at is not None:
+        # The nodes are still starting, and have not been told to continue.
+        kind = StepKind.CONTINUE
     if kind is StepKind.FINISH_DELETION:
         kind = None
     first_open = next((i for i, step in enumerate(steps) if step.state not in PASSED_STEPS), len(steps))

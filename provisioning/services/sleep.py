@@ -131,12 +131,16 @@ def _follow(cluster: Cluster, state: SleepState, sleep: Sleep | None, now: datet
             return False
         _describe_sleep(state, sleep, now)
     elif sleep and cluster.lifecycle == Lifecycle.RUNNING:
-        # A suspension would cancel the backup.
-        is_backing_up = cluster.operations.filter(kind=OperationKind.BACK_UP, state__in=OPEN_STATES).exists()
-        if is_backing_up or not _try_change(suspend_cluster, cluster, sleep.reason):
+        if _must_keep_running(cluster) or not _try_change(suspend_cluster, cluster, sleep.reason):
             return False
         _describe_sleep(state, sleep, now)
     return True
+
+
+def _must_keep_running(cluster: Cluster) -> bool:
+    """Return whether a suspension would cancel a backup or a decision, or stop the nodes that survived a loss."""
+    kinds = (OperationKind.BACK_UP, OperationKind.CONTINUE)
+    return cluster.data_loss is not None or cluster.operations.filter(kind__in=kinds, state__in=OPEN_STATES).exists()
 
 
 def _describe_sleep(state: SleepState, sleep: Sleep | None, now: datetime) -> None:

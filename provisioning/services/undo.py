@@ -29,6 +29,7 @@ _IRREVERSIBLE_KINDS = frozenset(
         OperationKind.REVOKE_ACCESS,
         OperationKind.RESTART,
         OperationKind.RECOVER,
+        OperationKind.CONTINUE,
         OperationKind.RESTORE_BACKUP,
         OperationKind.START_NEW_ENGINE,
         OperationKind.STOP_FORMER,
@@ -60,6 +61,7 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
     OperationKind.RECOVER: (
         "The old engine never serves again. If its region comes back, its files are kept for an operator for 7 days."
     ),
+    OperationKind.CONTINUE: "The lost disks’ data cannot be used afterwards. Backups can still be restored.",
     OperationKind.SET_ARCHIVE: "Turn point-in-time recovery off again. That restarts the engine once more.",
     OperationKind.START_NEW_ENGINE: (
         "Flowplane cannot start the former engine again. The new engine starts empty: running instances are not "

@@ -57,6 +57,7 @@ _RESTARTS: Mapping[OperationKind | None, str] = {
     OperationKind.MOVE: "Restarting: this cluster is moving to another region.",
     OperationKind.RECOVER: "Starting: this cluster is being recovered in another region.",
     OperationKind.RESTART: "Restarting: an operator has asked for that.",
+    OperationKind.CONTINUE: "Starting: this cluster is continuing without its lost data.",
     OperationKind.RESIZE: "Restarting: this cluster is being resized.",
     OperationKind.UPGRADE: "Restarting: this cluster is being upgraded.",
     OperationKind.DOWNGRADE: "Restarting: this cluster is being downgraded.",

@@ -266,6 +266,7 @@ REASONS = {
     "provisioning.Cluster.name": "typed by a member when naming the cluster",
     "provisioning.Cluster.tags": "keys and values that a member gave to the cluster",
     "provisioning.Cluster.required_labels": "labels that an operator gave to a region",
+    "provisioning.Cluster.data_loss": "ids of the nodes with and without data, and the time at which that data ends",
     "provisioning.Cluster.exits": "ids of processes and pods, with Flowplane's own sentence for each exit status",
     "provisioning.Cluster.suspension_reason": "written by an operator",
     "provisioning.ClusterReading.nodes": "each node's status code, log server version, and numbers on its resources",

@@ -11,7 +11,7 @@ from django.contrib import admin
 
 from console.audit_sentences import SENTENCES, sentence_for
 from provisioning.domain.enums import MOVE_KINDS, OperationKind
-from provisioning.reconciler.engine_access import UNKNOWN_CHANGE
+from provisioning.reconciler.engine_access import CONTINUED_AFTER_LOSS, UNKNOWN_CHANGE
 from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.operator.actions import ACTIONS
 from provisioning.services.undo import REVERTIBLE_KINDS
@@ -70,7 +70,7 @@ def computed_actions() -> dict[str, list[str]]:
 
 def test_every_recorded_action_has_a_sentence() -> None:
     found, computed = actions_in_source() | {rule.action for rule in RULES.values()}, computed_actions()
-    found |= {action.audit_action for action in (*ACTIONS, *CONTROLS)} | {UNKNOWN_CHANGE}
+    found |= {action.audit_action for action in (*ACTIONS, *CONTROLS)} | {UNKNOWN_CHANGE, CONTINUED_AFTER_LOSS}
     assert {name for name in found if "{}" in name} == computed.keys()
     actions = {action for name in found for action in computed.get(name, [name])}
     assert sorted(actions - SENTENCES.keys()) == []

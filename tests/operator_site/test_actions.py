@@ -36,9 +36,13 @@ pytestmark = pytest.mark.django_db
 
 
 # An account has no clusters: see tests/closing. For regions, moves and recoveries, see tests/provisioning/moves.
+# For continuing without lost data, see test_data_loss.py.
+TESTED_ELSEWHERE = {"user", "region", "move", "recover", "continue"}
+
+
 @pytest.mark.parametrize(
     "action",
-    [action for action in ACTIONS if {action.target, action.name}.isdisjoint({"user", "region", "move", "recover"})],
+    [action for action in ACTIONS if {action.target, action.name}.isdisjoint(TESTED_ELSEWHERE)],
     ids=lambda action: action.key,
 )
 def test_an_action_is_previewed_then_runs_as_an_operation_and_tells_the_team(

@@ -18,6 +18,7 @@ from embedded.setup import CHECKOUT
 from provisioning import executor, workqueue
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
 from provisioning.models import Announcement, Cluster, ClusterReading, Installation, KeptFigures, Region, Release
 from provisioning.monitoring import survey
@@ -48,6 +49,7 @@ MESSAGES = {
     # Any other error of a backend is recorded in the cluster's conditions and in its operation.
     "provisioning/backends/": {"stalled", "failing", "operations"},
     "provisioning/conditions.py": {"archive", "revocation"},
+    "provisioning/domain/data_loss.py": {"data_loss"},
     "provisioning/errors.py": {"held", "stalled"},
     "provisioning/monitoring/": {"held"},
     "provisioning/policy/": {"held", "stalled"},
@@ -94,6 +96,7 @@ def break_rows(person):
         "management": {"conditions": [{"type": "Manageable", "status": "False", "reason": "PortUnreachable"}]},
         "revocation": {"revocation_undelivered_since": EARLIER},
         "history": {"conditions": [{"type": "HistoryKept", "status": "False", "reason": "HistoryLost"}]},
+        "data_loss": {"data_loss": DataLoss((0, 1), (2,)).to_json()},
         "overdue": {"due_at": EARLIER},
         "held": {"pause_reason": PauseReason.STALE_DATABASE},
         "backup": {"backup_every_hours": 1, "created_at": EARLIER},

@@ -14,9 +14,11 @@ from uuid import UUID
 
 from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.archive import LogArchive
+from provisioning.backends.engine.cluster import with_loss
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.store_access import StoreAccess
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import (
     BackupRef,
@@ -71,6 +73,7 @@ class FakeCluster:
     manifest: Mapping[str, str] = field(default_factory=dict)
     drift: str = ""
     damage: str = ""
+    data_loss: DataLoss | None = None
     sealed_for: int = 0
     # The final backup for which a move's target waits.
     awaited: BackupRef | None = None
@@ -183,7 +186,7 @@ class FakeRegion:
             nodes, cluster.awaited = tuple(replace(node, **sealed) if node.running else node for node in nodes), None
         replicas = 1 if any(node.is_single for node in nodes) else desired.size.replication_factor
         has_majority = sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2
-        return replace(
+        observed = replace(
             base,
             exists=True,
             nodes=nodes,
@@ -211,6 +214,7 @@ class FakeRegion:
             management_failure=self.management_failure,
             attention=self.attention,
         )
+        return with_loss(observed, desired, cluster.data_loss)
 
     @staticmethod
     def _observe_node(node_id: int, node: FakeNode, desired: DesiredCluster) -> ObservedNode:
@@ -302,6 +306,7 @@ class FakeRegion:
         crashes |= node.is_single and node.has_joined
         if node.timeline != desired.data.timeline:
             cluster.blocked = {}
+            cluster.data_loss = None
         node.release, node.timeline = current
         node.settings_digest = self.settings_digest
         node.digest, node.running, node.stopping = desired.digest, not crashes, False
@@ -355,6 +360,16 @@ class FakeRegion:
         final_state = TaskState.FAILED if "restore" in self.failing else TaskState.DONE
         cluster.restored[desired.data.timeline] = TaskState.RUNNING if self.slow else final_state
         self._raise("restore", self.faults_after)
+
+    def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
+        cluster = self._enter_cluster("continue_after_loss", desired.cluster_id, fencing_token)
+        loss = cluster.data_loss
+        assert loss is not None
+        assert node_id == loss.next_node
+        cluster.nodes[node_id].running = False
+        others = loss.surviving_nodes[:-1]
+        cluster.data_loss = replace(loss, surviving_nodes=others, next_node=others[-1]) if others else None
+        self._raise("continue_after_loss", self.faults_after)
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         for node in self._enter_cluster("discard_previous", desired.cluster_id, fencing_token).nodes.values():

@@ -344,6 +344,7 @@ VERBS = {
     planner.PrepareRelease: "prepare",
     planner.TakeBackup: "back_up",
     planner.SetSeal: "set_seal",
+    planner.ContinueAfterLoss: "continue_after_loss",
     planner.RestoreData: "restore",
     planner.StartEngine: "start",
     planner.StopEngine: "stop",

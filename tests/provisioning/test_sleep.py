@@ -9,6 +9,7 @@ from billing.enums import Meter
 from billing.services import budgets
 from common.errors import Conflict, NotPermitted
 from provisioning import selectors, services
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import OperationKind, SleepReason
 from provisioning.errors import ConfirmationNeeded
 from provisioning.models import Cluster, Installation, SleepState
@@ -21,7 +22,7 @@ from tests.billing.budget_rows import make_budget, make_calendar, make_question
 from tests.billing.rows import make_price_book
 from tests.factories import make_person
 from tests.provisioning.conftest import cluster_request, make_clusters, put_on_plan
-from tests.provisioning.helpers import create_healthy, race, reconcile_until_idle, reloaded
+from tests.provisioning.helpers import create_healthy, race, reconcile_now, reconcile_until_idle, reloaded
 
 MINUTE, HOUR, DAY = timedelta(minutes=1), timedelta(hours=1), timedelta(days=1)
 # Far later than the operations that these tests create. Berlin's office hours are 07:00 to 18:00 UTC.
@@ -113,6 +114,16 @@ def test_a_backup_finishes_before_the_cluster_sleeps(alice, cluster):
     assert runs_at(cluster, EVENING)
     assert not runs_at(cluster, EVENING + sleep.RETRY_DELAY)
     assert cluster.operations.get(pk=backup.pk).state == "succeeded"
+
+
+def test_the_nodes_that_survived_a_loss_do_not_sleep(alice, cluster, region):
+    make_calendar(alice, cluster, now=NOON)
+    region.clusters[cluster.pk].data_loss = DataLoss((0, 1), (2,))
+    reconcile_now(cluster)
+
+    sleep.check_due_clusters(now=EVENING)
+
+    assert not cluster.operations.filter(kind="suspend").exists()
 
 
 @pytest.mark.parametrize("change", [{"stage": "test"}, {"stage": "prod"}, {"is_protected": True}])

@@ -170,6 +170,14 @@ groups:
           concern: unhealthy
           summary: Clients cannot use {{ $value }} clusters in {{ $labels.region }}.
           runbook: docs/runbook.md#alerts
+      - alert: FlowplaneMajorityLost
+        expr: max without (instance, pod) (flowplane_concerns{concern="data_loss"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          concern: data_loss
+          summary: Most nodes of {{ $value }} clusters in {{ $labels.region }} have lost their data. A person must decide.
+          runbook: docs/runbook.md#most-nodes-have-lost-their-data
       - alert: FlowplaneManagementPortUnreachable
         expr: max without (instance, pod) (flowplane_concerns{concern="management"}) > 0
         for: 5m

@@ -3,16 +3,19 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from dataclasses import replace
 
-from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.node import NodeReport, NodeStatus
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.releases import Feature, supports
-from provisioning.domain.spec import DesiredSize, TaskState
+from provisioning.domain.spec import DesiredCluster, DesiredSize, ObservedCluster, TaskState
 
 # Only the node that was asked for a backup knows its progress, so it is always the same one.
 BACKUP_NODE = 0
 # A download that has not begun must be requested while others run.
 _DOWNLOAD_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
+_MESSAGE_RANKS = {NodeStatus.LOG_LOST_RECORDS.message: -1, NodeStatus.STARTING.message: 1}
 
 
 def least_advanced(downloads: Iterable[tuple[TaskState, str]]) -> tuple[TaskState, str]:
@@ -46,13 +49,33 @@ def is_majority_damaged(size: DesiredSize, damaged_node_ids: Iterable[int]) -> b
     return sum(node_id < size.replication_factor for node_id in damaged_node_ids) > size.replication_factor // 2
 
 
+def choose_loss(reports: Iterable[NodeReport]) -> DataLoss | None:
+    """Return the loss as the best informed node reports it. It has a next node only once all that respond agree."""
+    reported = [report.data_loss for report in reports if report.status is not NodeStatus.NO_RESPONSE]
+    losses = [loss for loss in reported if loss is not None]
+    if not losses:
+        return None
+    best = min(losses, key=lambda loss: (len(loss.absent_nodes), -len(loss.surviving_nodes)))
+    is_agreed = all(loss is not None and loss.next_node == best.next_node for loss in reported)
+    return best if is_agreed else replace(best, next_node=None)
+
+
+def with_loss(observed: ObservedCluster, desired: DesiredCluster, loss: DataLoss | None) -> ObservedCluster:
+    """Return the observed state with a lost majority, if there is one. It overrides whatever other nodes report."""
+    if loss is None:
+        return observed
+    message = loss.explain(desired.loss_accepted_at)
+    return replace(observed, data_loss=loss, available=False, healthy_partitions=0, waits_for=message)
+
+
 def choose_message(size: DesiredSize, messages: Iterable[tuple[int, str]]) -> str:
     """Return the first message that is not empty, with its node's id if the cluster has several nodes.
 
     Lost records come first. They need an operator, and the other nodes' problems may be their consequence.
+    A starting node comes last, because it may be waiting for the others.
     """
     found = [(node_id, message) for node_id, message in messages if message]
     if not found:
         return ""
-    node_id, message = min(found, key=lambda entry: entry[1] != NodeStatus.LOG_LOST_RECORDS.message)
+    node_id, message = min(found, key=lambda entry: _MESSAGE_RANKS.get(entry[1], 0))
     return f"Node {node_id}: {message}" if size.replication_factor > 1 else message

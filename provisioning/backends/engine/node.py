@@ -12,8 +12,9 @@ from http import HTTPStatus
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.client import NodeClient, RequestTimeouts
 from provisioning.backends.engine.losses import read_damaged_backups, read_history
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.operator_notes import with_note
-from provisioning.domain.spec import BackupRef, DesiredData, DesiredPlacement, ObservedNode, TaskState
+from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, DesiredPlacement, ObservedNode, TaskState
 
 # A node responds within milliseconds, even under load.
 TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)
@@ -23,6 +24,8 @@ _MAX_ATTENTION = 2**63 - 1
 
 STORE_EXIT = 10
 DAMAGED_EXIT = 6
+# Flowplane asks for this exit, so it is no crash.
+CONTINUING_EXIT = 16
 DAMAGE_MESSAGE = "The engine cannot read its data: files on the region's disk are damaged or missing."
 # Exit status -> (the code at the end of the node's last log line, the cause).
 EXITS = {
@@ -40,6 +43,7 @@ EXITS = {
     13: ("out_of_memory", "its data does not fit into its memory"),
     14: ("partitions_added", "the cluster has more partitions, which the node runs from its next start"),
     15: ("replaced", "the cluster now runs in another region"),
+    CONTINUING_EXIT: ("continuing", "it continues without the lost data from its next start"),
 }
 _RESTORE_EXITS = frozenset({STORE_EXIT, 11, 12})
 
@@ -93,6 +97,7 @@ class NodeStatus(StrEnum):
     LOG_SERVER_FAILED = "log_server_failed"
     LOG_UNAVAILABLE = "log_unavailable"
     LOG_LOST_RECORDS = "log_lost_records"
+    MAJORITY_LOST = "majority_lost"
     NO_RESPONSE = "no_answer"
     UNKNOWN = "unknown"
 
@@ -139,7 +144,7 @@ _STATUS_MESSAGES = {
     ),
     NodeStatus.LOG_SERVER_FAILED: "The engine cannot write its log, so it rejects commands. It keeps retrying.",
     NodeStatus.LOG_UNAVAILABLE: with_note(
-        "A node cannot reach a majority of the cluster's log servers. No data is lost. It resumes when they are back. "
+        "A node cannot reach a majority of the cluster's log servers. It resumes when they are back with their data. "
         "If that lasts, an operator must act.",
         "Follow the runbook: “The log is unavailable”.",
     ),
@@ -148,6 +153,7 @@ _STATUS_MESSAGES = {
         "what it knows of them. An operator must act.",
         "Follow the runbook: “The log has lost records”.",
     ),
+    NodeStatus.MAJORITY_LOST: "Most nodes have lost their data, so the cluster has stopped. An operator must act.",
     NodeStatus.NO_RESPONSE: "The engine's process is running but is not responding yet.",
     NodeStatus.UNKNOWN: "The engine reports a problem that this release of Flowplane does not know.",
 }
@@ -181,6 +187,7 @@ class NodeReport:
     unaudited_changes: int = 0
     history: tuple[str, str] = ("", "")
     damaged_backups: tuple[tuple[int, int], ...] = ()
+    data_loss: DataLoss | None = None
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
@@ -236,6 +243,7 @@ class Node:
                 unaudited_changes=int(body.get("unaudited_changes", 0)),
                 history=read_history(body),
                 damaged_backups=read_damaged_backups(body),
+                data_loss=DataLoss.from_json(body["data_loss"]) if body.get("data_loss") else None,
             )
         except (ValueError, LookupError, TypeError):
             return NodeReport(NodeStatus.UNKNOWN)
@@ -264,6 +272,10 @@ class Node:
     def set_seal(self, placement: DesiredPlacement, number: int) -> None:
         """See `ClusterBackend`."""
         self._command(f"{'seal' if placement.sealed_for == number else 'unseal'}?for={number}")
+
+    def continue_after_loss(self) -> None:
+        """See `ClusterBackend`. A node refuses if the loss has changed, which the next observation shows."""
+        self._command("continue")
 
     def delete_previous(self) -> None:
         """Delete the node's rollback data."""
@@ -301,6 +313,14 @@ def restore_from(data: DesiredData) -> str:
 def explain_exit(status: int) -> str:
     """Return the cause of an exit status as a clause, or "" if it is unknown."""
     return EXITS.get(status, ("", ""))[1]
+
+
+def find_restore_failure(status: int, desired: DesiredCluster) -> str:
+    """Return a message if this cluster's node has exited because its restore failed, otherwise an empty string."""
+    if status == STORE_EXIT and desired.requires_data and desired.size.replication_factor > 1:
+        # Such a node loads no backup. It continues without lost data, and needs the store for its erasures.
+        return ""
+    return explain_failed_restore(status)
 
 
 def explain_failed_restore(status: int) -> str:

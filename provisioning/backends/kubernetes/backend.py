@@ -17,7 +17,7 @@ from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.log_excerpt import build_excerpt
-from provisioning.backends.engine.node import Node, explain_failed_restore
+from provisioning.backends.engine.node import Node, find_restore_failure
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
@@ -26,6 +26,7 @@ from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
 from provisioning.backends.kubernetes.connection import connect
+from provisioning.backends.kubernetes.data_checks import require_safe_restart, require_safe_start
 from provisioning.backends.kubernetes.drift import key_of
 from provisioning.backends.kubernetes.errors import ObjectChanged
 from provisioning.backends.kubernetes.fence import FencedNamespace
@@ -162,6 +163,7 @@ class KubernetesBackend:
         self.check_move(desired)
         _ = self._authority  # a start fails if it cannot be read
         workload, node_ids = read_workload(self._api, desired.cluster_id), frozenset(nodes)
+        require_safe_restart(desired, workload)
         grows = workload.grows_to(desired)
         placed = {node_id: pod for node_id, pod in workload.pods.items() if (pod.machine if grows else pod.is_ready)}
         pod = next((pod for node_id, pod in placed.items() if node_id in node_ids), Pod({}))
@@ -200,8 +202,7 @@ class KubernetesBackend:
             self._apply_all(desired, fenced, Workload(), starts=1, replicas=needed)
             return
         workload = read_workload(self._api, desired.cluster_id)
-        if any(pod.copies != desired.size.replication_factor for pod in workload.live_pods.values()):
-            raise Temporary("A single node cannot run beside others. The nodes start once the old ones have stopped.")
+        require_safe_start(desired, workload)
         is_start = not workload.replicas
         replicas = max(workload.replicas_to_keep(desired), needed)
         starts = max(workload.starts + is_start, 1)
@@ -303,7 +304,9 @@ class KubernetesBackend:
                 with nullcontext() if pod.is_ready else suppress(Temporary):
                     self._node(fenced, node_id).restore(desired.data)
         pods = workload.live_pods.values()
-        if failed := [pod for pod in pods if pod.has_data(desired.data) and explain_failed_restore(pod.exit_status)]:
+        if failed := [
+            pod for pod in pods if pod.has_data(desired.data) and find_restore_failure(pod.exit_status, desired)
+        ]:
             # The store's settings may have been corrected, and the kubelet would wait for up to five minutes.
             self._apply_all(desired, fenced, workload, starts=workload.starts + sum(pod.restarts + 1 for pod in failed))
             self._delete_pods(fenced, failed)
@@ -311,6 +314,10 @@ class KubernetesBackend:
     def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         self._node(self._acquire(desired, fencing_token), node_id).set_seal(desired.placement, number)
+
+    def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
+        """See `ClusterBackend`. The kubelet starts the node again."""
+        self._node(self._acquire(desired, fencing_token), node_id).continue_after_loss()
 
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""

@@ -10,9 +10,11 @@ from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
     choose_attention,
     choose_history,
+    choose_loss,
     choose_message,
     is_majority_damaged,
     least_advanced,
+    with_loss,
     with_view_warning,
 )
 from provisioning.backends.engine.node import (
@@ -20,7 +22,7 @@ from provisioning.backends.engine.node import (
     DAMAGED_EXIT,
     NodeReport,
     NodeStatus,
-    explain_failed_restore,
+    find_restore_failure,
 )
 from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
@@ -108,7 +110,7 @@ class Observation:
         (data, data_detail), (backup, backup_detail) = self._data, self._state(BACKUP_NODE).backup
         exits = [(node_id, pod.explain_termination()) for node_id, pod in pods.items()]
         reports, partitions = list(self._list_reports_for_clients()), self._desired.size.partitions
-        return replace(
+        observed = replace(
             absent,
             exists=True,
             nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims, *self._coming_nodes}))),
@@ -138,6 +140,8 @@ class Observation:
             last_exit=choose_message(self._desired.size, exits),
             exits=tuple(NodeExit(node_id, pods[node_id].last_run, cause) for node_id, cause in exits if cause),
         )
+        loss = choose_loss(state.report for state in self._objects.nodes.values())
+        return with_loss(observed, self._desired, loss)
 
     @property
     def is_steady(self) -> bool:
@@ -246,7 +250,7 @@ class Observation:
     @property
     def _data(self) -> tuple[TaskState, str]:
         for pod in self._pods.values():
-            if pod.has_data(self._desired.data) and (failure := explain_failed_restore(pod.exit_status)):
+            if pod.has_data(self._desired.data) and (failure := find_restore_failure(pod.exit_status, self._desired)):
                 return TaskState.FAILED, failure
         return least_advanced(state.fetch for state in self._objects.nodes.values())
 

@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Any
 
-from provisioning.backends.engine.node import explain_exit, restore_from
+from provisioning.backends.engine.node import CONTINUING_EXIT, explain_exit, restore_from
 from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
 from provisioning.backends.kubernetes.names import DIGEST, ENGINE, RELEASE, RESTORE_FROM, SETTINGS_DIGEST, TIMELINE
 from provisioning.domain.operator_notes import with_note
@@ -149,10 +149,11 @@ class Pod:
 
     @property
     def last_termination(self) -> Mapping[str, Any]:
-        """The engine container's last termination state, or {} if it has never exited."""
+        """The engine container's last termination state, or {} if it has never exited or was told to continue."""
         for state in (self.engine.get("state") or {}, self.engine.get("lastState") or {}):
             if "terminated" in state:
-                return dict(state["terminated"])
+                termination = dict(state["terminated"])
+                return {} if termination.get("exitCode") == CONTINUING_EXIT else termination
         return {}
 
     @property

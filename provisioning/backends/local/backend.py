@@ -235,6 +235,15 @@ class LocalBackend:
             forget_reports(cluster.nodes())
 
     @translate_os_errors()
+    def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
+        """See `ClusterBackend`."""
+        self._require_region()
+        cluster = self._region.cluster(desired.cluster_id)
+        with fence.acquire(cluster, fencing_token):
+            node_of(cluster.node(node_id)).continue_after_loss()
+            forget_reports(cluster.nodes())
+
+    @translate_os_errors()
     def discard_previous(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         self._require_region()

@@ -59,6 +59,11 @@ class NodeFolder:
         return self.data_marker.exists()
 
     @property
+    def complete_until(self) -> Path:
+        """A recent time at which the node had every record, in milliseconds. Releases before 1.8.0 lack this file."""
+        return self.data / "complete-until"
+
+    @property
     def retired_data(self) -> Path:
         """The data of a retired node, while it is being deleted."""
         return self.path / "retired"

@@ -8,20 +8,24 @@ from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
     choose_attention,
     choose_history,
+    choose_loss,
     choose_message,
     is_majority_damaged,
     least_advanced,
+    with_loss,
     with_view_warning,
 )
 from provisioning.backends.engine.node import (
     DAMAGE_MESSAGE,
     DAMAGED_EXIT,
+    NodeReport,
     NodeStatus,
-    explain_failed_restore,
+    find_restore_failure,
 )
 from provisioning.backends.engine.start_settings import is_outdated
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder
+from provisioning.backends.local.lost_folders import find_lost_folders
 from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.status import find_report
@@ -56,6 +60,7 @@ class _NodeState:
     age_seconds: float = 0.0
     is_damaged: bool = False
     exit: NodeExit | None = None
+    report: NodeReport | None = None
 
 
 def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: LocalSettings) -> ObservedCluster:
@@ -102,7 +107,9 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
         restarts=max(record.starts for record in records.values()),
         age_seconds=max(state.age_seconds for state in states),
     )
-    return _add_backup(observed, desired, cluster)
+    reports = (state.report for state in states if state.report)
+    loss = find_lost_folders(cluster, desired.size.replication_factor) or choose_loss(reports)
+    return _add_backup(with_loss(observed, desired, loss), desired, cluster)
 
 
 def _has_outdated_settings(record: EngineRecord, settings: LocalSettings) -> bool:
@@ -155,8 +162,8 @@ def _observe_exited(
     # A failure with other data or another release does not predict the next start.
     is_current = node.has_desired_data and record.release == desired.release.version
     status = read_exit_status(folder) if is_current else 0
-    failure = explain_failed_restore(status)
-    cause, was_requested = record.describe_exit(folder), record.stopping_seconds(folder) is not None
+    failure = find_restore_failure(status, desired)
+    cause, was_requested = record.describe_exit(folder), record.was_exit_requested(folder)
     return _NodeState(
         node,
         last_exit=cause,
@@ -188,6 +195,7 @@ def _observe_running(
         waits_for=report.status.message,
         last_exit=record.last_exit,
         age_seconds=age_seconds,
+        report=report,
     )
 
 

@@ -8,7 +8,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from provisioning.backends.engine.node import EXITS, explain_exit, restore_from
+from provisioning.backends.engine.node import CONTINUING_EXIT, EXITS, explain_exit, restore_from
 from provisioning.backends.local.files import read_json, tail, write_json
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, PortBlock
 from provisioning.backends.local.process import ProcessId, find_holders, read_boot_id
@@ -84,9 +84,13 @@ class EngineRecord:
     def mark_stopping(self, node: NodeFolder) -> None:
         write_json(node.stopping, {**self.process.to_record(), "at": time.monotonic()})
 
+    def was_exit_requested(self, node: NodeFolder) -> bool:
+        """Return whether this process exited because it was told to stop, or to continue without lost data."""
+        return self.stopping_seconds(node) is not None or read_exit_status(node) == CONTINUING_EXIT
+
     def describe_exit(self, node: NodeFolder) -> str:
         """Return why this process exited. After a requested stop, return the previous exit reason."""
-        if self.stopping_seconds(node) is not None:
+        if self.was_exit_requested(node):
             return self.last_exit
         if self.process.boot_id != read_boot_id():
             return "The engine exited because the machine was restarted."

@@ -21,6 +21,7 @@ from provisioning.backends.local import capacity
 from provisioning.backends.local.environment import build_environment
 from provisioning.backends.local.files import DISK_ERRORS, exclusive_lock, read_json, remove, write_json
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder
+from provisioning.backends.local.lost_folders import find_lost_folders
 from provisioning.backends.local.observing import DATA_MISSING
 from provisioning.backends.local.ports import ClusterPorts, read_ports
 from provisioning.backends.local.record import EngineRecord, find_running, has_cluster_data
@@ -31,6 +32,7 @@ from provisioning.backends.local.store_access import LocalStoreAccess, read_key_
 from provisioning.backends.local.tls import KeyPairFiles, copy_authorities, ensure_certificate, names_in_certificate
 from provisioning.domain import layouts
 from provisioning.domain.operator_notes import with_note
+from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import DEFAULT_CPU_MILLIS, DesiredCluster
 from provisioning.errors import Fenced, RegionUnreachable
 
@@ -57,13 +59,19 @@ class EngineStarter:
             Permanent: the problem needs a manual fix.
             RegionUnreachable: the data is missing, or an unrecorded node is running.
         """
-        nodes = [node for node in map(self.cluster.node, sorted(set(node_ids))) if find_running(node) is None]
+        requested = [self.cluster.node(node_id) for node_id in sorted(set(node_ids))]
+        is_loss_accepted = self._is_loss_accepted()
+        if is_loss_accepted:
+            _kill_lost_nodes(requested)
+        nodes = [node for node in requested if find_running(node) is None]
         if not nodes:
             return
         _require_account(self.settings.engine_user)
-        self._refuse_lost_data(nodes)
+        if not is_loss_accepted:
+            self._refuse_lost_data(nodes)
         self._refuse_to_split()
-        self._kill_lost_nodes(nodes)
+        if self._has_data:
+            _kill_lost_nodes(nodes)
         # The store may be slow, so it is asked before the region's lock is taken.
         access, store_key = LocalStoreAccess(self.settings), ""
         if access.has_key_file(self.desired.release.version):
@@ -103,6 +111,13 @@ class EngineStarter:
     def _has_data(self) -> bool:
         return has_cluster_data(self.cluster, self.desired.size.replication_factor)
 
+    def _is_loss_accepted(self) -> bool:
+        """Return whether an operator has given up the missing folders, and empty nodes would wait for the survivors."""
+        loss = find_lost_folders(self.cluster, self.desired.size.replication_factor)
+        if loss is None or not supports(self.desired.release.version, Feature.LOSS_DETECTION):
+            return False
+        return loss.is_accepted(self.desired.loss_accepted_at)
+
     def _refuse_lost_data(self, nodes: Sequence[NodeFolder]) -> None:
         """Refuse to start on empty folders if the cluster has run before, and too few nodes still have its data."""
         if self.cluster.was_launched and not self._has_data and not all(map(self._is_restore, nodes)):
@@ -136,12 +151,6 @@ class EngineStarter:
                 ),
                 internal=f"{self.cluster.secret} or {self.cluster.ports}",
             )
-
-    def _kill_lost_nodes(self, nodes: Sequence[NodeFolder]) -> None:
-        """Kill the processes that have outlived their node's folder and record, if the other nodes have the data."""
-        for node in nodes:
-            if not node.has_data and self._has_data:
-                kill_node(node)
 
     def _prepare_files(self, nodes: Sequence[NodeFolder], ports: ClusterPorts) -> None:
         """Create the folders, manifest, certificate and secret. Idempotent.
@@ -203,6 +212,13 @@ class EngineStarter:
             "starts": previous.starts + 1 if previous else 1,
             "last_exit": previous.describe_exit(node) if previous else "",
         }
+
+
+def _kill_lost_nodes(nodes: Sequence[NodeFolder]) -> None:
+    """Kill the processes that have outlived their node's data folder."""
+    for node in nodes:
+        if not node.has_data:
+            kill_node(node)
 
 
 def _niceness_of(cpu_millis: int) -> int:

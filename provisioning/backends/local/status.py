@@ -12,6 +12,7 @@ from provisioning.backends.local.client import node_of
 from provisioning.backends.local.files import read_json, write_json
 from provisioning.backends.local.layout import NodeFolder
 from provisioning.backends.local.process import ProcessId
+from provisioning.domain.data_loss import DataLoss
 from provisioning.errors import RegionUnreachable
 
 # How long a saved status is used instead of a request.
@@ -20,7 +21,8 @@ FRESH_SECONDS = 5.0
 
 def save_report(node: NodeFolder, process: ProcessId, report: NodeReport) -> None:
     """Save the status that a process has just reported."""
-    content = {**asdict(report), "at": time.monotonic()}
+    loss = report.data_loss.to_json() if report.data_loss else None
+    content = {**asdict(report), "data_loss": loss, "at": time.monotonic()}
     # The cluster may be deleted, or its disk full. Observers then query the node themselves.
     try:
         write_json(node.status, {**process.to_record(), **content})
@@ -46,5 +48,6 @@ def find_report(node: NodeFolder, process: ProcessId) -> tuple[NodeReport, float
             state, message = report.history
             damaged = tuple((number, found_at) for number, found_at in report.damaged_backups)
             report = replace(report, history=(state, message), damaged_backups=damaged)
-            return replace(report, status=NodeStatus(report.status)), age_seconds
+            loss = DataLoss.from_json(saved["data_loss"]) if saved["data_loss"] else None
+            return replace(report, status=NodeStatus(report.status), data_loss=loss), age_seconds
     return node_of(node).report(), 0.0

@@ -17,7 +17,7 @@ from provisioning.selectors.clusters import is_within
 from provisioning.selectors.moves import list_targets, target_refusal
 from provisioning.services import clusters
 from provisioning.services.moves.requests import move_cluster, recover_cluster
-from provisioning.services.operator import closures, draining, lost_regions, revocations, suspensions
+from provisioning.services.operator import closures, data_loss, draining, lost_regions, revocations, suspensions
 from provisioning.services.operator.run import ActionRun, within
 from tenants import audit, mail
 from tenants import services as tenancy
@@ -265,6 +265,18 @@ ACTIONS = (
         is_relevant=lambda row: row.is_lost or row.is_recovering,
         roles=(OperatorRole.FLEET,),
         arguments=(_TARGET,),
+    ),
+    OperatorAction(
+        Cluster,
+        "continue",
+        data_loss.continue_after_loss,
+        title="Continue without the lost data",
+        sentence="gave up the lost data of the cluster",
+        description="The cluster serves again from the data that its other nodes still have. Later work is lost, jobs "
+        "may run again, and the history gets a gap. That cannot be undone, so first try to bring the disks back, and "
+        "ask the team whether it prefers to restore a backup.",
+        is_relevant=lambda row: row.data_loss and _is_running(row),
+        roles=(OperatorRole.FLEET,),
     ),
     OperatorAction(
         Region,

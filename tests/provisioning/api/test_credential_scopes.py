@@ -188,6 +188,15 @@ def test_a_revocation_is_sent_until_the_node_has_it_and_again_to_a_new_node(owne
     assert node.through == number
 
 
+def test_continuing_without_lost_data_is_audited_without_a_credential(cluster, region, node):
+    texts = {"operation": "continue_after_loss", "setting_id": "", "client_id": ""}
+    node.changes = [{"id": uuid4().hex, "at": 0, "is_confirmed": True, **texts}]
+
+    engine_access.sync_nodes(cluster, region, ObservedCluster(nodes=(ObservedNode(0, unaudited_changes=1),)))
+
+    assert AuditEvent.objects.get(action="cluster.continued_after_loss").actor_kind == "system"
+
+
 def test_a_change_is_audited_once_and_without_the_nodes_text(owner, cluster, region, node):
     worker, observed = owner.create(), ObservedCluster(nodes=(ObservedNode(0, unaudited_changes=1),))
     texts = {"operation": "canary", "setting_id": "canary", "client_id": worker["client_id"]}

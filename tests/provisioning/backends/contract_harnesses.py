@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -10,6 +11,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 import psutil
+import pytest
 from django.conf import settings
 
 from embedded.engine import provide_engine
@@ -17,13 +19,14 @@ from embedded.home import locate
 from provisioning.backends.local import LocalBackend
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
 from tests.engine_releases import BROKEN_RELEASE, LATER_RELEASE
-from tests.provisioning.backends.conftest import LocalHarness
+from tests.provisioning.backends.conftest import LocalHarness, local_region
 from tests.provisioning.backends.contract import converge, with_retries
-from tests.provisioning.backends.kubernetes_harness import KubernetesHarness
+from tests.provisioning.backends.kubernetes_harness import KubernetesHarness, real_region
 from tests.provisioning.backends.tokens import EngineClient, Issuer
 
 # This release never starts: its program exits immediately, and it has no image.
 BROKEN = DesiredRelease(BROKEN_RELEASE)
+BACKENDS = ["local", pytest.param("kubernetes", marks=pytest.mark.kubernetes)]
 
 
 @dataclass
@@ -42,8 +45,31 @@ class LocalEngineHarness(LocalHarness):
     def data_folder(self, desired: DesiredCluster) -> Path:
         return self.node(desired).data
 
+    def empty_disks(self, desired: DesiredCluster, *node_ids: int) -> None:
+        """Delete the engine's files of stopped nodes. The marker stays, so that they start as pods would."""
+        for node in map(self.folder(desired).node, node_ids):
+            shutil.rmtree(node.data)
+            node.data.mkdir()
+            node.data_marker.touch()
+
+    def delete_secret(self, desired: DesiredCluster) -> None:
+        self.folder(desired).secret.unlink()
+
 
 Harness = LocalEngineHarness | KubernetesHarness
+
+
+@contextmanager
+def open_harness(request: pytest.FixtureRequest) -> Iterator[Harness]:
+    """Yield a region for a fixture whose parameters are `BACKENDS`."""
+    if request.param == "kubernetes":
+        kubernetes = request.getfixturevalue("kubernetes")
+        with real_region(kubernetes, request.getfixturevalue("tmp_path_factory").mktemp("region")) as region:
+            yield KubernetesHarness(region, kubernetes)
+        return
+    with local_region(request.getfixturevalue("open_folder"), request.getfixturevalue("region_ports")) as local:
+        releases = install_releases(local.region_home)
+        yield LocalEngineHarness(replace(local, releases=releases, store=request.getfixturevalue("backup_store")))
 
 
 def install_releases(folder: Path) -> dict[str, Path]:

@@ -124,6 +124,13 @@ class KubernetesHarness:
         volume = self.namespace(desired).get("pvc/data-engine-0")["spec"]["volumeName"]
         return Path(self.cluster.get("pv", volume)["spec"]["hostPath"]["path"]) / "data"
 
+    def empty_disks(self, desired: DesiredCluster, *node_ids: int) -> None:
+        """Delete the claims of stopped nodes. Their next pods get empty volumes."""
+        self.namespace(desired).kubectl("delete", *(f"pvc/data-engine-{node_id}" for node_id in node_ids))
+
+    def delete_secret(self, desired: DesiredCluster) -> None:
+        self.namespace(desired).kubectl("delete", "secret/cluster-secret")
+
     def pod_uids(self, desired: DesiredCluster) -> list[str]:
         """Return the engine pods' UIDs, so that recreated pods can be detected."""
         pods = self.namespace(desired).get("pod", "-l", "app.kubernetes.io/component=engine")["items"]

@@ -25,22 +25,22 @@ from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
 from tests.e2e.clusters import mark_time
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
-from tests.provisioning.backends.conftest import SMALL, local_region
+from tests.provisioning.backends.conftest import SMALL
 from tests.provisioning.backends.contract import await_change, await_observed, converge, follow, with_retries
 from tests.provisioning.backends.contract_harnesses import (
+    BACKENDS,
     BROKEN,
     Harness,
-    LocalEngineHarness,
     back_up,
     back_up_under_load,
     client,
     find_nodes,
-    install_releases,
     new_cluster,
+    open_harness,
     reconcile_fully,
     suspend,
 )
-from tests.provisioning.backends.kubernetes_harness import NEXT, KubernetesHarness, real_region
+from tests.provisioning.backends.kubernetes_harness import NEXT, KubernetesHarness
 from tests.provisioning.backends.tokens import make_key
 
 pytestmark = [pytest.mark.engine, pytest.mark.timeout(600)]
@@ -58,16 +58,10 @@ os.kill(os.getpid(), signal.SIGKILL)
 """
 
 
-@pytest.fixture(scope="module", params=["local", pytest.param("kubernetes", marks=pytest.mark.kubernetes)])
-def harness(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Harness]:
-    if request.param == "kubernetes":
-        kubernetes = request.getfixturevalue("kubernetes")
-        with real_region(kubernetes, tmp_path_factory.mktemp("region")) as region:
-            yield KubernetesHarness(region, kubernetes)
-        return
-    with local_region(request.getfixturevalue("open_folder"), request.getfixturevalue("region_ports")) as local:
-        releases = install_releases(local.region_home)
-        yield LocalEngineHarness(replace(local, releases=releases, store=request.getfixturevalue("backup_store")))
+@pytest.fixture(scope="module", params=BACKENDS)
+def harness(request: pytest.FixtureRequest) -> Iterator[Harness]:
+    with open_harness(request) as opened:
+        yield opened
 
 
 @pytest.fixture(scope="module")

@@ -13,9 +13,10 @@ from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
 from provisioning.backends.kubernetes.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import StepKind
 from provisioning.domain.spec import DesiredCluster, ObservedCluster, TaskState
-from provisioning.planner import RetireNodes, StartEngine, Wait, next_action
+from provisioning.planner import ContinueAfterLoss, RetireNodes, StartEngine, Wait, next_action
 from tests.provisioning.backends import kubernetes_objects as single
 from tests.provisioning.backends.kubernetes_harness import REPLICATED
 
@@ -55,6 +56,34 @@ def test_a_growing_cluster_is_available_with_the_partitions_that_it_runs() -> No
     observed = observation(workload_of(READY, READY, READY), state, state, state, desired=grown).report()
 
     assert (observed.available, observed.open_partitions) == (True, 3)
+
+
+def test_a_lost_majority_overrides_other_reports_and_continues_once_all_nodes_agree() -> None:
+    lost = NodeState(NodeReport(NodeStatus.MAJORITY_LOST, data_loss=DataLoss((0, 1), (2,), next_node=2)))
+    accepted = replace(DESIRED, loss_accepted_at=single.NOW)
+
+    observed = observe(SERVING, NodeState(NodeReport(NodeStatus.LOG_LOST_RECORDS)), lost)
+
+    assert not observed.available
+    assert observed.waits_for.startswith("The data is missing on nodes 0 and 1")
+    assert next_action(accepted, observed) == Wait(StepKind.CONTINUE)
+    assert next_action(DESIRED, observe(lost, lost, lost)) == Wait(StepKind.AWAIT_HEALTHY)
+    assert next_action(accepted, observe(lost, lost, lost)) == ContinueAfterLoss(2, is_last=True)
+
+
+def test_the_exit_of_a_node_that_continues_is_no_crash() -> None:
+    observed = observation(workload_of(READY, READY, single.exited(16, DESIRED))).report()
+
+    assert (observed.last_exit, observed.exits, observed.failed_starts) == ("", (), 0)
+
+
+def test_a_survivor_that_cannot_reach_the_store_has_not_failed_a_restore() -> None:
+    workload = workload_of(READY, READY, single.exited(10, DESIRED))
+
+    observed = observation(workload, SERVING, SERVING, desired=replace(DESIRED, requires_data=True)).report()
+
+    assert observed.data is TaskState.DONE
+    assert "the backup store is unreachable" in observed.waits_for
 
 
 def test_one_node_reports_a_failing_archive_for_all() -> None:

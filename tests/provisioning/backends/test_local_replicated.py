@@ -19,6 +19,7 @@ from provisioning.backends.local.ports import read_ports
 from provisioning.backends.local.process import find_holders
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.stop_all import stop_all
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import BackupRef, DesiredData, DesiredRelease
 from provisioning.errors import Fenced, NoCapacity, PortTaken, RegionUnreachable
@@ -418,6 +419,13 @@ def test_partitions_count_only_through_a_node_that_takes_clients(harness, report
     report(cluster, 0, state)
 
     assert harness.backend.observe(cluster).available is is_available
+
+
+def test_a_lost_majority_is_observed_through_the_saved_status(harness, running, report):
+    loss = DataLoss((0, 1), (2,), next_node=2)
+    report(running, 2, NodeStatus.MAJORITY_LOST, data_loss=loss)
+
+    assert harness.backend.observe(running).data_loss == loss
 
 
 def test_a_failing_archive_is_observed_through_the_saved_status(harness, running, report):

@@ -1,18 +1,22 @@
 """Real nodes of one local cluster, through the planner: failed changes, rollbacks, damage and lost files."""
 
 import shutil
+import time
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
+from provisioning import executor, selectors, services
 from provisioning.backends.engine.client import RequestTimeouts
-from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.secret import read_secret
 from provisioning.backends.local.stopping import kill_node
-from provisioning.domain.spec import BackupRef, DesiredData, TaskState
+from provisioning.domain.spec import BackupRef, DesiredData, Lifecycle, TaskState
 from provisioning.errors import RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
+from tenants.models import AuditEvent
+from tests.operator_site.operators import act
 from tests.provisioning.backends.conftest import THREE_NODES, local_region, wait_until
 from tests.provisioning.backends.contract import converge
 from tests.provisioning.backends.contract_harnesses import (
@@ -26,6 +30,8 @@ from tests.provisioning.backends.contract_harnesses import (
     suspend,
 )
 from tests.provisioning.backends.ledger import Ledger, retried
+from tests.provisioning.conftest import cluster_request
+from tests.provisioning.helpers import reconcile_now, reloaded
 
 pytestmark = [pytest.mark.engine, pytest.mark.chaos, pytest.mark.timeout(900)]
 
@@ -126,25 +132,56 @@ def test_a_suspended_cluster_resumes_without_its_secret_and_one_nodes_folder(har
     check(harness, cluster, ledger)
 
 
-def test_after_two_nodes_lost_their_data_an_operator_continues_from_the_third(harness, cluster, ledger):
+@pytest.fixture
+def row(harness, alice, region):
+    """A new cluster of three nodes in the database, which the reconciler runs in the local region."""
+    created = services.create_cluster(actor=alice.actor, request=cluster_request(size="resilient")).cluster
+    with patch.object(executor, "backend_of", return_value=harness.backend):
+        yield created
+    harness.backend.delete(created.pk, fencing_token=reloaded(created).fencing_token)
+
+
+@pytest.mark.django_db
+def test_after_two_nodes_lost_their_data_an_operator_continues_from_the_third(harness, alice, row, ledger):
+    def has_phase(phase):
+        time.sleep(0.5)
+        reconcile_now(row)
+        return selectors.cluster(alice.actor, row.pk).phase == phase
+
+    wait_until(lambda: has_phase("healthy"))
+    cluster = selectors.desired_of(reloaded(row), lifecycle=Lifecycle.RUNNING)
+    with client(harness, cluster) as engine:
+        retried(engine.deploy)
+        ledger.create(engine, 6)
     folder = harness.folder(cluster)
     wait_until(lambda: len({get_status(node)["position"] for node in folder.nodes()}) == 1)
-    for node in folder.nodes()[1:]:
+    wait_until(folder.node(2).complete_until.exists)
+    # Node 1 keeps running without its folder.
+    kill_node(folder.node(0))
+    for node in folder.nodes()[:2]:
+        node.data.rename(node.path / "lost")
+
+    assert has_phase("unhealthy")
+    with pytest.raises(RegionUnreachable, match="data is missing"):
+        harness.backend.start(cluster, cluster.node_ids, fencing_token=reloaded(row).fencing_token)
+    assert "Data remains on node 2, and is complete up to" in act("cluster_continue", row).notes[0]
+    wait_until(lambda: has_phase("healthy"))
+
+    check(harness, cluster, ledger)
+    assert row.operations.get(kind="continue").state == "succeeded"
+    assert AuditEvent.objects.filter(action="cluster.continued_after_loss").count() == 1
+    assert 2 not in {entry["node_id"] for entry in reloaded(row).exits}
+
+
+def test_a_backup_replaces_two_missing_folders_while_the_third_node_runs(harness, cluster, ledger):
+    restored = restoring(cluster, back_up(harness, cluster, 1))
+    for node in harness.folder(cluster).nodes()[1:]:
         kill_node(node)
         shutil.rmtree(node.data)
-    with pytest.raises(RegionUnreachable, match="data is missing"):
-        harness.start(cluster)
 
-    folder.node(1).data.mkdir()
-    folder.node(1).data_marker.touch()
+    reconcile_fully(harness, restored)
 
-    def is_salvaged(observed):
-        if NodeStatus.LOG_LOST_RECORDS.message in observed.waits_for:
-            node_of(folder.node(0)).client.request("POST", "salvage", timeouts=RequestTimeouts(connect=10, read=60))
-        return next_action(cluster, observed) is None
-
-    reach(harness, cluster, is_salvaged)
-    check(harness, cluster, ledger)
+    check(harness, restored, ledger)
 
 
 def test_a_backup_replaces_the_lost_data_of_all_nodes(harness, cluster, ledger):

@@ -24,29 +24,29 @@ CODES = {
 # One column for each `Change`, in its order:
 #                     update schedule grant revoke | suspend resume resize upgrade downgrade | back_up restore
 #                   set_archive roll_back | delete undo | start_new stop_former delete_former | restart
-#                   | move recover, which this release is too early for: see test_moves.py
+#                   | move recover continue, which this release is too early for: see test_moves.py, test_data_loss.py
 REFUSALS = {
-    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
-    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .  X L",
-    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N  H  X L",
-    "protected":       ". . . .  . . . . .  . . . .  P C  N N N  .  X L",
-    "resizing":        ". . . .  . . . . .  B . . .  . C  N N N  .  X L",
-    "upgrading":       ". . . B  B B B B B  B B B .  . C  N N N  B  B L",
-    "upgrade failed":  ". . . B  B B B B B  B . B .  . C  N N N  B  B L",
-    "restoring":       ". . . B  B B B B B  B B B .  . C  N N N  B  B L",
-    "paused":          ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
-    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
-    "undo window":     "D D D D  D D D D D  D D D D  . .  D D D  D  D D",
-    "deleting":        "D D D D  D D D D D  D D D D  . D  D D D  D  D D",
-    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T  T  T T",
-    "former":          ". U . U  U U U U U  U U U U  . C  . . R  U  U U",
-    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .  U  U U",
-    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D  U  U U",
-    "moving":          ". . . .  B . . H H  H . B .  . C  . . R  .  X L",
-    "moved":           ". . . .  . . . . .  . . . .  . C  . . .  .  X L",
-    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N  .  X L",
-    "no store":        ". . . .  . . . . .  . . A .  . C  N N N  .  X L",
-    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N  .  X L",
+    "healthy":         ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
+    "unhealthy":       ". . . .  . . . H H  H . . .  . C  N N N  .  X L X",
+    "suspended":       ". . . .  . . . H H  H . . .  . C  N N N  H  X L X",
+    "protected":       ". . . .  . . . . .  . . . .  P C  N N N  .  X L X",
+    "resizing":        ". . . .  . . . . .  B . . .  . C  N N N  .  X L X",
+    "upgrading":       ". . . B  B B B B B  B B B .  . C  N N N  B  B L B",
+    "upgrade failed":  ". . . B  B B B B B  B . B .  . C  N N N  B  B L B",
+    "restoring":       ". . . B  B B B B B  B B B .  . C  N N N  B  B L B",
+    "paused":          ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
+    "maintenance":     ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
+    "undo window":     "D D D D  D D D D D  D D D D  . .  D D D  D  D D D",
+    "deleting":        "D D D D  D D D D D  D D D D  . D  D D D  D  D D D",
+    "temporary":       "T T T T  T T T T T  T T T T  T T  T T T  T  T T T",
+    "former":          ". U . U  U U U U U  U U U U  . C  . . R  U  U U U",
+    "former stopped":  ". U . U  U U U U U  U U U U  . C  . . .  U  U U U",
+    "former deletion": "D U D U  U U U U U  U U U U  . .  D D D  U  U U U",
+    "moving":          ". . . .  B . . H H  H . B .  . C  . . R  .  X L X",
+    "moved":           ". . . .  . . . . .  . . . .  . C  . . .  .  X L X",
+    "cannot archive":  ". . . .  . . . . .  . . X .  . C  N N N  .  X L X",
+    "no store":        ". . . .  . . . . .  . . A .  . C  N N N  .  X L X",
+    "store removed":   ". . . .  . . . . .  . . . .  . C  N N N  .  X L X",
 }  # fmt: skip
 
 
@@ -91,4 +91,4 @@ def test_an_upgrade_to_the_current_release_is_a_repeat(name, code):
 def test_changes_that_can_lose_data_need_the_permission_to_delete():
     destructive = {change for change in Change if permission_for_change(change) is Permission.CLUSTERS_DELETE}
     former = {"start_new_engine", "stop_former", "delete_former"}
-    assert destructive == {"restore_backup", "delete", "undo_deletion", "recover"} | former
+    assert destructive == {"restore_backup", "delete", "undo_deletion", "recover", "continue"} | former

@@ -1,0 +1,62 @@
+"""An operator's decision that a cluster continues without the data that most of its nodes have lost."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from provisioning.domain.data_loss import DataLoss, format_second
+from provisioning.domain.enums import BackupState, OperationKind, StepKind
+from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
+from provisioning.policy import Change
+from provisioning.services.changes import apply_change
+from provisioning.services.operator.run import ActionRun
+from provisioning.services.validation import ValidatedChange, now_of
+from tenants.actor import Actor
+
+_STEPS = (StepKind.CONTINUE, StepKind.AWAIT_HEALTHY, StepKind.DISCARD_PREVIOUS)
+
+
+def continue_after_loss(run: ActionRun, row: Cluster) -> None:
+    """Record the decision, and say what it gives up and what the alternative is."""
+    run.change(_accept_loss, row)
+    run.notes.append(_loss_of(row).describe())
+    run.notes.append("Any acknowledged work that the remaining data lacks is permanently lost.")
+    if run.is_dry_run:
+        run.notes.append(_describe_newest_backup(row))
+        if row.archive_days:
+            run.notes.append("The team can also restore a point in time, which may be later than the remaining data.")
+
+
+def _accept_loss(*, actor: Actor, cluster_id: UUID) -> Operation:
+    return apply_change(actor, cluster_id, None, Change.CONTINUE, _validate)
+
+
+def _validate(row: Cluster) -> ValidatedChange:
+    loss = _loss_of(row)
+    changes = {
+        "empty_nodes": [None, ", ".join(map(str, loss.empty_nodes))],
+        "surviving_nodes": [None, ", ".join(map(str, loss.surviving_nodes))],
+    }
+    accepted_at = now_of(row)
+    if loss.last_record_at is not None:
+        changes["last_record_at"] = [None, loss.last_record_at.isoformat()]
+        # The engine's clock may be ahead of the database's.
+        accepted_at = max(accepted_at, loss.last_record_at)
+    return ValidatedChange(OperationKind.CONTINUE, {"loss_accepted_at": accepted_at}, changes, _STEPS)
+
+
+def _loss_of(row: Cluster) -> DataLoss:
+    assert row.data_loss is not None, "the policy refuses the change without a loss"
+    return DataLoss.from_json(row.data_loss)
+
+
+def _describe_newest_backup(row: Cluster) -> str:
+    backups = Backup.objects.taken().undamaged().filter(IS_MANAGED, cluster=row, state=BackupState.COMPLETED)
+    newest = backups.order_by("-number").first()
+    if newest is None:
+        return "The cluster has no backup that its team could restore instead."
+    sentence = f"The team can instead restore the newest backup, from {format_second(newest.taken_at)}."
+    last_record_at = _loss_of(row).last_record_at
+    if last_record_at is not None and newest.taken_at > last_record_at:
+        return f"{sentence} That backup may have work that the remaining data lacks."
+    return sentence
