@@ -19,7 +19,7 @@ class DataLoss:
 
     Attributes:
         absent_nodes: the nodes that may have data, and that the others cannot reach.
-        last_record_at: a survivor has all that was acknowledged before this time. Anything later may be lost.
+        complete_until: a survivor has all that was acknowledged before this time. Anything later may be lost.
         next_node: the survivor that takes the request to continue, or None if none does now.
         lacks_folders: the region has not started the empty nodes, because their disks may only be unmounted.
     """
@@ -27,19 +27,19 @@ class DataLoss:
     empty_nodes: tuple[int, ...]
     surviving_nodes: tuple[int, ...]
     absent_nodes: tuple[int, ...] = ()
-    last_record_at: datetime | None = None
+    complete_until: datetime | None = None
     next_node: int | None = None
     lacks_folders: bool = False
 
     @classmethod
     def from_json(cls, content: Mapping[str, Any]) -> DataLoss:
         """Read the engine's format. Only numbers pass, so that no text from a node reaches the database."""
-        milliseconds = content["last_record_at"]
+        milliseconds = content["complete_until"]
         return cls(
             empty_nodes=tuple(map(int, content["empty_nodes"])),
             surviving_nodes=tuple(map(int, content["surviving_nodes"])),
             absent_nodes=tuple(map(int, content["absent_nodes"])),
-            last_record_at=datetime.fromtimestamp(milliseconds / 1000, UTC) if milliseconds else None,
+            complete_until=datetime.fromtimestamp(milliseconds / 1000, UTC) if milliseconds else None,
             next_node=None if content["next_node"] is None else int(content["next_node"]),
             lacks_folders=content.get("lacks_folders") is True,
         )
@@ -50,7 +50,7 @@ class DataLoss:
             "empty_nodes": list(self.empty_nodes),
             "surviving_nodes": list(self.surviving_nodes),
             "absent_nodes": list(self.absent_nodes),
-            "last_record_at": round(self.last_record_at.timestamp() * 1000) if self.last_record_at else None,
+            "complete_until": round(self.complete_until.timestamp() * 1000) if self.complete_until else None,
             "next_node": self.next_node,
             "lacks_folders": self.lacks_folders,
         }
@@ -59,13 +59,13 @@ class DataLoss:
         """Return whether a decision of that time was about this loss. Later data shows that the cluster served."""
         if accepted_at is None or not self.surviving_nodes:
             return False
-        return self.last_record_at is None or self.last_record_at <= accepted_at + _DECISION_MARGIN
+        return self.complete_until is None or self.complete_until <= accepted_at + _DECISION_MARGIN
 
     def describe(self) -> str:
         """Say which nodes have data, and up to which time."""
         sentences = [f"The data is missing on {name_nodes(self.empty_nodes)}, so acknowledged work may be lost."]
         if self.surviving_nodes:
-            until = f", and is complete up to {format_second(self.last_record_at)}" if self.last_record_at else ""
+            until = f", and is complete up to {format_second(self.complete_until)}" if self.complete_until else ""
             sentences.append(f"Data remains on {name_nodes(self.surviving_nodes)}{until}.")
         if self.absent_nodes:
             sentences.append(f"The other nodes cannot reach {name_nodes(self.absent_nodes)}.")

@@ -22,7 +22,7 @@ from tests.provisioning.helpers import create_backup, create_healthy, reconcile_
 
 pytestmark = pytest.mark.django_db
 
-LOSS = DataLoss((0, 1), (2,), last_record_at=datetime(2025, 5, 1, 12, tzinfo=UTC), next_node=2)
+LOSS = DataLoss((0, 1), (2,), complete_until=datetime(2025, 5, 1, 12, tzinfo=UTC), next_node=2)
 
 
 @pytest.fixture

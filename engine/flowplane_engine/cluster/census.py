@@ -24,13 +24,13 @@ class DataReport(msgspec.Struct, frozen=True, omit_defaults=True):
         lacks_log: its log server has no files, and is not running.
         has_read_records: it knows that the cluster's current logs have had records.
         is_founder: it is about to create new logs that continue its snapshots.
-        last_record_at: the last time at which it knew that it had every record, or 0.
+        complete_until: the last time at which it knew that it had every record, or 0.
     """
 
     lacks_log: bool = False
     has_read_records: bool = True
     is_founder: bool = False
-    last_record_at: int = 0
+    complete_until: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,14 +39,14 @@ class DataLoss:
 
     Attributes:
         absent_nodes: the nodes with a log server, and the known survivors, that cannot be reached.
-        last_record_at: a survivor has all that was acknowledged before this time. Anything later may be lost.
+        complete_until: a survivor has all that was acknowledged before this time. Anything later may be lost.
         next_node: the survivor that takes the request to continue, or None if the cluster cannot continue now.
     """
 
     empty_nodes: list[int]
     surviving_nodes: list[int]
     absent_nodes: list[int]
-    last_record_at: int | None
+    complete_until: int | None
     next_node: int | None
 
 
@@ -90,8 +90,8 @@ class Census:
         if self.absent_nodes and not self._surviving:
             # The cluster may be new, or its founder may still be preparing its data.
             return None
-        last_record_at = max(report.last_record_at for report in self._reports.values())
+        complete_until = max(report.complete_until for report in self._reports.values())
         absent = sorted({*self.absent_nodes, *self._known_survivors} - self._reports.keys())
         # Nodes without a log server go first. They are heard only for as long as a survivor's log server runs.
         next_node = self._surviving[-1] if self._surviving and not absent else None
-        return DataLoss(self._empty, self._surviving, absent, last_record_at or None, next_node)
+        return DataLoss(self._empty, self._surviving, absent, complete_until or None, next_node)

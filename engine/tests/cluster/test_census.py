@@ -6,8 +6,8 @@ from flowplane_engine.storage.layout import Layout
 
 EMPTY = DataReport(lacks_log=True, has_read_records=False)
 NEW = DataReport(has_read_records=False)
-WHOLE = DataReport(last_record_at=7)
-ONLY_SNAPSHOTS = DataReport(lacks_log=True, last_record_at=9)
+WHOLE = DataReport(complete_until=7)
+ONLY_SNAPSHOTS = DataReport(lacks_log=True, complete_until=9)
 FOUNDER = DataReport(lacks_log=True, has_read_records=False, is_founder=True)
 EARLIER_RELEASE = DataReport()
 ABSENT = None

@@ -53,7 +53,7 @@ def test_an_outdated_survivor_continues_only_after_a_decision(tmp_path):
         loss = wait_for_refusal(cluster, next_node=2)
 
         assert (loss["empty_nodes"], loss["surviving_nodes"]) == ([0, 1], [2])
-        assert 0 < loss["last_record_at"] <= down_at.timestamp() * 1000
+        assert 0 < loss["complete_until"] <= down_at.timestamp() * 1000
         assert [node.request("/readyz")[0] for node in cluster.nodes.values()] == [503] * 3
         assert [has_started_log_server(node) for node in cluster.nodes.values()] == [False, False, True]
         refusal = 409, {"error": "another_node_first", "node_id": 2}

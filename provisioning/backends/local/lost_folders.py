@@ -23,6 +23,6 @@ def find_lost_folders(cluster: ClusterFolder, replicas: int) -> DataLoss | None:
     return DataLoss(
         empty_nodes=tuple(node_id for node_id in range(replicas) if not cluster.node(node_id).has_data),
         surviving_nodes=tuple(node.node_id for node in survivors),
-        last_record_at=max(record_times, default=None),
+        complete_until=max(record_times, default=None),
         lacks_folders=True,
     )

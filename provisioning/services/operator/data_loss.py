@@ -38,10 +38,10 @@ def _validate(row: Cluster) -> ValidatedChange:
         "surviving_nodes": [None, ", ".join(map(str, loss.surviving_nodes))],
     }
     accepted_at = now_of(row)
-    if loss.last_record_at is not None:
-        changes["last_record_at"] = [None, loss.last_record_at.isoformat()]
+    if loss.complete_until is not None:
+        changes["complete_until"] = [None, loss.complete_until.isoformat()]
         # The engine's clock may be ahead of the database's.
-        accepted_at = max(accepted_at, loss.last_record_at)
+        accepted_at = max(accepted_at, loss.complete_until)
     return ValidatedChange(OperationKind.CONTINUE, {"loss_accepted_at": accepted_at}, changes, _STEPS)
 
 
@@ -56,7 +56,7 @@ def _describe_newest_backup(row: Cluster) -> str:
     if newest is None:
         return "The cluster has no backup that its team could restore instead."
     sentence = f"The team can instead restore the newest backup, from {format_second(newest.taken_at)}."
-    last_record_at = _loss_of(row).last_record_at
-    if last_record_at is not None and newest.taken_at > last_record_at:
+    complete_until = _loss_of(row).complete_until
+    if complete_until is not None and newest.taken_at > complete_until:
         return f"{sentence} That backup may have work that the remaining data lacks."
     return sentence

@@ -8,7 +8,7 @@ import pytest
 from provisioning.domain.data_loss import DataLoss
 
 NOON = datetime(2026, 5, 1, 12, tzinfo=UTC)
-LOSS = DataLoss((0, 1), (2,), last_record_at=NOON, next_node=2)
+LOSS = DataLoss((0, 1), (2,), complete_until=NOON, next_node=2)
 
 
 def test_only_numbers_are_read_from_a_node():
