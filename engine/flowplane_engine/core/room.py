@@ -69,7 +69,9 @@ class Room:
         megabytes = third if self.memory_bytes else _DEFAULT_MEGABYTES_WITHOUT_LIMIT
         # Messages are paged to disk. A large instance stays in memory, so it must stop before new work is rejected.
         free = int(LOW_MEMORY_SHARE * self.memory_bytes) // MEGABYTE - _NODE_MEGABYTES
-        for_instance = max(min(megabytes, free), 1) if self.memory_bytes else megabytes
+        # A limit that the node almost uses up by itself must still let ordinary instances run.
+        sixth = self.memory_bytes // MEGABYTE // 6
+        for_instance = max(min(megabytes, free), sixth, 1) if self.memory_bytes else megabytes
         return Limits(for_instance, _DEFAULT_STEPS, megabytes)
 
     def find_limits(self, controls: Controls) -> Limits:

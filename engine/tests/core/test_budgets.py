@@ -223,7 +223,12 @@ def test_a_tree_that_was_above_the_budget_before_an_upgrade_goes_on():
     assert scenario.results[key]
 
 
-@pytest.mark.parametrize("limit", [80, 96, 128, 144, 192, 1024])
+@pytest.mark.parametrize(("limit", "expected"), [(64, 10), (77, 12), (80, 13), (128, 42)])
+def test_the_default_budget_is_at_least_a_sixth_of_the_memory(limit, expected):
+    assert Room(limit * MEGABYTE).default_limits.instance_megabytes == expected
+
+
+@pytest.mark.parametrize("limit", [96, 128, 144, 192, 1024])
 def test_the_default_budget_fits_between_an_idle_node_and_a_shortage(limit):
     idle_megabytes = 56
     assert idle_megabytes + Room(limit * MEGABYTE).default_limits.instance_megabytes < 0.8 * limit
