@@ -83,6 +83,11 @@ class Chain(msgspec.Struct):
     clean_at: int = 0
 
     @property
+    def lacks_checkpoint(self) -> bool:
+        """Whether it began without room for the view's files. It then has only the record of a gap in their place."""
+        return self.checkpoint_size > 0 and not self.generation
+
+    @property
     def has_view_data(self) -> bool:
         """Whether it has settings, events or history."""
         return bool(self.documents or self.events or self.checkpoint_size)

@@ -209,7 +209,8 @@ def _leave_history(
     for name in backup.manifest.file_names:
         if (fetched / name).exists():
             (target / name).hardlink_to(fetched / name)
-    plan = ReplayPlan({}, backup.manifest.until, is_move)
+    chain = backup.manifest.archive
+    plan = ReplayPlan({}, backup.manifest.until, is_move, lacks_checkpoint=bool(chain and chain.lacks_checkpoint))
     for partition in states:
         content = backup.manifest.partitions[partition]
         (snapshot, log), ends = file_names(partition), (backup.replays[partition].position, states[partition].position)

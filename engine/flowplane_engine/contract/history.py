@@ -64,3 +64,4 @@ class ReplayPlan(msgspec.Struct):
     partitions: dict[int, PartitionPlan]
     until: int | None
     is_move: bool = False
+    lacks_checkpoint: bool = False

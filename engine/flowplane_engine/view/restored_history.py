@@ -27,7 +27,7 @@ from flowplane_engine.projection import database as tables
 from flowplane_engine.projection.database import HISTORY_TABLES, open_database, read_origin, transaction
 from flowplane_engine.projection.follower import Follower
 from flowplane_engine.projection.gaps import add_gap
-from flowplane_engine.projection.losses import LossCounter
+from flowplane_engine.projection.losses import LossCounter, list_losses
 from flowplane_engine.projection.projection import OtherLog, Projection
 from flowplane_engine.replication.files import Files
 from flowplane_engine.replication.part import Origin, write_documents
@@ -75,10 +75,12 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
         if not (restored / REPLAY_PLAN).exists() or read_origin(database) == settings.origin:
             return
         plan = msgspec.json.decode((restored / REPLAY_PLAN).read_bytes(), type=ReplayPlan)
-        if was_damaged:
+        # An interrupted attempt may have counted the loss already.
+        if was_damaged or (plan.lacks_checkpoint and not list_losses(database, progress.now)):
             # The history now begins at the backup's snapshots.
             lost_records = sum(steps.snapshot_position for steps in plan.partitions.values())
-            LossCounter(database, LossCause.DAMAGE, progress.now).add(LossKind.RECORDS, lost_records)
+            cause = LossCause.DAMAGE if was_damaged else LossCause.DISK_SHORTAGE
+            LossCounter(database, cause, progress.now).add(LossKind.RECORDS, lost_records)
         # The log of a partition that was not added yet begins again.
         database.execute("DELETE FROM partitions WHERE id > ?", (len(plan.partitions),))
         try:

@@ -5,6 +5,7 @@ from contextlib import closing
 
 import msgspec
 import pytest
+from flowplane_engine.backup.contents import Chain
 from flowplane_engine.contract.history import HISTORY_COPY, REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.contract.protocol import FOLDER, LogRange, Progress, ViewSettings
 from flowplane_engine.projection.losses import list_losses
@@ -15,14 +16,19 @@ NOW = 1_800_000_000_000
 
 
 @pytest.mark.parametrize(
-    ("content", "expected"), [(b"", []), (b"no database" * 500, [("records", "damage", 40)])], ids=["whole", "damaged"]
+    ("content", "expected"),
+    [(b"", []), (b"no database" * 500, [("records", "damage", 40)]), (None, [("records", "disk_shortage", 40)])],
+    ids=["whole", "damaged", "no room"],
 )
-def test_a_damaged_checkpoint_counts_as_lost_history(tmp_path, content, expected):
+def test_a_damaged_or_missing_checkpoint_counts_as_lost_history(tmp_path, content, expected):
     (tmp_path / FOLDER).mkdir()
     restored = tmp_path / RESTORED_HISTORY
     restored.mkdir(parents=True)
-    (restored / HISTORY_COPY).write_bytes(content)
+    if content is not None:
+        (restored / HISTORY_COPY).write_bytes(content)
     plan = ReplayPlan({1: PartitionPlan("snapshot", snapshot_position=40, logs=[], end=40, continues_at=40)}, None)
+    chain = Chain("chain", NOW, 1, [40], generation=0 if content is None else 1, checkpoint_size=30)
+    plan.lacks_checkpoint = chain.lacks_checkpoint
     (restored / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
     settings = ViewSettings(str(tmp_path), origin="restored")
     progress = Progress(NOW, True, {1: LogRange(41, 40, "")}, None, 2**40)
