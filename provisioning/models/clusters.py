@@ -366,6 +366,11 @@ class Cluster(OwnedByOrganization):
         return DataLayout(self.partitions, self.message_partitions, size.replication_factor)
 
     @property
+    def first_token_version(self) -> int:
+        """A copy skips version 1, whose links to documents name no cluster. It would accept those of its original."""
+        return 1 if self.data_source is None else 2
+
+    @property
     def awaits_growth(self) -> bool:
         """Whether a resize is to add partitions or replicas, and has not touched the engine yet."""
         return self.previous_size_id is not None and not self.is_converting and bool(growth_of(self.layout, self.size))

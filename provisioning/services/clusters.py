@@ -63,7 +63,9 @@ def create_cluster(*, actor: Actor, request: ClusterRequest, archive_days: int |
         NotPermitted: a program asks for alert mails.
     """
     row = validate_creation(actor, request, archive_days)
-    row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
+    row.audience = tenancy.open_audience(
+        organization_id=row.organization_id, audience_id=row.pk, token_version=row.first_token_version
+    )
     insert(row)
     visible = ("name", "stage", "region", "size", "release")
     changes = {audit.key_of(row, name): [None, row.serializable_value(name)] for name in visible}

@@ -57,7 +57,9 @@ def drill_backup(*, actor: Actor, backup_id: UUID, release: str = "") -> Operati
     row = _build_copy(backup)
     if release:
         row.release = Release.objects.get(pk=release)
-    row.audience = tenancy.open_audience(organization_id=row.organization_id, audience_id=row.pk)
+    row.audience = tenancy.open_audience(
+        organization_id=row.organization_id, audience_id=row.pk, token_version=row.first_token_version
+    )
     row.save(force_insert=True)
     changes = {"data_source": [None, str(backup.pk)]}
     operation = open_operation(actor, row, OperationKind.CREATE, simulate_creation(row), changes)

@@ -617,6 +617,7 @@ def test_clone_starts_from_another_clusters_backup(alice: Person, healthy: Clust
     assert region.verbs() == ["restore", "start"]
     assert (copy.timeline, copy.data_source_id, copy.release_id) == (1, backup.pk, CURRENT_RELEASE)
     assert not Orphan.objects.filter(cluster_id=copy.pk).exists()
+    assert copy.audience.token_version == 2, "version 1 would accept the original's links to documents"
 
 
 def test_clone_can_use_the_next_release(alice: Person, healthy: Cluster, region: FakeRegion) -> None:

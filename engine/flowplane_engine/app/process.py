@@ -128,7 +128,7 @@ def connect_parts(
         authorize,
         view.request if settings.has_view else None,
         is_test=settings.is_test,
-        token_versions=tuple(settings.token_versions),
+        audiences=(settings.audience, *settings.earlier_audiences),
     )
     http = ViewRoutes(
         view,

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.gateway.own_protocol import AttachmentFound, Done, Found, Removed
+from flowplane_engine.node.settings import token_version_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator
@@ -30,10 +31,10 @@ if TYPE_CHECKING:
 _SECONDS_FOR_MEMORY_LIMIT: Final = 20
 
 
-def sign_link(attachment: Attachment, expires_at: int, token_version: int) -> str:
-    """Return the part of a link that nobody can guess. The link ends with the tokens of its version."""
-    # Release 1.7.0 signed no version, so its links count as those of the first one.
-    signed = f"{expires_at}/{token_version}" if token_version > 1 else str(expires_at)
+def sign_link(attachment: Attachment, expires_at: int, audience: str) -> str:
+    """Return the part of a link that nobody can guess. The link is valid where tokens for the audience are."""
+    # Release 1.7.0 signed no audience, so its links count as those of the first token version.
+    signed = f"{expires_at}/{audience}" if token_version_of(audience) > 1 else str(expires_at)
     return hmac.digest(attachment.link_secret, signed.encode(), "sha256").hex()
 
 
@@ -103,8 +104,8 @@ class AttachmentCalls:
         """A refusal does not wait for the disk. In a cluster that appends to the log, and anybody can send this."""
         found = self._get(link.key)
         is_signed = found and any(
-            hmac.compare_digest(sign_link(found, link.expires_at, version), link.signature)
-            for version in link.token_versions
+            hmac.compare_digest(sign_link(found, link.expires_at, audience), link.signature)
+            for audience in link.audiences
         )
         if not (found and is_signed and self._partition.read_ms() < link.expires_at):
             raise invalid_link()

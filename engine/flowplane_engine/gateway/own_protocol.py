@@ -208,7 +208,7 @@ class AttachmentLink(OwnMessage):
     key: int
     expires_at: int
     signature: str
-    token_versions: tuple[int, ...] = (0,)
+    audiences: tuple[str, ...] = ("",)
 
 
 class AttachmentFound(OwnMessage):

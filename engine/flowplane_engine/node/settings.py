@@ -100,8 +100,7 @@ class Settings:
     @property
     def token_versions(self) -> list[int]:
         """The /VERSION of each accepted audience, or 0. A recovery adds one, and revoking access replaces them all."""
-        endings = (re.search("/([0-9]{1,18})$", it) for it in (self.audience, *self.earlier_audiences))
-        return [int(it[1]) if it else 0 for it in endings]
+        return [token_version_of(it) for it in (self.audience, *self.earlier_audiences)]
 
     @property
     def may_move(self) -> bool:
@@ -458,3 +457,9 @@ def _parse_megabytes(text: str) -> int:
     if not text.isascii() or not text.isdigit():
         raise argparse.ArgumentTypeError(f"{text!r} is not a number of megabytes")
     return int(text) * MEGABYTE
+
+
+def token_version_of(audience: str) -> int:
+    """Return the /VERSION at the end of an audience, or 0."""
+    ending = re.search("/([0-9]{1,18})$", audience)
+    return int(ending[1]) if ending else 0

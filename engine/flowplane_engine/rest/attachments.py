@@ -178,7 +178,7 @@ async def _create_link(request: RestRequest) -> HttpResponse:
     duration, found = request.read(_LinkBody).time_to_live, await _find(request)
     it = found.attachment
     expires_at = min(filter(None, (found.now + duration, it.expires_at)))
-    signature = sign_link(it, expires_at, max(request.token_versions))
+    signature = sign_link(it, expires_at, request.audiences[0])
     url = f"{request.head.base_url}/v2{LINK_PATH}{it.key}-{expires_at}-{signature}"
     return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode({"url": url, "expiresAt": to_datetime(expires_at)}))
 
@@ -186,7 +186,7 @@ async def _create_link(request: RestRequest) -> HttpResponse:
 async def _follow_link(request: RestRequest) -> HttpResponse:
     if (parts := _LINK.fullmatch(request.names[0])) is None:
         raise invalid_link()
-    link = own.AttachmentLink(int(parts[1]), int(parts[2]), parts[3], request.token_versions)
+    link = own.AttachmentLink(int(parts[1]), int(parts[2]), parts[3], request.audiences)
     return await _read(request, (await request.call("FollowAttachmentLink", link)).attachment)
 
 

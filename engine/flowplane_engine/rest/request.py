@@ -31,7 +31,7 @@ class RestRequest:
         keys, names: the path's `{key}` and `{name}` segments.
         parameters: those of the query (`WithParameters`).
         scopes: the token's, which have admitted it to the route. None allows everything.
-        token_versions: those that the node accepts.
+        audiences: those that the node accepts, the current one first.
     """
 
     route: str
@@ -45,7 +45,7 @@ class RestRequest:
     view: AskView | None
     is_test: bool = False
     scopes: frozenset[str] | None = None
-    token_versions: tuple[int, ...] = (0,)
+    audiences: tuple[str, ...] = ("",)
 
     @property
     def key(self) -> int:

@@ -80,7 +80,7 @@ class RestService:
         view: AskView | None = None,
         *,
         is_test: bool = False,
-        token_versions: tuple[int, ...] = (0,),
+        audiences: tuple[str, ...] = ("",),
     ) -> None:
         """`authorize` checks the authorization header; None allows all."""
         self._handlers = handlers
@@ -89,7 +89,7 @@ class RestService:
         self._view = view
         self._transfers = asyncio.Semaphore(attachments.TRANSFERS_AT_ONCE)
         self._is_test = is_test
-        self._token_versions = token_versions
+        self._audiences = audiences
         self._router = RestRouter(ROUTES)
 
     def route(self, head: HttpHead) -> Responder:
@@ -142,7 +142,7 @@ class RestService:
                 self._view,
                 self._is_test,
                 scopes,
-                self._token_versions,
+                self._audiences,
             )
             result = await ROUTES[route](request)
             if result is None:

@@ -10,10 +10,10 @@ from tests.node.process import NodeProcess
 from tests.rest.client import Rest, result_of
 
 
-def test_each_token_version_has_other_signatures_and_the_first_has_those_of_release_1_7():
+def test_each_audience_has_other_signatures_and_the_first_has_those_of_release_1_7():
     document = SimpleNamespace(link_secret=b"secret")
-    assert sign_link(document, 7, 0) == sign_link(document, 7, 1) == hmac.digest(b"secret", b"7", "sha256").hex()
-    assert len({sign_link(document, 7, version) for version in (1, 2, 3)}) == 3
+    assert sign_link(document, 7, "") == sign_link(document, 7, "c/1") == hmac.digest(b"secret", b"7", "sha256").hex()
+    assert len({sign_link(document, 7, audience) for audience in ("c/1", "c/2", "c/3", "copy/2")}) == 4
 
 
 @pytest.mark.product
