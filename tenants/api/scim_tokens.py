@@ -31,7 +31,7 @@ class ScimTokenBody(StrictSerializer):
     limits = AccessLimits(
         help_text="The limits of the members whom it adds. Two empty lists admit only what a member's groups add. "
         "Null gives all clusters to a member who is in no limited group. A new token has the limits of the "
-        "organization's newest token by default, and the first token has none."
+        "organization's newest token by default, or else those of the last revoked one. The first token has none."
     )
 
 

@@ -34,6 +34,8 @@ class Organization(models.Model):
     # Set while it has a `Closure`, also a completed one. Nothing is charged after this time.
     closes_at = models.DateTimeField(null=True, editable=False)
     requires_second_factor = models.BooleanField(default=False, db_default=False, editable=False)
+    # The limits of the SCIM token that was revoked last. A new token gets them if no other token is left.
+    revoked_scim_limits = models.JSONField(null=True, editable=False)
 
     class Meta:
         indexes = [models.Index(fields=["first_owner_id"], name="organization_first_owner")]

@@ -16,7 +16,7 @@ from tenants import audit, tokens
 from tenants.actor import Actor, PrincipalKind
 from tenants.errors import InvalidToken
 from tenants.limits import Limits
-from tenants.models import ScimToken
+from tenants.models import Organization, ScimToken
 from tenants.naming import clean_name
 from tenants.roles import Permission, Role, permissions_of
 from tenants.scoping import scope
@@ -40,9 +40,10 @@ def get_token(actor: Actor, token_id: UUID) -> ScimToken:
 
 
 def limits_for_new_token(actor: Actor) -> Limits | None:
-    """Return the newest token's limits, so that a rotation does not lift them by accident."""
-    newest = tokens_of(actor).first()
-    return Limits.from_json(newest.limits) if newest else None
+    """Return the limits of the newest token, or else of the last revoked one, so that no rotation lifts them."""
+    if newest := tokens_of(actor).first():
+        return Limits.from_json(newest.limits)
+    return Limits.from_json(Organization.objects.get(pk=actor.organization).revoked_scim_limits)
 
 
 @transaction.atomic
@@ -92,6 +93,7 @@ def update_token(
 def revoke_token(*, actor: Actor, token_id: UUID) -> None:
     """Delete a token. Members and groups stay. Raises `NotFound`, `NotPermitted`."""
     row = get_token(actor, token_id)
+    Organization.objects.filter(pk=row.organization_id).update(revoked_scim_limits=row.limits)
     audit.record(actor, action="scim_token.revoked", target=row, changes={"name": (row.name, None)})
     row.delete()
 

@@ -69,6 +69,7 @@ REASONS = {
     "tenants.Credential.limits": "ids of our own clusters, and stages",
     "tenants.ScimToken.name": "chosen by the owner",
     "tenants.ScimToken.role": "a role",
+    "tenants.Organization.revoked_scim_limits": "ids of our own clusters, and stages",
     "tenants.ScimToken.limits": "ids of our own clusters, and stages",
     "tenants.ScimToken.digest": "a keyed hash",
     "tenants.ScimUser.user_name": "from the directory",

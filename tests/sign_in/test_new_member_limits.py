@@ -113,3 +113,10 @@ def test_the_console_warns_until_new_members_are_limited(corp, alice, api, brows
         page = client.get(overview).text
         assert "No clusters" in page
         assert "To prevent that" not in page
+
+
+def test_the_limits_outlast_the_only_scim_token(alice, api):
+    for body, expected in (({"limits": NOTHING}, NOTHING), ({}, NOTHING), ({"limits": None}, None), ({}, None)):
+        token = api(alice).post("/api/v1/scim-tokens", {"name": "Directory", **body}, "json").json()
+        assert token["limits"] == expected
+        assert api(alice).delete(f"/api/v1/scim-tokens/{token['id']}").status_code == 204
