@@ -109,9 +109,8 @@ func (c credentials) rotate(ctx context.Context, api *client, state object) erro
 	if err != nil {
 		return err
 	}
-	active := ofSecrets(found, "id")
-	if len(active) > 1 {
-		active = slices.DeleteFunc(active, func(id string) bool { return id == state["previous_secret_id"] })
+	replaced := replacedSecretID(found, state)
+	if len(ofSecrets(found, "id")) > 1 {
 		if err := c.revokePrevious(ctx, api, state); err != nil {
 			return err
 		}
@@ -125,10 +124,23 @@ func (c credentials) rotate(ctx context.Context, api *client, state object) erro
 		return errors.Join(lost, c.revoke(ctx, api, state, text(added, "id")))
 	}
 	maps.Copy(state, take(added, "client_secret", "env_files"))
-	if len(active) > 0 {
-		state["previous_secret_id"] = active[0]
+	if replaced != "" {
+		state["previous_secret_id"] = replaced
 	}
 	return nil
+}
+
+// replacedSecretID returns the id of the state's secret, or "" if that was revoked. A secret that somebody else has
+// added is not Terraform's to revoke. After an import the state has no secret, and the existing one counts as its own.
+func replacedSecretID(credential, state object) string {
+	secret := text(state, "client_secret")
+	prefixes := ofSecrets(credential, "prefix")
+	for index, id := range ofSecrets(credential, "id") {
+		if secret == "" || strings.HasPrefix(secret, prefixes[index]) {
+			return id
+		}
+	}
+	return ""
 }
 
 func (c credentials) revokePrevious(ctx context.Context, api *client, state object) error {
