@@ -14,6 +14,7 @@ from prometheus_client import generate_latest
 from prometheus_client.core import GaugeMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from common.pools import NoSlot
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import EngineNotRunning, NoView, ViewUnavailable
 from provisioning.selectors import ClusterDetail
@@ -44,7 +45,7 @@ def render_metrics(actor: Actor, cluster: ClusterDetail) -> bytes:
     """Return the text format. A cluster that does not answer has its state, and no figure that could pass for zero."""
     try:
         state, figures = "running", list(_read_figures(partial(query, actor, cluster, view_tokens=ViewTokens())))
-    except ViewUnavailable as error:
+    except (ViewUnavailable, NoSlot) as error:
         state, figures = _state_after(error, cluster), []
     backed_up_at = cluster.backed_up_at.timestamp() if cluster.backed_up_at else None
     known = [
@@ -56,7 +57,7 @@ def render_metrics(actor: Actor, cluster: ClusterDetail) -> bytes:
     return generate_latest(_Scrape([*known, *figures]))
 
 
-def _state_after(error: ViewUnavailable, cluster: ClusterDetail) -> str:
+def _state_after(error: ViewUnavailable | NoSlot, cluster: ClusterDetail) -> str:
     if (lifecycle := cluster.situation.lifecycle) is not Lifecycle.RUNNING:
         return "deleting" if lifecycle is Lifecycle.DELETED else "suspended"
     if isinstance(error, NoView):

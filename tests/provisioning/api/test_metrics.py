@@ -5,6 +5,7 @@ import re
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from common.pools.errors import NoSlot, ShareUsedUp
 from provisioning import services
 from provisioning.models import Cluster
 from tenants import tokens
@@ -89,3 +90,15 @@ def test_a_limited_credential_finds_and_reads_only_its_clusters(client, cluster)
     Credential.objects.update(limits={"clusters": [], "stages": ["prod"]})
     assert client.get(TARGETS).json() == []
     assert client.get(f"/api/v1/clusters/{cluster.pk}/view/metrics").status_code == 404
+
+
+@pytest.mark.parametrize("refusal", [NoSlot, ShareUsedUp])
+def test_a_cluster_that_cannot_be_asked_for_lack_of_a_slot_is_unreachable(client, cluster, monkeypatch, refusal):
+    def refuse(*_, **__):
+        raise refusal("There are too many calls.")
+
+    tokens.ensure_signing_key()
+    make_healthy(cluster)
+    Cluster.objects.update(endpoint_grpc=f"{HOST}:{free_port()}")
+    monkeypatch.setattr("common.pools.enter", refuse)
+    assert scrape(client)["state", "unreachable"] == 1
