@@ -29,7 +29,7 @@ class Move(OwnedByOrganization):
     step_since = models.DateTimeField(db_default=Now())
     # When the first of the steps began during which clients wait.
     sealed_since = models.DateTimeField(null=True, editable=False)
-    # The first error of the current step while clients wait.
+    # Since when the current step has been failing without a break, while clients wait.
     failing_since = models.DateTimeField(null=True, editable=False)
     # What the target downloads first. A move's final backup has the next number.
     backup = models.ForeignKey(Backup, null=True, blank=True, on_delete=models.CASCADE, related_name="+")

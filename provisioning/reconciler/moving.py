@@ -52,7 +52,7 @@ EXTRA_TIME_WITHOUT_STORE = timedelta(seconds=45)
 COPY_SECONDS = 5.0
 
 _SEALED_STEPS = (StepKind.SEAL, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
-# An error that lasts or comes back for this long ends a sealed step. The timeouts are for slow progress.
+# An error that lasts for this long ends a sealed step. The timeouts are for slow progress.
 MAX_SEALED_FAILURE = timedelta(seconds=10)
 # Clients wait during the sealed steps, so those share one short timeout.
 _TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_SEALED_STEPS, timedelta(minutes=5))}
@@ -122,7 +122,11 @@ def _probe_store(bucket: Bucket, row: Cluster) -> None:
 
 
 def _keeps_clients_waiting(inputs: read.ReconcileInput, move: Move, result: ReconcileResult) -> bool:
-    """Record a sealed step's first error, and return whether the step has been failing for too long."""
+    """Record since when a sealed step has been failing, and return whether that is too long."""
+    # Only the next observation shows whether an action, such as another start, has ended the error.
+    if move.failing_since and not result.error_code and not result.executed:
+        with suppress(Fenced):
+            progress.record_failing_since(inputs.row, move, None)
     if result.error_code in ("", Fenced.code) or inputs.desired.lifecycle is not Lifecycle.RUNNING:
         return False
     if move.step == StepKind.SEAL and result.observed is not None and not result.observed.sealed_for:
@@ -130,7 +134,7 @@ def _keeps_clients_waiting(inputs: read.ReconcileInput, move: Move, result: Reco
     if move.failing_since is None:
         # Without the lease, this reconciliation's result is discarded anyway.
         with suppress(Fenced):
-            progress.record_first_error(inputs.row, move, inputs.now)
+            progress.record_failing_since(inputs.row, move, inputs.now)
     # A request that has timed out may have used up the time by itself.
     return database_now() - (move.failing_since or inputs.now) >= MAX_SEALED_FAILURE
 

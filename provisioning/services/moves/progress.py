@@ -35,8 +35,8 @@ def advance(row: Cluster, move: Move, step: StepKind, **fields: Any) -> None:
 
 
 @transaction.atomic
-def record_first_error(row: Cluster, move: Move, at: datetime) -> None:
-    """Record when the current step first failed while clients were waiting."""
+def record_failing_since(row: Cluster, move: Move, at: datetime | None) -> None:
+    """Record when the current step began to fail while clients were waiting, or None once it works again."""
     _require_lease(row)
     Move.objects.filter(pk=move.pk).update(failing_since=at)
 

@@ -5,6 +5,7 @@ from datetime import timedelta
 import pytest
 from django.db.models import F
 
+from common.errors import Temporary
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.store import translate_store_errors
 from provisioning.errors import RegionUnreachable
@@ -83,3 +84,15 @@ def test_the_sealed_steps_share_their_five_minutes(alice, cluster, region, opera
     Move.objects.update(sealed_since=F("sealed_since") - timedelta(minutes=5))
     reconcile_now(cluster)
     assert "took too long" in latest_operation(cluster, alice).error_message
+
+
+def test_two_brief_errors_do_not_end_a_move(cluster, region, operation):
+    run_until(operation, "final_backup")
+    region.slow = True
+    region.writes_backups = False
+    for _ in range(2):
+        region.faults["observe"] = [Temporary("Busy.")]
+        reconcile_now(cluster, 3)
+        Move.objects.update(failing_since=F("failing_since") - timedelta(seconds=10))
+    operation.refresh_from_db()
+    assert operation.state == "running"
