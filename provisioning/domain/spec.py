@@ -279,6 +279,7 @@ class ObservedCluster:
         nodes: every node that has any resources, ordered by id.
         drift: a description of the first object that is missing, changed or extra; "" if none was found. Users read
             it, so it names objects and fields but never their values.
+        may_lack_isolation: the drift affects what protects tenants from each other, or has prevented that comparison.
         available: the engine reports that every partition has a leader and is healthy.
         healthy_partitions: the number of such partitions.
         open_partitions: how many take instances, which added ones do only once all nodes run them; 0 if unknown.
@@ -314,6 +315,7 @@ class ObservedCluster:
     exists: bool = False
     nodes: tuple[ObservedNode, ...] = ()
     drift: str = ""
+    may_lack_isolation: bool = False
     available: bool = False
     healthy_partitions: int = 0
     open_partitions: int = 0

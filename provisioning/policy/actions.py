@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 
 from common.errors import ControlPlaneError, Permanent
 from provisioning import planner
-from provisioning.domain.enums import RELEASE_CHANGES, OperationKind, PauseReason, StepKind
+from provisioning.domain.enums import MOVE_KINDS, RELEASE_CHANGES, OperationKind, PauseReason, StepKind
 from provisioning.domain.placement import format_minute
 from provisioning.domain.situation import Attempts, PendingResize, RegionStatus, Situation
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
@@ -42,6 +42,9 @@ PAUSED_SECONDS = 60.0
 
 # A rollout is rolled back after this many failed starts.
 MAX_ROLLOUT_STARTS = 3
+
+# These put an engine into a region, so their success says that it is isolated from the other tenants there.
+_PLACING_KINDS = (OperationKind.CREATE, OperationKind.START_NEW_ENGINE, *MOVE_KINDS)
 
 _PAUSE_MESSAGES = {
     PauseReason.STALE_DATABASE: (
@@ -122,15 +125,20 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     return is_upkeep and _maintenance_or_pause(known.situation) is None
 
 
-def may_skip_repair(error: ControlPlaneError, situation: Situation) -> bool:
+def may_skip_repair(error: ControlPlaneError, known: Reconciliation, *, is_leaving: bool) -> bool:
     """Return whether the open operation goes on although a repair of drift has failed with this error.
 
     A region that refuses a repair would also refuse to start a node that was stopped. Then only the operations go on
-    that restart nothing.
+    that restart nothing. `is_leaving` says that the drift is in the region from which the cluster is moving away.
     """
-    if situation.operation is None or isinstance(error, Fenced) or _maintenance_or_pause(situation):
+    operation = known.situation.operation
+    if operation is None or isinstance(error, Fenced) or _maintenance_or_pause(known.situation):
         return False
-    return isinstance(error, RepairLimitReached) or situation.operation in (OperationKind.BACK_UP, OperationKind.MOVE)
+    if is_leaving or operation is OperationKind.BACK_UP:
+        return True
+    if known.observed.may_lack_isolation and operation in _PLACING_KINDS:
+        return False
+    return isinstance(error, RepairLimitReached) or (operation is OperationKind.MOVE and isinstance(error, Permanent))
 
 
 def rolls_back(known: Reconciliation) -> bool:

@@ -97,8 +97,9 @@ def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
         return results.quarantined(inputs)
     if move is None:
         return former.undo_if_restarted(_observe_and_act(inputs, reconcile_id))
+    reconcile = partial(_observe_and_act, reconcile_id=reconcile_id, is_leaving=move.switched_at is None)
     try:
-        return moving.reconcile_move(inputs, move, partial(_observe_and_act, reconcile_id=reconcile_id))
+        return moving.reconcile_move(inputs, move, reconcile)
     except Exception as error:  # error boundary: as below
         if is_unavailable(error):
             raise
@@ -107,7 +108,7 @@ def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
         return moving.give_up(move, results.unexpected_failure(None, None, reconcile_id))
 
 
-def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
+def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leaving: bool = False) -> ReconcileResult:
     """Observe, plan and act. Every error except a database outage is returned as a result."""
     observed: ObservedCluster | None = None
     action: Action | None = None
@@ -124,7 +125,7 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> Reconcil
         if inputs.stall is not None:
             return _maintain_stalled(inputs, backend, observed, action, inputs.stall)
         if isinstance(action, RepairDrift):
-            if result := _try_repair(inputs, backend, observed):
+            if result := _try_repair(inputs, backend, observed, is_leaving=is_leaving):
                 return result
             action = observing.next_action(inputs, replace(observed, drift=""))
             if action is None:
@@ -143,13 +144,13 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str) -> Reconcil
 
 
 def _try_repair(
-    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster
+    inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, *, is_leaving: bool
 ) -> ReconcileResult | None:
     """Repair drift. Return None if that fails, and the open operation goes on without it."""
     try:
         return _check_and_act(inputs, backend, observed, RepairDrift())
     except (Temporary, Permanent) as error:
-        if not may_skip_repair(error, inputs.situation):
+        if not may_skip_repair(error, inputs.with_observed(observed), is_leaving=is_leaving):
             raise
         logger.warning("a repair was skipped: %s", error.message, extra={"cluster_id": inputs.row.pk})
         return None

@@ -206,6 +206,7 @@ class FakeRegion:
             if all(node.timeline == desired.data.timeline for node in cluster.nodes.values())
             else "",
             drift=cluster.drift,
+            may_lack_isolation=cluster.drift.startswith("NetworkPolicy"),
             has_outdated_settings=any(node.settings_digest != self.settings_digest for node in cluster.nodes.values()),
             history=self.history,
             damaged_backups=self.damaged_backups,

@@ -214,7 +214,9 @@ class KubernetesBackend:
     def repair(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         """See `ClusterBackend`. Applies all objects, and prunes those that are not desired. Raises like `start`."""
         self.check_move(desired)
-        self._repair_limit.record_repair(desired.cluster_id)
+        self._repair_limit.run(desired.cluster_id, lambda: self._repair(desired, fencing_token))
+
+    def _repair(self, desired: DesiredCluster, fencing_token: int) -> None:
         fenced = self._acquire_and_label(desired, fencing_token)
         if fenced is None:
             fence.require_not_deleted(self._api, desired.cluster_id, fencing_token)

@@ -43,6 +43,12 @@ def first_difference(rendered: Iterable[Object], live: Mapping[Key, Object], adm
     return f"{extra[0]} {extra[1]} is not desired" if extra else ""
 
 
+def first_policy_difference(rendered: Iterable[Object], live: Mapping[Key, Object]) -> str:
+    """Like `first_difference`, but only for the policy objects, so that no other drift can hide theirs."""
+    policies = [obj for obj in rendered if obj["kind"] in POLICY_KINDS]
+    return first_difference(policies, {key: obj for key, obj in live.items() if key[0] in POLICY_KINDS})
+
+
 def diff_object(rendered: Object, live: Object) -> str:
     """Return the path at which a live object differs from the rendered one, or "" if they match."""
     if path := diff_value(_comparable(rendered), live):

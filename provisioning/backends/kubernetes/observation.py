@@ -85,6 +85,7 @@ class ObservedObjects:
     warnings: tuple[Object, ...] = ()
     nodes: Mapping[int, NodeState] = field(default_factory=dict)
     drift: str = ""
+    may_lack_isolation: bool = False
     service: Object | None = None
     now: datetime = _UNIX_EPOCH
 
@@ -115,6 +116,7 @@ class Observation:
             exists=True,
             nodes=tuple(map(self._observe_node, sorted({*pods, *self._workload.node_claims, *self._coming_nodes}))),
             drift=self._objects.drift,
+            may_lack_isolation=self._objects.may_lack_isolation,
             management_failure=self._explain_unreachable_port(),
             available=any(report.has_all_leaders(partitions) for report in reports),
             healthy_partitions=min(max((report.healthy_partitions for report in reports), default=0), partitions),

@@ -19,7 +19,13 @@ from provisioning.backends.kubernetes import admission, apply, copies, fence, sy
 from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
 from provisioning.backends.kubernetes.cluster_secret import cluster_secret_in
-from provisioning.backends.kubernetes.drift import Key, first_difference, key_of, without_version
+from provisioning.backends.kubernetes.drift import (
+    Key,
+    first_difference,
+    first_policy_difference,
+    key_of,
+    without_version,
+)
 from provisioning.backends.kubernetes.errors import explaining_unserved
 from provisioning.backends.kubernetes.kinds import (
     CONFIG_MAP,
@@ -60,6 +66,7 @@ COMPARE_LATE_SECONDS = 10.0
 MAX_COMPARE_LATE_SECONDS = 300.0
 # Every new cluster has this drift once. A field path would suggest that someone edited the object.
 UNRECORDED_DATA_DRIFT = "StatefulSet engine does not record the engine's first successful start yet"
+_NAMESPACE_DRIFT = "the namespace lacks labels or annotations"
 
 
 @dataclass(frozen=True, slots=True)
@@ -117,7 +124,8 @@ class ClusterObserver:
         objects = replace(objects, nodes=query_nodes(self.api, name, desired, objects.workload))
         is_terminating = bool(meta(namespace).get("deletionTimestamp"))
         if desired.lifecycle is Lifecycle.RUNNING and not is_terminating and self._is_drift_check_due(desired, initial):
-            objects = replace(objects, drift=self._find_drift(desired, objects, name))
+            drift, may_lack_isolation = self._find_drift(desired, objects, name)
+            objects = replace(objects, drift=drift, may_lack_isolation=may_lack_isolation)
         return objects
 
     def _read_service(self, namespace: str) -> Object | None:
@@ -136,8 +144,8 @@ class ClusterObserver:
         self._drift_checks[desired.cluster_id] = (now + pause, min(2 * pause, MAX_COMPARE_LATE_SECONDS))
         return True
 
-    def _find_drift(self, desired: DesiredCluster, objects: ObservedObjects, namespace: str) -> str:
-        """Describe the first object that differs from the current rendering, or return "" if all match."""
+    def _find_drift(self, desired: DesiredCluster, objects: ObservedObjects, namespace: str) -> tuple[str, bool]:
+        """Compare the objects with the current rendering. Return `drift` and `may_lack_isolation` of the cluster."""
         assert objects.namespace is not None
         self.settings.require_image()
         workload = objects.workload
@@ -146,16 +154,17 @@ class ClusterObserver:
         kinds = {kind_of(obj) for obj in self.charts.render_placeholders(inputs)}
         extra = extra_metadata(self.settings.values, desired.cluster_id)
         is_annotated = extra["annotations"].items() <= annotations_in(objects.namespace).items()
-        if fence.missing_labels(desired.cluster_id, objects.namespace, extra["labels"]) or not is_annotated:
-            return "the namespace lacks labels or annotations"
+        if fence.missing_labels(desired.cluster_id, objects.namespace, extra["labels"]):
+            # Pod security and network policies depend on these labels.
+            return _NAMESPACE_DRIFT, True
         live = {key: obj for kind in kinds for key, obj in self._list_owned(kind, namespace, desired).items()}
         secret, keys = live.get((SECRET.name, TLS)), live.get((CONFIG_MAP.name, TOKEN_KEYS))
         pair = apply.key_pair_in(secret)
         if not is_reusable(pair, self.authority(), apply.names_in_certificate(desired)):
-            return CERTIFICATE_DRIFT
+            return CERTIFICATE_DRIFT, True
         document = str(((keys or {}).get("data") or {}).get("certs", ""))
         if keys is None or annotations_in(keys).get(KEYS_DIGEST) != system.digest_of(document):
-            return "the token keys differ from the published ones"
+            return "the token keys differ from the published ones", True
         shared = cluster_secret_in(live.get((SECRET.name, CLUSTER_SECRET)))
         store_key = key_file_in(live.get((SECRET.name, STORE_KEY))) or "missing"
         rendered = self.charts.render(inputs, ClusterSecrets(pair, document, shared, store_key))
@@ -163,8 +172,12 @@ class ClusterObserver:
         copied = copies.read_copies(self.api, self.settings, desired.cluster_id, rendered)
         wanted = (*copied, *map(without_version, finalized))
         admitted = admission.find_admitted(annotations_in(objects.namespace), wanted, live)
+        if policy_drift := first_policy_difference(wanted, live):
+            return policy_drift, True
+        if not is_annotated:
+            return _NAMESPACE_DRIFT, False
         drift = first_difference(wanted, live, admitted)
-        return UNRECORDED_DATA_DRIFT if drift and workload.has_unrecorded_data(desired) else drift
+        return (UNRECORDED_DATA_DRIFT if drift and workload.has_unrecorded_data(desired) else drift), False
 
     def _list_owned(self, kind: Kind, namespace: str, desired: DesiredCluster) -> dict[Key, Object]:
         """Return this cluster's Flowplane-managed objects of a kind, without those that Kubernetes derived."""

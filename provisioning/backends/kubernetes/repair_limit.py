@@ -27,25 +27,25 @@ class RepairLimit:
     _times: OrderedDict[UUID, deque[float]] = field(default_factory=OrderedDict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
 
-    def record_repair(self, cluster_id: UUID) -> None:
-        """Count a repair that is about to start.
+    def run(self, cluster_id: UUID, repair: Callable[[], None]) -> None:
+        """Call `repair`, and count it unless it raises. A refused repair has overwritten nobody's change.
 
         Raises:
-            RepairLimitReached: the limit is reached. The caller must not repair.
+            RepairLimitReached: the limit is reached, so `repair` was not called.
         """
         with self._lock:
             now = self.clock()
             self._forget_idle_clusters(now)
-            times = self._times.setdefault(cluster_id, deque())
-            while times and now - times[0] > WINDOW_SECONDS:
-                times.popleft()
-            if len(times) >= MAX_REPAIRS:
+            times = self._times.get(cluster_id, deque())
+            if len(times) >= MAX_REPAIRS and now - times[0] <= WINDOW_SECONDS:
                 raise RepairLimitReached(
                     "Something in the region keeps changing this cluster's objects, so repairs are skipped for a "
                     "while. Find out what is changing them.",
                     retry_after_seconds=min(RETRY_SECONDS, WINDOW_SECONDS - (now - times[0])),
                 )
-            times.append(now)
+        repair()
+        with self._lock:
+            self._times.setdefault(cluster_id, deque(maxlen=MAX_REPAIRS)).append(self.clock())
             self._times.move_to_end(cluster_id)
 
     def _forget_idle_clusters(self, now: float) -> None:

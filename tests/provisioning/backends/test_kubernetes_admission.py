@@ -6,7 +6,7 @@ from uuid import UUID
 import pytest
 
 from provisioning.backends.kubernetes import admission, apply
-from provisioning.backends.kubernetes.drift import first_difference, key_of
+from provisioning.backends.kubernetes.drift import first_difference, first_policy_difference, key_of
 from provisioning.backends.kubernetes.fence import FencedNamespace
 from tests.provisioning.backends.apiserver import Reply, client_of, kubeconfig, scripted
 
@@ -67,3 +67,10 @@ def test_a_changed_network_policy_stays_drift(tmp_path):
     desired = {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"}, "spec": {}}
     stored = desired | {"spec": {"ingress": [{}]}}
     assert find_drift(apply_once(tmp_path, desired, stored), desired, stored)
+
+
+def test_other_drift_does_not_hide_that_of_a_policy():
+    policy = {"kind": "NetworkPolicy", "metadata": {"name": "deny"}, "spec": {}}
+    live = {key_of(stateful_set()): stateful_set(replicas=2)}
+    assert first_policy_difference([stateful_set(), policy], live) == "NetworkPolicy deny is missing"
+    assert first_policy_difference([stateful_set(), policy], live | {key_of(policy): policy}) == ""

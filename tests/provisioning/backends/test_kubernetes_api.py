@@ -498,25 +498,25 @@ def test_repair_limit_pauses_repairs_for_a_while() -> None:
     limit = RepairLimit(clock=lambda: now[0])
     one_cluster, other = uuid4(), uuid4()
     for _ in range(MAX_REPAIRS):
-        limit.record_repair(one_cluster)
+        limit.run(one_cluster, lambda: None)
     with pytest.raises(Temporary, match="keeps changing") as refused:
-        limit.record_repair(one_cluster)
-    limit.record_repair(other)
+        limit.run(one_cluster, lambda: None)
+    limit.run(other, lambda: None)
     assert refused.value.retry_after_seconds == RETRY_SECONDS, "other problems must be noticed sooner"
     now[0] += WINDOW_SECONDS + 1
-    limit.record_repair(one_cluster)
+    limit.run(one_cluster, lambda: None)
 
 
 def test_repair_limit_forgets_clusters_without_a_recent_repair() -> None:
     now = [0.0]
     limit = RepairLimit(clock=lambda: now[0])
     repaired_again, deleted, new = uuid4(), uuid4(), uuid4()
-    limit.record_repair(repaired_again)
-    limit.record_repair(deleted)
+    limit.run(repaired_again, lambda: None)
+    limit.run(deleted, lambda: None)
     now[0] += WINDOW_SECONDS
-    limit.record_repair(repaired_again)
+    limit.run(repaired_again, lambda: None)
     now[0] += 1
-    limit.record_repair(new)
+    limit.run(new, lambda: None)
     assert set(limit._times) == {repaired_again, new}
 
 
