@@ -318,6 +318,7 @@ spec:
         flowplane.dev/digest: placeholder-digest
         flowplane.dev/release: 1.8.0
         flowplane.dev/restore-from: ''
+        flowplane.dev/settings-digest: 3fb0dcde06d1cee1
     spec:
       serviceAccountName: engine
       automountServiceAccountToken: false
