@@ -364,6 +364,9 @@ class FakeRegion:
 
     def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
         cluster = self._enter_cluster("continue_after_loss", desired.cluster_id, fencing_token)
+        if not cluster.nodes[node_id].running:
+            # A node that is exiting accepts the same request again.
+            return
         loss = cluster.data_loss
         assert loss is not None
         assert node_id == loss.next_node

@@ -21,6 +21,7 @@ from engine.tests.seeds import sample
 from provisioning import executor, planner, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
+from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import OperationState
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.operator_notes import TEAM_TEXTS, with_note
@@ -31,6 +32,7 @@ from provisioning.services import ReconcileResult
 from tenants.models import AuditEvent
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.factories import Person, make_person
+from tests.operator_site.operators import act
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.kills import (
     KillPoint,
@@ -136,6 +138,15 @@ def request_change_after_a_failed_move(harness: Harness) -> Operation:
     return harness.request_change(services.revoke_access, cluster)
 
 
+def continue_after_loss(harness: Harness) -> Operation:
+    cluster = harness.healthy(size="resilient")
+    with harness.region.opened() as region:
+        region.clusters[cluster.pk].data_loss = DataLoss((0, 1), (2,), next_node=2)
+    reconcile_next(cluster.pk)
+    act("cluster_continue", cluster)
+    return Operation.objects.filter(cluster=cluster).latest("created_at")
+
+
 def from_former(service: Callable[..., Operation], *, is_stopped: bool = False) -> Callable[[Harness], Operation]:
     def start(harness: Harness) -> Operation:
         cluster = put_on_former_engine(harness.healthy())
@@ -178,6 +189,7 @@ SCENARIOS = [
     Scenario("delete a former engine's data", from_former(delete_former_data, is_stopped=True)),
     Scenario("repair drift before a change", request_change_with_drift),
     Scenario("lift a seal", request_change_after_a_failed_move),
+    Scenario("continue after a loss", continue_after_loss),
 ]
 # These have every action between them. Crashes and repeated actions in the others are left to `make chaos`.
 CRASHED_IN_CI = [
@@ -191,6 +203,7 @@ CRASHED_IN_CI = [
         "restore a backup",
         "drill",
         "lift a seal",
+        "continue after a loss",
         "delete",
         "stop a former engine",
         "delete a former engine's data",
