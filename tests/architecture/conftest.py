@@ -84,6 +84,10 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
     group = groups.create_group(actor=owner.actor, name=unique("sales"))
     groups.add_to_group(actor=owner.actor, group_id=group.pk, membership_id=developer.membership.pk)
     make_provider(owner)
+    # A login that no device has redeemed expires within minutes, and calling every route may take longer.
+    login = make_login(owner)
+    login.expires_at += timedelta(days=1)
+    login.save(update_fields=["expires_at"])
     ids = {
         "domain_id": str(make_domain(owner.organization, "other.example").pk),
         "scim_token_id": str(create_token(actor=owner.actor, name=unique("directory"))[0].pk),
@@ -92,7 +96,7 @@ def make_resources(owner: Person, developer: Person) -> TenantResources:
         "operation_id": str(operation.pk),
         "maintenance_id": str(make_maintenance(operation.cluster).pk),
         "hook_id": str(make_webhook(owner).pk),
-        "login_id": str(make_login(owner).pk),
+        "login_id": str(login.pk),
         "rule_id": str(make_rule(owner, worker.credential).pk),
         "backup_id": str(backup.pk),
         "credential_id": str(worker.credential.pk),
