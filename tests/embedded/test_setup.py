@@ -114,5 +114,5 @@ def test_failed_setup_prints_a_message_without_a_traceback(tmp_path: Path) -> No
     argv = [sys.executable, "-m", "embedded.setup", "servers"]
     result = subprocess.run(argv, cwd=tmp_path, env=env, capture_output=True, text=True, check=False)
     assert result.returncode == 1
-    assert result.stderr.startswith("Setup stopped. Please install maven default-jdk-headless")
+    assert result.stderr.startswith("Setup stopped. Please install strace maven default-jdk-headless")
     assert "Traceback" not in result.stderr

@@ -291,7 +291,7 @@ class FakeRegion:
             cluster.sealed_for = desired.placement.sealed_for
         cluster.address = f"{desired.host_name}:26500"
         cluster.drift = ""
-        cluster.manifest = desired.manifest
+        cluster.manifest = {**desired.manifest, "audience": desired.audience}
         self._raise("start", self.faults_after)
 
     def _launch(self, cluster: FakeCluster, node: FakeNode, desired: DesiredCluster) -> None:
@@ -320,7 +320,7 @@ class FakeRegion:
 
     def stop(self, desired: DesiredCluster, nodes: Iterable[int], *, fencing_token: int) -> None:
         cluster = self._enter_cluster("stop", desired.cluster_id, fencing_token)
-        cluster.manifest = desired.manifest
+        cluster.manifest = {**desired.manifest, "audience": desired.audience}
         cluster.damage = ""
         for node_id in nodes:
             node = cluster.nodes[node_id]

@@ -11,6 +11,7 @@ import grpc
 import pytest
 from flowplane_engine.storage.layout import FORMAT
 from tests.dmn.build import DISCOUNT
+from tests.node.damage import block, crash, cut_in_record, flip, flip_record, kill_node
 from tests.node.process import ROOT, run_command
 from tests.seeds import sample
 
@@ -25,42 +26,6 @@ def create(node, *marks):
 
 def snapshots(node):
     return sorted(node.folder.glob("snapshots/*.snapshot"))
-
-
-def block(node):
-    (file,) = node.folder.glob("log/jetstream/LOG/streams/*/msgs/*.blk")
-    return file
-
-
-def flip(file, at):
-    content = bytearray(file.read_bytes())
-    content[at] ^= 0x10
-    file.write_bytes(content)
-
-
-def flip_record(node, mark):
-    flip(block(node), block(node).read_bytes().index(f"<{mark}>".encode()))
-
-
-def cut_in_record(node, mark):
-    content = block(node).read_bytes()
-    block(node).write_bytes(content[: content.index(f"<{mark}>".encode())])
-
-
-def crash(node):
-    """Kill node and log server so that neither closes its files."""
-    server = node.log_server()
-    node.process.send_signal(signal.SIGSTOP)
-    server.kill()
-    node.kill()
-    server.wait(30)
-
-
-def kill_node(node):
-    """Kill only the node, so that its log server closes its files."""
-    server = node.log_server()
-    node.kill()
-    server.wait(30)
 
 
 SNAPSHOT_DAMAGE = {

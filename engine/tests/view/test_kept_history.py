@@ -6,9 +6,9 @@ from contextlib import closing
 import pytest
 from tests.bpmn.build import process, service_task, start
 from tests.cluster.client import wait_until
+from tests.node.damage import crash, flip_record
 from tests.node.process import ONE_TASK, ROOT, NodeProcess, run_command
 from tests.node.small_disk import mounted
-from tests.node.test_damage import crash, flip_record
 from tests.view.client import ViewClient
 
 pytestmark = pytest.mark.faults
