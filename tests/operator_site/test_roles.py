@@ -21,7 +21,7 @@ NO_INLINES = {"memberships-TOTAL_FORMS": 0, "memberships-INITIAL_FORMS": 0}
 WRITERS = {
     r"\w+/\w+/<path:object_id>/$|.*/hand-over/|tenants/domain/": (),
     "password_change/|tenants/operatortoken/": ROLES,
-    ".*/actions/(resize|upgrade|move|recover)/|provisioning/region/": ("fleet",),
+    ".*/actions/(resize|upgrade|move|recover|continue)/|provisioning/region/": ("fleet",),
     ".*/actions/(close|undo-closure)/": ("support",),
     ".*/actions/|provisioning/(operation|announcement)/|.*/(reconcile|logs)/": ("support", "fleet"),
     "billing/limitexception/": ("support", "billing"),
