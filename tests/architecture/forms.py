@@ -90,3 +90,12 @@ FORMS: dict[str, dict[str, Any]] = {
     "/scim-tokens": {"name": "more", "role": "viewer"},
     "/scim-tokens/<uuid:scim_token_id>": {"name": "renamed", "role": "viewer"},
 }
+
+
+def form_for(pattern: str) -> dict[str, Any]:
+    """Return a route's form. An earlier request may have read its files to their end, so they are rewound."""
+    form = FORMS.get(pattern, {})
+    for value in form.values():
+        if isinstance(value, SimpleUploadedFile):
+            value.seek(0)
+    return form

@@ -9,7 +9,7 @@ from uuid import uuid4
 
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources
-from tests.architecture.forms import FORMS
+from tests.architecture.forms import form_for
 from tests.architecture.routes import Route, all_routes
 from tests.conftest import WebClient
 
@@ -44,4 +44,4 @@ def send(client: Any, method: str, route: Route, acorns: TenantResources, **othe
         return request(address, body_of(method, route, acorns), format="json")
     form = {"generation": acorns.cluster.spec_generation, "typed_name": acorns.cluster.name, "add": ids["member_id"]}
     form |= {"issuer": "https://issuer.test", "audience": "other", "claims": "sub=other"}
-    return request(address, form | FORMS.get(route.pattern, {}))
+    return request(address, form | form_for(route.pattern))

@@ -18,7 +18,7 @@ from tenants.models import AuditEvent
 from tenants.services import device_codes
 from tests.architecture.bodies import body_of
 from tests.architecture.conftest import TenantResources, rolled_back
-from tests.architecture.forms import FORMS
+from tests.architecture.forms import FORMS, form_for
 from tests.architecture.preparation import BODIES, PAYING, VERIFYING, prepare_cluster, ready, server_for
 from tests.architecture.routes import MANUAL_ROUTE, Route, all_routes
 from tests.conftest import RestClient, WebClient, set_role
@@ -141,7 +141,7 @@ def test_console_change_records_one_event(
             if route.pattern == "/device":
                 confirmation |= {"user_code": device_codes.start(scopes=(), source_address="")[1]}
             confirmation |= server_for(route, view_engine)
-            response = client.post(route.address(ids), confirmation | FORMS.get(route.pattern, {}), query_params=query)
+            response = client.post(route.address(ids), confirmation | form_for(route.pattern), query_params=query)
             if response.status_code != 405:  # 405: a read-only page
                 assert_one_event(events_except(before), alice, response)
                 changed += 1
