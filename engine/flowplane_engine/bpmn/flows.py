@@ -33,6 +33,7 @@ def connect_elements(draft: Draft) -> None:
         if activity is None:
             continue
         if events.event_kind(xml) == events.COMPENSATION:
+            draft.process.compensated[document.attribute(xml, "id")] = activity
             _set_compensation_handler(draft, xml, activity, handlers.get(document.attribute(xml, "id"), ""))
         elif (event := draft.process.by_id.get(document.attribute(xml, "id"))) is not None:
             activity.catches.append(event)
@@ -52,6 +53,9 @@ def _add_sequence_flow(draft: Draft, xml: XmlElement) -> None:
         draft.problems.add(xml, f"cannot end at the {name_element(target_xml)}")
     flow = _add_flow(draft, source, target)
     flow_id, default_id = document.attribute(xml, "id"), document.reference(source_xml, "default")
+    if flow_id:
+        flow.id = flow_id
+        draft.process.flows[flow_id] = flow
     if flow_id and flow_id == default_id:
         source.default_flow = flow
     condition = document.child(xml, "conditionExpression")
@@ -82,7 +86,7 @@ def _throws_link(xml: XmlElement) -> bool:
 
 
 def _add_flow(draft: Draft, source: Element, target: Element) -> SequenceFlow:
-    flow = SequenceFlow(target.incoming, target)
+    flow = SequenceFlow(target.incoming, source, target)
     target.incoming += 1
     source.outgoing.append(flow)
     draft.sources[target].append(source)

@@ -114,8 +114,10 @@ class SequenceFlow:
     """A connection between two elements. `index` is its position among the target's incoming flows."""
 
     index: int
+    source: Element
     target: Element
     condition: Expression | None = None
+    id: str = ""
 
 
 @dataclass(slots=True, eq=False)
@@ -284,6 +286,8 @@ class Process:
         xml: the whole file it came in.
         elements: by index; None where a later reader no longer has the element.
         by_id: elements by their BPMN id; a LOOP, not the activity in it.
+        flows: sequence flows by their BPMN id.
+        compensated: the activity of each compensation boundary event, by the event's id.
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
         start_form_id: the form that its start event without a trigger links.
@@ -301,6 +305,8 @@ class Process:
     elements: list[Element | None] = field(default_factory=list)
     element_ids: list[str] = field(default_factory=list)
     by_id: dict[str, Element] = field(default_factory=dict)
+    flows: dict[str, SequenceFlow] = field(default_factory=dict)
+    compensated: dict[str, Element] = field(default_factory=dict)
     root: Element = field(init=False)
     start_events: list[Element] = field(default_factory=list)
     name: str = ""

@@ -52,6 +52,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.attachment_rows import Attachment
     from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.migration.notices import Notice
     from flowplane_engine.dmn.evaluation import Evaluation
     from flowplane_engine.dmn.model import Decision
 
@@ -215,19 +216,20 @@ class Engine(EngineBase):
         self._modifier.modify(self._find_process_instance(key), modification)
         self._execution.run()
 
-    def migrate_instance(self, key: int, target_process_key: int, element_ids: Mapping[str, str]) -> None:
-        """Migrate to another process version; `element_ids` maps elements that have another id there."""
+    def migrate_instance(
+        self, key: int, target_process_key: int, element_ids: Mapping[str, str], renewed: Collection[str] = ()
+    ) -> None:
+        """Migrate to another version. The elements in `renewed` get its timers, messages, signals and job types."""
         instance = self._find_process_instance(key)
-        self._migrator.migrate(instance, self._deployments.find_process("", -1, target_process_key), element_ids)
+        target = self._deployments.find_process("", -1, target_process_key)
+        self._migrator.migrate(instance, target, element_ids, renewed)
         self._execution.run()
 
-    def check_migration(self, instance: ElementInstance, target: Process) -> None:
+    def check_migration(
+        self, instance: ElementInstance, target: Process, element_ids: Mapping[str, str], renewed: Collection[str] = ()
+    ) -> list[Notice]:
         """Refuse as `migrate_instance` would, but change nothing. The target need not be deployed."""
-        try:
-            self._migrator.plan(instance, target, {})
-        finally:
-            # Otherwise the contexts of all checked instances would stay until the next command.
-            self._tokens.contexts.clear()
+        return self._migrator.check(instance, target, element_ids, renewed)
 
     def set_variables(self, scope_key: int, variables: bytes, *, is_local: bool = False) -> PendingChange | None:
         """Write variables to this scope, or each to the nearest scope that has one of its name."""

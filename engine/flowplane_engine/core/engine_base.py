@@ -25,7 +25,7 @@ from flowplane_engine.core.limits import (
     start_slice,
 )
 from flowplane_engine.core.messages import MessageBroker
-from flowplane_engine.core.migration import Migrator
+from flowplane_engine.core.migration.migrator import Migrator
 from flowplane_engine.core.modification import Modifier
 from flowplane_engine.core.snapshot import list_tables, load_state
 from flowplane_engine.core.snapshot_rows import Tables, write_tables
@@ -64,7 +64,7 @@ class EngineBase:
         self._deployments = Deployments(self._tokens, self._catcher)
         self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc)
         self._modifier = Modifier(self._tokens)
-        self._migrator = Migrator(self._tokens, self._catcher)
+        self._migrator = Migrator(self._tokens, self._catcher, self._execution)
         self._due_items = DueItems(self._tokens, self._catcher, self._messages, self._conditions, self._execution)
         self._failed_request: tuple[int, int] | None = None
 

@@ -138,11 +138,16 @@ class LoopItemCompleted(Event, tag=8):
 
 
 class CompensationStarted(Event, tag=9):
-    """A completed activity, kept in `scope_key`, is active again within `parent_key`, to be undone."""
+    """A completed activity, kept in `scope_key`, is active again within `parent_key`, to be undone.
+
+    With `is_migration`, it is active only to migrate, and the same command leaves it again. Only the history reads
+    this field, and releases before 1.8.0 skip it.
+    """
 
     key: int
     scope_key: int
     parent_key: int
+    is_migration: bool = False
 
 
 class JobCreated(Event, tag=10):

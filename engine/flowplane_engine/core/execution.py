@@ -83,7 +83,7 @@ class Execution:
         self._planners: dict[Behavior, Callable[[ElementInstance, Element, Context], Action | None]] = {
             Behavior.PASS: self._plan_pass,
             Behavior.CATCH: lambda *_: None,
-            Behavior.JOB: self._plan_job,
+            Behavior.JOB: self.plan_job,
             # Only an operator enters a joining gateway; a token that arrives there waits in `take_flow`.
             Behavior.JOIN: self._plan_pass,
             Behavior.SCOPE: self._plan_scope,
@@ -204,7 +204,8 @@ class Execution:
     def _plan_pass(self, instance: ElementInstance, element: Element, context: Context) -> Action:
         return lambda: self._finish_next(instance)
 
-    def _plan_job(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+    def plan_job(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        """Evaluate an element's job, and return what creates it. In a migration, the element is the target."""
         job = element.job
         assert job is not None
         type_, retries = read_job_type(job.type, context), read_retries(job.retries, context)
@@ -219,7 +220,7 @@ class Execution:
         if type_ == NATIVE_USER_TASK_TYPE:
             headers = prepare_headers(headers or job.headers, self._state.now)
             if element.listeners:
-                headers, listening = plan_creation(instance, headers)
+                headers, listening = plan_creation(element, headers)
 
         def create() -> None:
             self._tokens.written_bytes += len(type_) + len(headers)

@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.routes import find_flows_into
-from flowplane_engine.core.events import Step, TokenArrived
+from flowplane_engine.core.events import IncidentReason, Step, TokenArrived
 
 if TYPE_CHECKING:
-    from flowplane_engine.bpmn.graph import SequenceFlow
+    from collections.abc import Container, Iterable
+
+    from flowplane_engine.bpmn.graph import Element, SequenceFlow
     from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.tokens import Tokens
 
@@ -33,9 +35,37 @@ def finish_complete_join(tokens: Tokens, instance: ElementInstance) -> None:
     """Finish an inclusive join once no token can reach it any more."""
     assert instance.parent is not None
     upstream = instance.element.upstream
+    if not upstream:
+        _report_missing_token(tokens, instance)
+        return
     groups = (group for element, group in instance.parent.group_children().items() if element in upstream)
     if not any(_waits_for(instance, other) for group in groups for other in group.values()):
         tokens.steps.append((instance, Step.FINISH))
+
+
+def list_incoming(gateway: Element) -> list[SequenceFlow]:
+    """Return the flows that lead to a gateway."""
+    return [flow for element in gateway.process.by_id.values() for flow in element.outgoing if flow.target is gateway]
+
+
+def find_open_flows(gateway: Element, active: Iterable[Element]) -> set[int]:
+    """Return the incoming flows of a gateway that the tokens at other elements can still reach."""
+    return {index for element in active if element is not gateway for index in find_flows_into(gateway, element)}
+
+
+def describe_missing_token(gateway: Element, reached: Container[int]) -> str:
+    """Name a flow for which a parallel gateway waits in vain."""
+    flow = next(it for it in list_incoming(gateway) if it.index not in reached)
+    return f"The gateway {gateway.id!r} needs a token on the sequence flow {flow.id!r}, which no token can reach."
+
+
+def _report_missing_token(tokens: Tokens, join: ElementInstance) -> None:
+    """Raise an incident at a parallel gateway to which a migration has added a branch without a token."""
+    assert join.parent is not None
+    reached = find_open_flows(join.element, join.parent.group_children()).union(join.arrived_flows)
+    if len(reached) < join.element.incoming:
+        message = describe_missing_token(join.element, reached)
+        tokens.raise_incident(join, IncidentReason.NO_MATCHING_FLOW, message, Step.CONTINUE)
 
 
 def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | None:

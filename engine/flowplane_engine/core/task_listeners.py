@@ -28,6 +28,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
+    from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.instances import ElementInstance, Job
     from flowplane_engine.core.job_results import JobResult
     from flowplane_engine.core.tokens import Tokens
@@ -66,9 +67,9 @@ def check_unchanging(task: Job) -> None:
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
 
-def plan_creation(instance: ElementInstance, document: bytes) -> tuple[bytes, Listening | None]:
+def plan_creation(element: Element, document: bytes) -> tuple[bytes, Listening | None]:
     """Return the headers of a new user task, and what it waits for first. It gets its assignee after that."""
-    headers, listeners = decode_headers(document), instance.element.listeners
+    headers, listeners = decode_headers(document), element.listeners
     assignee = headers.pop(f"{HEADER_PREFIX}assignee", "")
     if ListenerEvent.CREATING in listeners or (assignee and ListenerEvent.ASSIGNING in listeners):
         return msgspec.json.encode(headers), Listening(ListenerEvent.CREATING, assignee=assignee)

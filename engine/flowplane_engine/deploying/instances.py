@@ -73,7 +73,7 @@ class MigrationCheck:
         target, result = self._targets[process.id]
         result["checked_count"] += 1
         try:
-            self._engine.check_migration(instance, target)
+            self._engine.check_migration(instance, target, {})
         except CommandRejected as error:
             _count_obstacle(result, shorten(error.message, MAX_PROBLEM_LENGTH), instance.key)
         else:

@@ -66,6 +66,8 @@ class Elements:
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
         self._interrupted: list[tuple[int, int]] = []
+        # Completed activities that are active only to migrate. Their rows keep their state and their times.
+        self._migrating: set[int] = set()
 
     @property
     def appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
@@ -173,6 +175,10 @@ class Elements:
         self._places.pop(key, None)
         since: int | None
         if (row := self.buffer.elements.get(key)) is None:
+            if key in self._migrating:
+                self._migrating.remove(key)
+                self._execute("UPDATE elements SET is_final = ? WHERE key = ?", (is_final, key))
+                return
             step_id, since = self._end_stored(key, state, is_final)
         else:
             step_id, since = row.step, row.waiting_since
@@ -230,6 +236,9 @@ class Elements:
         self._sampler.count(instance, noted_bytes + len(event.variables) + ROW_BYTES * len(variables))
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
+        if event.is_migration:
+            self._migrating.add(event.key)
+            return
         self._execute(
             "UPDATE elements SET state = 'compensating', completed_at = coalesce(completed_at, ended_at, ?1), "
             "ended_at = NULL, waiting_since = ?1, parent = ?2 WHERE key = ?3",

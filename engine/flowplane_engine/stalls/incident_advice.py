@@ -49,6 +49,11 @@ _BY_MESSAGE: Final = (
         "Add the secret under Manage, Integrations, Connectors and secrets, and retry.",
     ),
     ("no_retries", "^The instance's data repeats the placeholder", "Remove it from the variables, and retry."),
+    (
+        "no_matching_flow",
+        "which no token can reach",
+        "Activate an element of that branch by a modification and retry, or move the token past the gateway.",
+    ),
     ("limit", "to allow as much again", "If the model is at fault, cancel the instance. Otherwise retry to continue."),
     ("limit", "^Memory is nearly full", "Cancel the instances that were stopped at a limit, and retry."),
     ("limit", "^The node's memory is full", "Free some memory or give the cluster a larger size, and retry."),

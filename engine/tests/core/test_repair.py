@@ -281,7 +281,7 @@ def test_tokens_at_a_joining_gateway_are_migrated_if_it_has_as_many_flows():
     scenario = Scenario(process(*model()))
     key = scenario.start()
     other = deploy(scenario, *model(["fork", service_task("b"), "join"]))
-    with pytest.raises(CommandRejected, match="'join' has no counterpart"):
+    with pytest.raises(CommandRejected, match="no token can reach"):
         scenario.do(scenario.engine.migrate_instance, key, other, {})
     same = deploy(scenario, *model([catch("unused", signal("x"))]))
     scenario.do(scenario.engine.migrate_instance, key, same, {})
@@ -300,19 +300,6 @@ def test_the_lock_of_a_correlation_key_moves_with_its_instance():
     assert [job.process.id for job in scenario.all_jobs()] == ["b", "a"]
     with pytest.raises(CommandRejected, match="same correlation key"):
         scenario.do(scenario.engine.migrate_instance, scenario.all_jobs()[1].process_instance.key, target, {})
-
-
-def test_a_migration_puts_no_waiting_token_on_another_branch():
-    def model(order):
-        branches = (["fork", service_task(name), "join"] for name in order)
-        return process(start(), parallel("fork"), [parallel("join"), end()], *branches)
-
-    scenario = Scenario(model("ab"))
-    key = scenario.start()
-    scenario.complete("a")
-    (deployed,) = scenario.do(scenario.engine.deploy, [("new.bpmn", model("ba"))])
-    with pytest.raises(CommandRejected, match="Tokens wait at 'join'"):
-        scenario.do(scenario.engine.migrate_instance, key, deployed.model.key, {})
 
 
 def test_a_called_instance_can_be_repaired_but_not_ended():

@@ -1,0 +1,50 @@
+"""Migrates the completed activities that are kept for compensation, so that the target's handlers undo them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.events import CompensationStarted, ElementLeft, ElementMigrated, Exit
+from flowplane_engine.core.migration.mapping import refuse
+from flowplane_engine.core.migration.notices import Notice, NoticeKind
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.events import Event
+    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.migration.mapping import ElementMapping
+
+
+def plan_completed(mapping: ElementMapping, scope: ElementInstance) -> list[Event]:
+    """Return the events that migrate or drop what a scope keeps. Raises `CommandRejected`.
+
+    Only an active instance can migrate. So each activity is reactivated and kept again, which preserves their order.
+    """
+    events: list[Event] = []
+    for activity in scope.kept.values():
+        target = mapping.find(activity.element)
+        inner = plan_completed(mapping, activity)
+        has_handler = target is not None and target.compensation_handler is not None
+        if activity.element.compensation_handler is not None and not has_handler:
+            _notice_lost_handler(mapping, activity)
+        events += [CompensationStarted(activity.key, scope.key, scope.key, is_migration=True), *inner]
+        if target is not None and (has_handler or any(isinstance(it, ElementMigrated) for it in inner)):
+            events.append(ElementMigrated(activity.key, mapping.target.key, target.index))
+            events.append(ElementLeft(activity.key, Exit.KEPT))
+        else:
+            events.append(ElementLeft(activity.key, Exit.COMPLETED))
+    return events
+
+
+def _notice_lost_handler(mapping: ElementMapping, activity: ElementInstance) -> None:
+    element_id = activity.element.id
+    elsewhere = mapping.find_anywhere(activity.element)
+    if elsewhere is not None and elsewhere.compensation_handler is not None:
+        raise refuse(
+            f"The completed activity {element_id!r} can still be compensated, but {elsewhere.id!r} is in another "
+            "scope of the target version. If its subprocess has a new id, map the subprocess too."
+        )
+    message = (
+        f"The completed activity {element_id!r} will no longer be compensated, because the target version has no "
+        "handler for it. If it has a new id there, map it."
+    )
+    mapping.notices.add(Notice(NoticeKind.COMPENSATION, element_id, message))

@@ -1,0 +1,168 @@
+"""Migrates the tokens that wait at joining gateways. The state knows each by the position of its flow in the file."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.routes import find_flows_into
+from flowplane_engine.core.documents import NO_VARIABLES
+from flowplane_engine.core.events import ElementLeft, Exit, Step, TokenArrived
+from flowplane_engine.core.instances import Incident
+from flowplane_engine.core.joins import describe_missing_token, find_open_flows, list_incoming
+from flowplane_engine.core.migration.mapping import refuse
+from flowplane_engine.core.migration.notices import Notice, NoticeKind
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator
+
+    from flowplane_engine.bpmn.graph import Element, SequenceFlow
+    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.migration.mapping import ElementMapping
+    from flowplane_engine.core.tokens import Tokens
+
+
+@dataclass(slots=True)
+class JoinPlan:
+    """The instances of one gateway in one scope, the oldest first.
+
+    Attributes:
+        flows: the new position of each flow on which a token has arrived.
+        lacks_token: the gateway will wait for a flow that no token can reach.
+    """
+
+    scope: ElementInstance
+    instances: list[ElementInstance]
+    target: Element
+    flows: dict[int, int]
+    lacks_token: bool = False
+
+    @property
+    def is_replaced(self) -> bool:
+        """Whether new instances take the place of these. No event moves a token to another flow."""
+        return any(old != new for old, new in self.flows.items())
+
+
+def plan_joins(mapping: ElementMapping, scope: ElementInstance) -> Iterator[JoinPlan]:
+    """Yield a plan for each gateway in a scope at which tokens wait. Raises `CommandRejected`."""
+    targets = set()
+    for gateway, group in scope.group_children().items():
+        # One whose listeners run has stopped waiting.
+        instances = [it for it in group.values() if it.arrived_flows and it.listening is None]
+        if not instances:
+            continue
+        target = mapping.require(gateway)
+        if target in targets:
+            raise refuse(f"Tokens wait at two gateways that would both become {target.id!r}.")
+        targets.add(target)
+        if target.incoming < gateway.incoming:
+            raise refuse(f"Tokens wait at {gateway.id!r}, which has fewer incoming flows in the target version.")
+        taken = {index for instance in instances for index in instance.arrived_flows}
+        plan = JoinPlan(scope, instances, target, _match_flows(mapping, gateway, target, taken))
+        if not target.upstream and not _has_fired(instances[0]):
+            _check_missing_tokens(mapping, gateway, plan)
+        yield plan
+
+
+def move_tokens(tokens: Tokens, plan: JoinPlan) -> None:
+    """Carry out a plan once the rest of its scope has migrated."""
+    instances = [_replace(tokens, it, plan) for it in plan.instances] if plan.is_replaced else plan.instances
+    oldest = instances[0]
+    if _has_fired(oldest):
+        return
+    # An earlier migration may have reported a missing token, which is checked again.
+    incidents = [wait for wait in oldest.waits if isinstance(wait, Incident)]
+    for incident in incidents:
+        tokens.end_wait(incident)
+    # In the target version, the tokens that an inclusive gateway waits for may no longer lead to it.
+    if plan.target.upstream or plan.lacks_token or incidents:
+        tokens.steps.append((oldest, Step.CONTINUE))
+
+
+def notice_joins_ahead(mapping: ElementMapping, scope: ElementInstance) -> None:
+    """Note the parallel gateways without a token so far, of whose flows the scope's tokens can reach only some."""
+    active = {mapping.require(element) for element in scope.group_children()}
+    target_scope = mapping.require(scope.element)
+    for gateway in mapping.target.by_id.values():
+        is_parallel_join = gateway.behavior is Behavior.JOIN and not gateway.upstream
+        if is_parallel_join and gateway.scope is target_scope and gateway not in active:
+            reached = find_open_flows(gateway, active)
+            if 0 < len(reached) < gateway.incoming:
+                mapping.notices.add(Notice(NoticeKind.JOIN, gateway.id, describe_missing_token(gateway, reached)))
+
+
+def _has_fired(join: ElementInstance) -> bool:
+    """Return whether a gateway has its tokens, and its last step is blocked or postponed."""
+    return any(getattr(wait, "step", None) is Step.FINISH for wait in join.waits)
+
+
+def _replace(tokens: Tokens, old: ElementInstance, plan: JoinPlan) -> ElementInstance:
+    waits = old.waits
+    variables = old.variables
+    is_finishing = _has_fired(old)
+    # The gateway has not ended, so what `Tokens.leave` sets off must not happen.
+    tokens.emit(ElementLeft(old.key, Exit.TERMINATED))
+    new = tokens.place(plan.scope, plan.target, plan.flows[old.arrived_flows[0]])
+    for index in old.arrived_flows:
+        tokens.emit(TokenArrived(new.key, plan.flows[index]))
+    if variables != NO_VARIABLES:
+        tokens.write(new.key, variables)
+    incidents = [wait for wait in waits if isinstance(wait, Incident)]
+    for incident in incidents:
+        tokens.raise_incident(new, incident.reason, incident.message, incident.step)
+    if is_finishing and not incidents:
+        tokens.steps.append((new, Step.FINISH))
+    return new
+
+
+def _match_flows(mapping: ElementMapping, gateway: Element, target: Element, taken: Collection[int]) -> dict[int, int]:
+    old_flows = list_incoming(gateway)
+    new_flows = list_incoming(target)
+    found = {flow.index: _match_flow(mapping, flow, new_flows) for flow in old_flows}
+    unmatched = [flow for flow in old_flows if found[flow.index] is None]
+    free = [flow for flow in new_flows if flow not in found.values()]
+    if len(unmatched) == len(free) == 1 and unmatched[0].id not in mapping.ids:
+        found[unmatched[0].index] = free[0]
+    positions: dict[int, int] = {}
+    for flow in old_flows:
+        if flow.index not in taken:
+            continue
+        new = found[flow.index]
+        if new is None or new.index in positions.values():
+            raise refuse(
+                f"A token waits at {gateway.id!r} on the sequence flow {flow.id!r}. "
+                f"Map that flow to an incoming flow of {target.id!r} that gets no other waiting token."
+            )
+        positions[flow.index] = new.index
+    return positions
+
+
+def _match_flow(mapping: ElementMapping, flow: SequenceFlow, candidates: list[SequenceFlow]) -> SequenceFlow | None:
+    """Return a flow's counterpart: by its mapping, or else the only one that its source leads to, or else by its id."""
+    if flow.id in mapping.ids:
+        return next((it for it in candidates if it.id == mapping.ids[flow.id]), None)
+    same_id = next((it for it in candidates if it.id and it.id == flow.id), None)
+    source = mapping.find(flow.source)
+    if source is None or (same_id is not None and same_id.source is source):
+        return same_id
+    fitting = [it for it in candidates if it.source is source]
+    if not fitting:
+        reached = find_flows_into(candidates[0].target, source)
+        fitting = [it for it in candidates if it.index in reached]
+    return fitting[0] if len(fitting) == 1 else same_id
+
+
+def _check_missing_tokens(mapping: ElementMapping, gateway: Element, plan: JoinPlan) -> None:
+    """Refuse a parallel gateway that the migration would leave waiting for ever, unless the caller has mapped it."""
+    active = plan.scope.group_children()
+    reached = find_open_flows(plan.target, map(mapping.require, active)).union(plan.flows.values())
+    reached_before = find_open_flows(gateway, active).union(plan.flows)
+    missing_before = 0 if gateway.upstream else gateway.incoming - len(reached_before)
+    if plan.target.incoming - len(reached) <= missing_before:
+        return
+    message = describe_missing_token(plan.target, reached)
+    if mapping.ids.keys().isdisjoint([gateway.id, *(flow.id for flow in list_incoming(gateway))]):
+        raise refuse(f"{message} To migrate first and add that token afterwards, map the gateway {gateway.id!r}.")
+    mapping.notices.add(Notice(NoticeKind.JOIN, gateway.id, f"{message} It gets an incident until you add that token."))
+    plan.lacks_token = True

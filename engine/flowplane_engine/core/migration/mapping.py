@@ -1,0 +1,129 @@
+"""Checks a migration's instructions, and finds the counterpart of each element in the target version."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, USER_TASK_TYPE
+from flowplane_engine.bpmn.graph import Behavior, EventType
+from flowplane_engine.bpmn.problems import shorten
+from flowplane_engine.core.catching import is_event_subprocess
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+    from flowplane_engine.bpmn.graph import Element, Process
+    from flowplane_engine.core.migration.notices import Notice
+
+
+class ElementMapping:
+    """The instructions for one instance. What they leave out matches by its id.
+
+    Attributes:
+        ids: the mappings of elements and sequence flows.
+        notices: what the planning has found, including what is renewed.
+    """
+
+    def __init__(self, source: Process, target: Process, ids: Mapping[str, str], renewed: Collection[str]) -> None:
+        """Raise `CommandRejected` unless the mappings fit the two models."""
+        for source_id, target_id in ids.items():
+            source_kind = _classify(source, source_id)
+            target_kind = _classify(target, target_id)
+            if source_kind != target_kind:
+                reason = f"The {source_kind} {source_id!r} cannot be mapped to the {target_kind} {target_id!r}."
+                raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
+        self.target = target
+        self.ids = ids
+        self.notices: set[Notice] = set()
+        self._renewed = renewed
+        self._compensated = _pair_compensated(source, target, ids)
+        for element_id in renewed:
+            # One batch operation may cover several versions, of which only some have the element.
+            if element_id not in target.by_id:
+                _classify(source, element_id)
+
+    def offer_renewal(self, notice: Notice) -> bool:
+        """Note something that would stay on the old model, and return whether the caller has asked to renew it."""
+        self.notices.add(notice)
+        return notice.element_id in self._renewed
+
+    def find_anywhere(self, element: Element) -> Element | None:
+        """Return the element of the target version with the same or the mapped id, in whichever scope."""
+        target_id = self.ids.get(element.id) or self._compensated.get(element.id, element.id)
+        return self.target.by_id.get(target_id)
+
+    def find(self, element: Element) -> Element | None:
+        """Return an element's counterpart in the same scope, of whichever kind."""
+        if element.scope is None:
+            return self.target.root
+        scope = self.find(element.scope)
+        if scope is None:
+            return None
+        if element.scope.body is element:
+            return scope.body
+        target = self.find_anywhere(element)
+        return target if target is not None and target.scope is scope else None
+
+    def require(self, element: Element) -> Element:
+        """Return the counterpart of an active element. Raises `CommandRejected`."""
+        target = self.find(element)
+        if target is not None and _describe_work(target) == _describe_work(element):
+            if (_job_type_of(element), _job_type_of(target)) == (NATIVE_USER_TASK_TYPE, USER_TASK_TYPE):
+                raise refuse(f"The Camunda user task {element.id!r} cannot become a user task for a job worker.")
+            return target
+        reason = (
+            f"The active element {element.id!r} has no counterpart of its kind in the same scope of "
+            f"version {self.target.version} of {self.target.id!r}."
+        )
+        if target is not None:
+            reason += f" It {_describe_work(element)}, but {target.id!r} there {_describe_work(target)}."
+        raise refuse(reason)
+
+
+def refuse(reason: str) -> CommandRejected:
+    """Return the rejection for an instance whose state does not allow the migration."""
+    return CommandRejected(RejectionCode.INVALID_STATE, reason)
+
+
+def _classify(process: Process, part_id: str) -> str:
+    if part_id in process.by_id:
+        return "element"
+    if part_id in process.flows:
+        return "sequence flow"
+    if part_id in process.compensated:
+        return "compensation event"
+    reason = f"Version {process.version} of {process.id!r} has no element or sequence flow {shorten(part_id)!r}."
+    raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{reason} Correct the migration's instructions.")
+
+
+def _pair_compensated(source: Process, target: Process, ids: Mapping[str, str]) -> dict[str, str]:
+    """Return the ids of the activities that follow their compensation events, which callers often map alone."""
+    pairs = {}
+    for event_id, activity in source.compensated.items():
+        if event_id in ids:
+            pairs[activity.id] = target.compensated[ids[event_id]].id
+            if ids.get(activity.id, pairs[activity.id]) != pairs[activity.id]:
+                raise refuse(f"The mapping of {event_id!r} would take it from its activity {activity.id!r}.")
+    return pairs
+
+
+def _job_type_of(element: Element) -> str:
+    return "" if element.job is None else element.job.type.text
+
+
+def _describe_work(element: Element) -> str:
+    """Return what an active element does. It can continue only as an element that does the same."""
+    if _job_type_of(element) in TASK_TYPES:
+        return "waits for a person"
+    if is_event_subprocess(element):
+        return "is started by an event"
+    if element.loop is not None:
+        return "repeats in sequence" if element.loop.is_sequential else "repeats in parallel"
+    if element.behavior is Behavior.AD_HOC and element.ad_hoc is not None and element.ad_hoc.worker is not None:
+        return "runs the elements that a worker chooses"
+    if element.behavior is Behavior.CATCH and element.event is None:
+        return "waits for the first of several events"
+    if element.event is not None and element.event.type is EventType.COMPENSATION:
+        return "compensates activities"
+    return element.behavior.value

@@ -1,0 +1,120 @@
+"""Plans the migration of a whole process instance, and carries the plan out."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.ad_hoc import plan_migrated_variables
+from flowplane_engine.core.causes import FROM_CLIENT
+from flowplane_engine.core.events import ElementMigrated
+from flowplane_engine.core.migration.completed import plan_completed
+from flowplane_engine.core.migration.jobs import JobMigrator
+from flowplane_engine.core.migration.joins import move_tokens, notice_joins_ahead, plan_joins
+from flowplane_engine.core.migration.mapping import ElementMapping, refuse
+from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
+from flowplane_engine.core.migration.subscriptions import plan_subscriptions, replace_subscriptions
+from flowplane_engine.core.tokens import CannotContinue
+from flowplane_engine.feel import EvaluationError
+
+if TYPE_CHECKING:
+    from collections.abc import Collection, Mapping
+
+    from flowplane_engine.bpmn.graph import Element, Process
+    from flowplane_engine.core.catching import EventCatcher
+    from flowplane_engine.core.execution import Action, Execution
+    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.tokens import Tokens
+
+
+class Migrator:
+    """Migrates process instances."""
+
+    def __init__(self, tokens: Tokens, catcher: EventCatcher, execution: Execution) -> None:
+        self._tokens = tokens
+        self._catcher = catcher
+        self._jobs = JobMigrator(tokens, execution)
+
+    def migrate(
+        self, instance: ElementInstance, target: Process, element_ids: Mapping[str, str], renewed: Collection[str]
+    ) -> None:
+        """Migrate a process instance to another version. Raises `CommandRejected`."""
+        source = instance.element.process
+        actions = self._plan(instance, ElementMapping(source, target, element_ids, renewed))
+        if instance.correlation_key:
+            self._tokens.released_keys.append((source.id, instance.correlation_key))
+        for action in actions:
+            action()
+
+    def check(
+        self, instance: ElementInstance, target: Process, element_ids: Mapping[str, str], renewed: Collection[str]
+    ) -> list[Notice]:
+        """Refuse as `migrate` would, or return the migration's notices."""
+        mapping = ElementMapping(instance.element.process, target, element_ids, renewed)
+        try:
+            self._plan(instance, mapping)
+        finally:
+            # Otherwise the contexts of all checked instances would stay until the next command.
+            self._tokens.contexts.clear()
+        for scope in _list_moving(instance):
+            if scope.child_count and scope.element.call is None:
+                notice_joins_ahead(mapping, scope)
+            elif scope.child_count and not scope.is_compensating:
+                _notice_called_process(mapping, scope.element)
+        return sorted(mapping.notices)
+
+    def _plan(self, process_instance: ElementInstance, mapping: ElementMapping) -> list[Action]:
+        tokens = self._tokens
+        self._check_process(process_instance, mapping)
+        targets = {instance: mapping.require(instance.element) for instance in _list_moving(process_instance)}
+        joins = [plan for scope in targets if scope.child_count for plan in plan_joins(mapping, scope)]
+        replaced = {instance for plan in joins if plan.is_replaced for instance in plan.instances}
+        actions: list[Action] = []
+        for instance, target in targets.items():
+            if instance not in replaced:
+                actions += self._plan_element(mapping, instance, target)
+        actions += (partial(move_tokens, tokens, plan) for plan in joins)
+        for key, variables in plan_migrated_variables(targets.items()):
+            actions.append(partial(tokens.write, key, variables, FROM_CLIENT))
+        return actions
+
+    def _check_process(self, instance: ElementInstance, mapping: ElementMapping) -> None:
+        process_id = mapping.target.id
+        holder = self._tokens.state.find_holder(process_id, instance.correlation_key)
+        if holder not in (None, instance.key):
+            raise refuse(
+                f"A message with the same correlation key has started the instance {holder} of {process_id!r}, "
+                "and only one such instance can run at a time."
+            )
+        for element_id in instance.ends_after:
+            if mapping.ids.get(element_id, element_id) != element_id:
+                raise refuse(f"A runtime instruction ends the instance after {element_id!r}, which must keep its id.")
+
+    def _plan_element(self, mapping: ElementMapping, instance: ElementInstance, target: Element) -> list[Action]:
+        tokens = self._tokens
+        try:
+            subscriptions = plan_subscriptions(tokens, self._catcher, mapping, instance, target)
+            jobs = list(self._jobs.plan(mapping, instance, target))
+        except (EvaluationError, CannotContinue) as error:
+            raise refuse(f"{target.id!r} cannot wait: {error}") from None
+        events = [ElementMigrated(instance.key, mapping.target.key, target.index), *plan_completed(mapping, instance)]
+        return [
+            *(partial(tokens.emit, event) for event in events),
+            partial(replace_subscriptions, tokens, self._catcher, instance, subscriptions),
+            *jobs,
+        ]
+
+
+def _list_moving(process_instance: ElementInstance) -> list[ElementInstance]:
+    """Return the active element instances from the outside in. A called process keeps its own version."""
+    return [it for it in process_instance.walk() if it.process_instance is process_instance]
+
+
+def _notice_called_process(mapping: ElementMapping, element: Element) -> None:
+    old = element.call
+    new = mapping.require(element).call
+    if old is not None and new is not None and old.process_id.text != new.process_id.text:
+        message = describe_kept(
+            element.id, f"its call of {old.process_id.text!r}", f"a call of {new.process_id.text!r}"
+        )
+        mapping.notices.add(Notice(NoticeKind.CALLED_PROCESS, element.id, message))
