@@ -35,7 +35,7 @@ _WARNINGS = {
     WarningCode.OTHER_PRODUCT: "execution settings of Camunda 7, Operaton, CIB seven, Flowable or Activiti",
     WarningCode.UNKNOWN_SETTING: "a `zeebe:` element or attribute that this release does not know",
     WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
-    WarningCode.MISSING_MODEL: "only in a preview: a called process, decision or form that is not deployed",
+    WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.MOVED_DECISION: "only in a preview: a decision that replaces one of another DMN file",
     WarningCode.NOT_EXECUTABLE: "a process that is left out",
     WarningCode.INVALID_FORM: "a form that an earlier release took, although it is not JSON",

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
 
     from flowplane_engine.bpmn.document import XmlElement
-    from flowplane_engine.bpmn.graph import Element
+    from flowplane_engine.bpmn.graph import Element, Process
     from flowplane_engine.bpmn.source import Source
 
 DEFAULT_RETRIES = "3"
@@ -193,8 +193,17 @@ def find_result_variable(result: Expression) -> str:
     return variable["name"] if variable else ""
 
 
+def may_process_read(process: Process, name: str) -> bool:
+    """Return whether an expression or a decision in a process's file may read a variable."""
+    if name not in process.may_read:
+        process.may_read[name] = _may_read(document.parse_xml(process.xml), name)
+    return process.may_read[name]
+
+
 def _may_read(xml: XmlElement, name: str) -> bool:
-    """Return whether a name appears in any expression within an element."""
+    """Return whether a name appears in any expression within an element. A decision may read any name."""
+    if next(xml.iter(f"{document.ZEEBE}calledDecision"), None) is not None:
+        return True
     attributes = (text for descendant in xml.iter() for text in descendant.values() if text.lstrip().startswith("="))
     kinds = "condition", "conditionExpression", "completionCondition", "timeDate", "timeDuration", "timeCycle"
     contents = map(document.text, document.descendants(xml, *kinds))

@@ -9,15 +9,16 @@ from flowplane_engine.bpmn.activities import find_result_variable, read_task_def
 from flowplane_engine.bpmn.graph import AdHoc, Behavior
 from flowplane_engine.feel import encode_json
 from flowplane_engine.feel.ai_parameters import describe_parameter, find_ai_calls
+from flowplane_engine.feel.names import find_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
     from flowplane_engine.bpmn.draft import Draft
-    from flowplane_engine.bpmn.graph import Element
+    from flowplane_engine.bpmn.graph import Element, Mapping
     from flowplane_engine.bpmn.source import Source
 
 
-def read_ad_hoc(source: Source, xml: XmlElement) -> AdHoc:
+def read_ad_hoc(source: Source, xml: XmlElement, outputs: list[Mapping]) -> AdHoc:
     """Return the settings of an ad hoc subprocess. `list_elements` completes them."""
     if document.flag(xml, "triggeredByEvent"):
         source.problems.add(xml, "cannot be an event subprocess")
@@ -36,10 +37,15 @@ def read_ad_hoc(source: Source, xml: XmlElement) -> AdHoc:
         source.recent_feature = "Ad hoc subprocesses with a job worker"
     if worker is not None and (element_ids or text):
         source.problems.add(xml, "has a job worker, so it cannot have active elements or a completion condition")
+    completion_condition = source.read_expression(xml, "a completion condition", text) if text else None
+    # These expressions cannot see into a flow, so their variables must leave it.
+    outer_expressions = filter(None, [completion_condition, *(mapping.source for mapping in outputs)])
+    local_names = find_variables(result).difference([results_name], *map(find_variables, outer_expressions))
     return AdHoc(
         worker=worker,
         element_ids=source.read_expression(xml, "an active elements collection", element_ids or "[]"),
-        completion_condition=source.read_expression(xml, "a completion condition", text) if text else None,
+        completion_condition=completion_condition,
+        local_names=local_names,
         cancels_remaining=document.flag(xml, "cancelRemainingInstances", default=True),
         results_name=results_name,
         result=result,

@@ -8,8 +8,9 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.elements import BEHAVIORS
-from flowplane_engine.bpmn.graph import EventType
+from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.problems import name_element, shorten
+from flowplane_engine.bpmn.warnings import WarningCode
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
@@ -85,6 +86,9 @@ def check_graph(draft: Draft) -> None:
             activity_id = element.event.name.text
             if activity_id and activity_id not in draft.process.by_id:
                 draft.problems.add(xml, f"compensates {shorten(activity_id)!r}, which does not exist in this process")
+            elif (activity := draft.process.by_id.get(activity_id)) and not _can_compensate(element, activity):
+                text = f"does nothing: {activity.id!r} needs a compensation handler, and must be in the event's scope"
+                draft.source.warnings.add(xml, WarningCode.IGNORED_SETTING, text)
 
 
 def _check_start_conditions(draft: Draft) -> None:
@@ -104,3 +108,13 @@ def _check_event_gateway(draft: Draft, xml: XmlElement, gateway: Element) -> Non
             target_xml = draft.origins[target]
             reason = f"leads to the {name_element(target_xml)}; only catch events and receive tasks can follow"
             draft.problems.add(xml, reason)
+
+
+def _can_compensate(event: Element, activity: Element) -> bool:
+    scope = event.scope
+    # An event subprocess also compensates the scope around it. In an ad hoc subprocess, that includes the flows.
+    while scope is not None and scope is not activity.scope and scope.event is not None:
+        scope = scope.scope
+    is_in_scope = scope is not None and activity.scope in (scope, scope.body)
+    is_subprocess = activity.ad_hoc or (activity.body or activity).behavior in (Behavior.SCOPE, Behavior.AD_HOC)
+    return is_in_scope and bool(activity.compensation_handler or is_subprocess)

@@ -147,7 +147,7 @@ def _read_element(draft: Draft, xml: XmlElement, kind: str, scope: Element, dept
             _make_event_subprocess(draft, xml, element, scope)
     elif kind == "adHocSubProcess":
         element.body = draft.add_flow_scope(element)
-        element.ad_hoc = element.body.ad_hoc = read_ad_hoc(draft.source, xml)
+        element.ad_hoc = element.body.ad_hoc = read_ad_hoc(draft.source, xml, element.outputs)
         _read_content(draft, xml, element, depth + 1)
 
 

@@ -24,17 +24,19 @@ def connect_elements(draft: Draft) -> None:
     for xml in document.descendants(draft.xml, "sequenceFlow"):
         _add_sequence_flow(draft, xml)
     _add_links(draft)
-    handlers = {
-        document.reference(association, "sourceRef"): document.reference(association, "targetRef")
-        for association in document.descendants(draft.xml, "association")
-    }
+    associated: dict[str, list[str]] = {}
+    for xml in document.descendants(draft.xml, "association"):
+        associated.setdefault(document.reference(xml, "sourceRef"), []).append(document.reference(xml, "targetRef"))
     for xml in document.descendants(draft.xml, "boundaryEvent"):
         activity = _find_activity(draft, xml)
         if activity is None:
             continue
         if events.event_kind(xml) == events.COMPENSATION:
             draft.process.compensated[document.attribute(xml, "id")] = activity
-            _set_compensation_handler(draft, xml, activity, handlers.get(document.attribute(xml, "id"), ""))
+            targets = associated.get(document.attribute(xml, "id"), [""])
+            # An association can also lead to a text annotation.
+            for handler_id in [it for it in targets if _is_handler(draft, it)] or targets[-1:]:
+                _set_compensation_handler(draft, xml, activity, handler_id)
         elif (event := draft.process.by_id.get(document.attribute(xml, "id"))) is not None:
             activity.catches.append(event)
             draft.sources[event].append(activity)
@@ -137,6 +139,11 @@ def _find_activity(draft: Draft, xml: XmlElement) -> Element | None:
     return activity
 
 
+def _is_handler(draft: Draft, element_id: str) -> bool:
+    element = draft.process.by_id.get(element_id)
+    return element is not None and document.flag(draft.origins[element], "isForCompensation")
+
+
 def _set_compensation_handler(draft: Draft, xml: XmlElement, activity: Element, handler_id: str) -> None:
     handler = draft.process.by_id.get(handler_id)
     if handler is None:
@@ -144,4 +151,7 @@ def _set_compensation_handler(draft: Draft, xml: XmlElement, activity: Element, 
             draft.problems.add(xml, "needs an association that leads to a compensation handler")
     elif not document.flag(draft.origins[handler], "isForCompensation"):
         draft.problems.add(xml, f"leads to {handler.id!r}, which is not marked as a compensation handler")
+    if (earlier := activity.compensation_handler) is not None and earlier is not handler:
+        text = f"has several compensation handlers, and {earlier.id!r} is ignored: put their work into one subprocess"
+        draft.source.warnings.add(draft.origins[activity], WarningCode.IGNORED_SETTING, text)
     activity.compensation_handler = handler

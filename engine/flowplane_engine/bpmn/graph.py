@@ -197,6 +197,7 @@ class AdHoc:
         cancels_remaining: what is active is terminated once the completion condition holds.
         results_name, result, own_result_name: as in `Loop`, with one result for each flow.
         worker: the job whose results choose the elements and the end, in place of the expressions.
+        local_names: the variables that `result` reads, and that therefore stay in the flow that writes them.
         elements: those that can be activated, by id.
         description: those without an incoming flow, as JSON for whoever chooses among them.
     """
@@ -208,6 +209,7 @@ class AdHoc:
     result: Expression
     own_result_name: str
     worker: Job | None = None
+    local_names: frozenset[str] = frozenset()
     elements: dict[str, Element] = field(default_factory=dict)
     description: bytes = b"[]"
 
@@ -291,6 +293,7 @@ class Process:
         root: the process as an element, which holds all others.
         start_events: those that a message, timer or signal triggers.
         start_form_id: the form that its start event without a trigger links.
+        may_read: the answers of `may_process_read` so far, by the names of variables.
         warnings: what it asks for that will not be done; only while it is being deployed.
         bound: the versions in its deployment that its bindings may ask for (`core.bindings`); given at deployment.
         recent_feature: what releases before 1.7.0 cannot read in its texts, as a plural, or ""; as `warnings`.
@@ -312,6 +315,7 @@ class Process:
     name: str = ""
     version_tag: str = ""
     start_form_id: str = ""
+    may_read: dict[str, bool] = field(default_factory=dict)
     warnings: list[ModelWarning] = field(default_factory=list)
     start_form_binding: Binding | None = None
     bound: dict[str, int] = field(default_factory=dict)

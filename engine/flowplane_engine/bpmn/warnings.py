@@ -27,8 +27,8 @@ class WarningCode(StrEnum):
     IGNORED_SETTING = "IGNORED_SETTING"
     NOT_EXECUTABLE = "NOT_EXECUTABLE"
     INVALID_FORM = "INVALID_FORM"
-    # Only previews have these two.
     MISSING_MODEL = "MISSING_MODEL"
+    # Only previews have this one.
     MOVED_DECISION = "MOVED_DECISION"
     MORE_WARNINGS = "MORE_WARNINGS"
 

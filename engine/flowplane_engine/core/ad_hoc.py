@@ -2,15 +2,15 @@
 
 Each activation is a flow: a scope of its own for the element and those that follow it. The results so far, and whether
 the subprocess completes once it is empty, are kept as the progress of a loop without items. The variable with the
-results is only a copy, since a worker or a called process may send back an older value of it.
+results is a copy of them. An event subprocess adds a result as a flow does.
 
 With a worker, the subprocess has at most one job. Each flow that completes replaces it, so that the worker never
-decides from old results. That worker alone may replace the results, as an agent does before its next round.
+decides from old results. That worker may replace the results, as an agent does before its next round.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Any
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -31,6 +31,7 @@ from flowplane_engine.core.limits import (
 )
 from flowplane_engine.core.listeners import create_job
 from flowplane_engine.core.mappings import describe
+from flowplane_engine.core.output_collections import list_results, plan_replacement
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import encode_json
@@ -46,9 +47,6 @@ if TYPE_CHECKING:
     from flowplane_engine.feel import Context
 
 ELEMENTS_VARIABLE = "adHocSubProcessElements"
-_decode_results = msgspec.json.Decoder(
-    Annotated[list[msgspec.Raw], msgspec.Meta(max_length=MAX_TOKENS_IN_A_SCOPE)] | None
-).decode
 
 
 class AdHocSubprocesses:
@@ -95,12 +93,20 @@ class AdHocSubprocesses:
             return None
         return lambda: self._tokens.write(flow.key, encode_json({name: None}))
 
-    def collect(self, instance: ElementInstance, flow: ElementInstance) -> None:
-        """Add the result of a flow that is about to complete."""
+    def collect(self, instance: ElementInstance, flow: ElementInstance, outputs: dict[str, Any]) -> None:
+        """Add the result of a flow or an event subprocess that is about to complete with these mapped outputs."""
         tokens, settings = self._tokens, _settings(instance)
         if not settings.results_name:
             return
-        result = encode_json(settings.result.evaluate(tokens.context_of(flow)))
+        if (condition := flow.element.condition) is not None and settings.results_name in condition.variable_names:
+            # Its own result would start this event subprocess again, without an end.
+            return
+        context = tokens.context_of(flow)
+        if settings.own_result_name and settings.own_result_name not in self._state.documents.read_fields(flow):
+            # Like a flow, an event subprocess without a result must not report an outer variable.
+            outputs = {settings.own_result_name: None, **outputs}
+        context.variables = {**context.variables, **outputs}
+        result = encode_json(settings.result.evaluate(context))
         variables = encode_json({settings.results_name: list_results(instance, result)})
         require_room(self._tokens, instance, variables)
         tokens.written_bytes += len(result)
@@ -183,13 +189,13 @@ class AdHocSubprocesses:
             reason = "A result can activate elements or fulfil the completion condition, but not both."
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
         self._check_elements(instance, result.elements, cancels_remaining=result.cancels_remaining)
-        results = _read_results(variables, _settings(instance).results_name)
+        name = _settings(instance).results_name
+        results = split(variables).get(name) if name else None
+        replacement = [] if results is None else plan_replacement(instance, results)
         tokens.emit(WaitEnded(job.key))
-        if results is not None and results != self._progress(instance).results:
-            tokens.emit(LoopStarted(instance.key, b"[]"))
-            for index, item in enumerate(results):
-                tokens.written_bytes += len(item)
-                tokens.emit(LoopItemCompleted(instance.key, index, item))
+        for event in replacement:
+            tokens.emit(event)
+        tokens.written_bytes += len(results or b"")
         tokens.take_results(instance, variables)
         if result.cancels_remaining:
             self._cancel_children(instance)
@@ -225,23 +231,6 @@ class AdHocSubprocesses:
             reason = f"The process instance {key} has {len(found):,} such ad hoc subprocesses. Use one's key: {keys}."
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         return found[0]
-
-
-def list_results(instance: ElementInstance, *new: bytes) -> msgspec.Raw:
-    """Return the JSON list of an ad hoc subprocess's results so far, in order of completion, and then the new ones."""
-    results = [] if instance.loop is None else instance.loop.results
-    return msgspec.Raw(b"[%b]" % b",".join([*results, *new]))
-
-
-def _read_results(variables: bytes, name: str) -> list[bytes] | None:
-    """Return the results that a worker's variables replace, if they do. Raises `CommandRejected`."""
-    if not name or (value := split(variables).get(name)) is None:
-        return None
-    try:
-        return [bytes(item) for item in _decode_results(value) or ()]
-    except msgspec.ValidationError:
-        reason = f"{name!r} is the output collection, so it must be a list of at most {MAX_TOKENS_IN_A_SCOPE:,} items."
-        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason) from None
 
 
 def plan_migrated_variables(targets: Iterable[tuple[ElementInstance, Element]]) -> list[tuple[int, bytes]]:

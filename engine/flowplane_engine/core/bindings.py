@@ -61,11 +61,16 @@ def list_targets(resource_name: str, process: Process, included: Mapping[str, ob
 
 
 def warn_of_forms(state: State, process: Process) -> list[ModelWarning]:
-    """Return a warning for each form of a deployed process that its binding does not find."""
+    """Return a warning for each form of a deployed process that is missing, or that its binding does not find."""
     warnings = Warnings()
-    for element, kind, target, binding in _list_links(process):
-        tag = None if binding.tag is None else binding.tag.text
-        if kind is ResourceKind.FORM and target and not _find_key(state, process, kind, target, tag):
+    for element, kind, target, binding in _list_references(process):
+        if kind is not ResourceKind.FORM or not target:
+            continue
+        tag = None if binding is None or binding.tag is None else binding.tag.text
+        if binding is None and not state.catalogue.list_keys(kind, target):
+            message = f"The form {target!r} of {element.id!r} is not deployed. No form is shown until you deploy it."
+            warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
+        elif binding is not None and not _find_key(state, process, kind, target, tag):
             lack = "is not in this deployment" if tag is None else f"has no version with the tag {tag!r} yet"
             message = f"The form {target!r} of {element.id!r} {lack}, so its latest version is used."
             warnings.add_message(element.id, WarningCode.IGNORED_SETTING, message)

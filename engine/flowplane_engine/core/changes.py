@@ -5,6 +5,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.documents import split
+from flowplane_engine.core.output_collections import name_collection
+from flowplane_engine.core.scopes import scopes_of
 from flowplane_engine.core.variables import BYTES_OF_FULL_EFFORT
 from flowplane_engine.feel import Context, EvaluationError, decode_json
 from flowplane_engine.feel.values import equals
@@ -43,9 +45,17 @@ class VariableChanges:
             return
         before = self._state.documents.read_fields(scope)
         created = written.keys() - before.keys()
-        updated = {name for name in written.keys() - created if self._differs(before[name], written[name])}
+        updated = {name for name in written.keys() - created if self.differs(before[name], written[name])}
+        self._note(scope, created, updated)
+
+    def note_update(self, scope: ElementInstance, name: str) -> None:
+        """Note the conditions that see a change of a scope's output collection."""
+        if scope.key in self._state.condition_subscriptions:
+            self._note(scope, set(), {name})
+
+    def _note(self, scope: ElementInstance, created: set[str], updated: set[str]) -> None:
         own_names: dict[int, set[str]] = {}
-        for condition, subscriptions in by_condition.items():
+        for condition, subscriptions in self._state.condition_subscriptions[scope.key].items():
             if names := _select_names(condition, created, updated):
                 self.effort += len(subscriptions) / SUBSCRIPTIONS_OF_FULL_EFFORT
                 for subscription in subscriptions.values():
@@ -53,7 +63,7 @@ class VariableChanges:
                     if not subscription.due and self._sees_any(subscription.owner, scope, names, own_names):
                         self.unchecked[subscription.key] = subscription
 
-    def _differs(self, before: msgspec.Raw, after: msgspec.Raw) -> bool:
+    def differs(self, before: msgspec.Raw, after: msgspec.Raw) -> bool:
         """Compare by value: many workers send back all variables, in their own formatting."""
         if before == after:
             return False
@@ -64,17 +74,17 @@ class VariableChanges:
             return True
 
     def _sees_any(
-        self, inner: ElementInstance, scope: ElementInstance, names: set[str], own_names: dict[int, set[str]]
+        self, owner: ElementInstance, scope: ElementInstance, names: set[str], own_names: dict[int, set[str]]
     ) -> bool:
         """Return whether an instance sees one of a scope's variables, which nearer ones of the same name hide."""
-        while names and inner is not scope:
+        for inner in scopes_of(owner):
+            if inner is scope or not names:
+                return bool(names)
             if inner.key not in own_names:
                 self.effort += len(inner.document) / BYTES_OF_FULL_EFFORT
-                own_names[inner.key] = set(self._state.documents.read_fields(inner))
+                own_names[inner.key] = {*self._state.documents.read_fields(inner), name_collection(inner)}
             names = names - own_names[inner.key]
-            assert inner.parent is not None
-            inner = inner.parent
-        return bool(names)
+        return False
 
 
 def _select_names(condition: Condition, created: set[str], updated: set[str]) -> set[str]:

@@ -40,6 +40,8 @@ from flowplane_engine.core.limits import (
 )
 from flowplane_engine.core.messages import Correlation
 from flowplane_engine.core.modification import Modification, check_can_end, find_element, find_element_instance
+from flowplane_engine.core.output_collections import fits_in_job
+from flowplane_engine.core.propagation import check_collections
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.seal import Seal
 from flowplane_engine.core.timers import find_waiting_timer
@@ -235,6 +237,7 @@ class Engine(EngineBase):
         """Write variables to this scope, or each to the nearest scope that has one of its name."""
         instance = find_element_instance(self.state, scope_key)
         check_room(self._tokens, instance, variables)
+        check_collections(self.state.documents, instance, variables, is_local=is_local)
         change = user_tasks.propose_variables(self._tokens, instance, variables, is_local=is_local)
         if change is None and is_local:
             self._tokens.write(scope_key, variables, FROM_CLIENT)
@@ -269,12 +272,14 @@ class Engine(EngineBase):
 
     def job_variables(self, job: Job, names: Collection[str] = ()) -> bytes:
         """Return a job's variables as JSON: all of them, or those named."""
+        if names:
+            visible = join(documents.select_visible(self.state.documents, job.owner, names))
+        else:
+            visible = documents.visible_document(job.owner, fits_in_job)
         if job.listener_event and (listening := job.owner.listening) and listening.variables != NO_VARIABLES:
             # A task listener decides about these.
-            return documents.select(merge(documents.visible_document(job.owner), listening.variables), names)
-        if names:
-            return join(documents.select_visible(self.state.documents, job.owner, names))
-        return documents.visible_document(job.owner)
+            return merge(visible, documents.select(listening.variables, names))
+        return visible
 
     def complete_job(
         self, key: int, variables: bytes = NO_VARIABLES, result: JobResult = NO_RESULT, action: str = ""

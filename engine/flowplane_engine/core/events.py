@@ -130,11 +130,17 @@ class LoopStarted(Event, tag=7):
 
 
 class LoopItemCompleted(Event, tag=8):
-    """The result of one loop iteration, or of one flow of an ad hoc subprocess."""
+    """The result of one loop iteration, or of one flow of an ad hoc subprocess.
+
+    `source` is as in `VariablesSet`. `is_terminated` means that an operator has ended the item. Releases before 1.8.0
+    skip both, so they need no format.
+    """
 
     key: int
     index: int
     result: bytes
+    source: int = 0
+    is_terminated: bool = False
 
 
 class CompensationStarted(Event, tag=9):

@@ -6,6 +6,7 @@ incident and is retried once that is resolved.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
 
 from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
@@ -33,14 +34,16 @@ from flowplane_engine.core.limits import (
     MAX_WRITTEN_BYTES,
     require_room,
 )
-from flowplane_engine.core.listeners import end_start_listeners, reset_start, take_step
+from flowplane_engine.core.listeners import end_start_listeners, is_entered_from_within, reset_start, take_step
 from flowplane_engine.core.loops import Loops
 from flowplane_engine.core.mappings import apply_mappings, read_job_type, read_retries
+from flowplane_engine.core.output_collections import is_copied_to, name_collection
+from flowplane_engine.core.scopes import scopes_of
 from flowplane_engine.core.task_listeners import plan_creation
 from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.core.user_tasks import prepare_headers
+from flowplane_engine.core.user_tasks import evaluate_attributes, prepare_headers
 from flowplane_engine.dmn.evaluation import evaluate
-from flowplane_engine.feel import Context, EvaluationError, as_text, encode_json
+from flowplane_engine.feel import Context, EvaluationError, encode_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -181,6 +184,8 @@ class Execution:
         has_listened = instance.rare_fields and instance.listening
         if element.reads_variables:
             inputs = element.inputs[element.mapped_inputs :] if has_listened else element.inputs
+            if is_entered_from_within(instance):
+                inputs = []
             context = self._tokens.context_of(instance)
             document = documents.encode(apply_mappings(inputs, context))
             require_room(self._tokens, instance, document)
@@ -212,9 +217,7 @@ class Execution:
         listening = None
         headers = b""
         if job.computed_headers:
-            values = {name: value.evaluate(context) for name, value in job.computed_headers.items()}
-            computed = {name: as_text(value) for name, value in values.items() if value is not None}
-            headers = merge(job.headers, encode_json(computed))
+            headers = merge(job.headers, evaluate_attributes(job.computed_headers, context))
         if job.form_id and (form := choose_form(self._state, element.process, job.form_id, job.form_binding)):
             headers = merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
         if type_ == NATIVE_USER_TASK_TYPE:
@@ -288,11 +291,16 @@ class Execution:
                 IncidentReason.LIMIT,
                 f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
             )
+        is_copied = partial(is_copied_to, process)
         if call.passes_all_variables:
-            self._tokens.budgets.require_growth(instance, documents.visible_size(instance))
+            bodies = [it for it in scopes_of(instance) if it.element.loop and name_collection(it) and is_copied(it)]
+            collected_bytes = sum(it.loop.size_of_list for it in bodies if it.loop)
+            self._tokens.budgets.require_growth(instance, documents.visible_size(instance) + collected_bytes)
 
         def start() -> None:
-            variables = documents.visible_document(instance) if call.passes_all_variables else instance.variables
+            variables = (
+                documents.visible_document(instance, is_copied) if call.passes_all_variables else instance.variables
+            )
             traceparent = instance.process_instance.traceparent
             self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
 

@@ -9,7 +9,6 @@ import msgspec
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.job_kinds import ListenerEvent
-from flowplane_engine.core.ad_hoc import list_results
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import (
     Exit,
@@ -25,6 +24,7 @@ from flowplane_engine.core.limits import (
 from flowplane_engine.core.listeners import begin_end_listeners
 from flowplane_engine.core.loops import Loops
 from flowplane_engine.core.mappings import apply_mappings
+from flowplane_engine.core.output_collections import list_results
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.feel import decode_json, encode_json
 
@@ -60,11 +60,8 @@ class Finisher:
         ends_loop = False
         if parent is not None and not instance.is_compensating:
             results = {} if is_mapped else self._evaluate_outputs(instance, element)
-            if parent.element.body is element:
-                if parent.element.loop is not None:
-                    ends_loop = self._loops.collect(parent, instance, results)
-                else:
-                    self._ad_hoc.collect(parent, instance)
+            if parent.element.body is element and parent.element.loop is not None:
+                ends_loop = self._loops.collect(parent, instance, results)
             flows = element.outgoing if element.is_unconditional else self._choose_flows(instance, results)
             if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
                 reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
@@ -72,6 +69,9 @@ class Finisher:
             if results:
                 document = encode_json(results)
                 require_room(self._tokens, parent, document)
+            if parent.element.ad_hoc is not None and parent.element.body is not None and not parent.is_compensating:
+                self._ad_hoc.collect(parent, instance, results)
+            if results:
                 tokens.distribute(parent, document, instance.key)
         is_kept = (
             (element.compensation_handler is not None or bool(instance.kept))

@@ -78,7 +78,8 @@ def has_room(instance: ElementInstance, variables: bytes) -> bool:
     size = visible_size(instance)
     if size + len(variables) <= MAX_VISIBLE_BYTES:
         return True
-    return len(merge(visible_document(instance), variables)) <= max(size, MAX_VISIBLE_BYTES)
+    # An output collection has a limit of its own.
+    return len(merge(visible_document(instance, lambda _: False), variables)) <= max(size, MAX_VISIBLE_BYTES)
 
 
 def require_room(tokens: Tokens, instance: ElementInstance, variables: bytes) -> None:

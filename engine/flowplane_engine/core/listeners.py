@@ -121,8 +121,7 @@ def _begin_start_listeners(tokens: Tokens, instance: ElementInstance, step: Step
     first_step = Step.FINISH if element.behavior is Behavior.JOIN else Step.BEGIN
     if step is not first_step or event not in element.listeners:
         return False
-    if instance.entered_children and _find_start_event(instance) is None:
-        # An operator has entered it from within, so its start is over.
+    if is_entered_from_within(instance):
         return False
     inputs = documents.encode(apply_mappings(element.inputs[: element.mapped_inputs], tokens.context_of(instance)))
     if inputs != NO_VARIABLES:
@@ -130,6 +129,11 @@ def _begin_start_listeners(tokens: Tokens, instance: ElementInstance, step: Step
         tokens.write(instance.key, inputs)
     tokens.listen(instance, Listening(event, is_finishing=step is Step.FINISH), step)
     return True
+
+
+def is_entered_from_within(scope: ElementInstance) -> bool:
+    """Return whether a scope that is yet to begin has got a token past its start, which is therefore skipped."""
+    return bool(scope.entered_children) and _find_start_event(scope) is None
 
 
 def _find_start_event(scope: ElementInstance) -> ElementInstance | None:

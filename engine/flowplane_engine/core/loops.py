@@ -96,18 +96,20 @@ class Loops:
         is_last = False
         if loop.completion_condition is not None:
             if loop.shows_results and loop.results_name != loop.own_result_name:
-                so_far = list(progress.results)
-                so_far[instance.position] = result
-                variables[loop.results_name] = decode_json(b"[%b]" % b",".join(so_far))
+                so_far = list(self._tokens.context_of(loop_instance).variables[loop.results_name])
+                so_far[instance.position] = decode_json(result)
+                variables[loop.results_name] = so_far
             active = loop_instance.child_count - 1
             variables |= {
                 "numberOfInstances": len(progress.items),
                 "numberOfActiveInstances": active,
-                "numberOfCompletedInstances": loop_instance.entered_children - active,
-                "numberOfTerminatedInstances": 0,
+                "numberOfCompletedInstances": loop_instance.entered_children - active - progress.terminated_count,
+                "numberOfTerminatedInstances": progress.terminated_count,
             }
             is_last = loop.completion_condition.evaluate(context, "boolean")
         if result:
             self._tokens.written_bytes += len(result)
-            self._tokens.emit(LoopItemCompleted(loop_instance.key, instance.position, result))
+            if result != progress.results[instance.position]:
+                self._tokens.changes.note_update(loop_instance, loop.results_name)
+            self._tokens.emit(LoopItemCompleted(loop_instance.key, instance.position, result, instance.key))
         return is_last

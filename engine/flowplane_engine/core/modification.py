@@ -7,14 +7,17 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.bpmn.problems import shorten
 from flowplane_engine.core.cancelling import end_cancelled
 from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.events import (
+    LoopItemCompleted,
     Step,
 )
 from flowplane_engine.core.limits import MAX_TOKENS_IN_A_SCOPE, MAX_WRITTEN_BYTES, check_room
+from flowplane_engine.core.propagation import check_collections
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.variables import scopes_of
+from flowplane_engine.core.scopes import ancestors_of, list_scopes
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element, Process
@@ -81,7 +84,7 @@ class Modifier:
             CommandRejected: there is none, or it cannot be entered from there.
         """
         element = find_element(scope.process, element_id)
-        path = _list_scopes(element)[::-1]
+        path = list_scopes(element)[::-1]
         if scope not in path:
             raise _invalid(f"The element {element_id!r} is not inside {scope.id!r}.")
         path = path[path.index(scope) :]
@@ -100,10 +103,8 @@ class Modifier:
     ) -> ElementInstance:
         """Put a token at the end of a path, entering the scopes on the way that have no instance to reuse."""
         for element in path[:-1]:
-            # Each activation in an ad hoc subprocess has its own variables and result.
-            active = () if element.behavior is Behavior.AD_HOC_FLOW else scope.children
-            reused = next((child for child in active if child.element is element and may_reuse(child)), None)
-            scope = reused or self._tokens.enter(scope, element)
+            reusable = _list_reusable(scope, element, may_reuse)
+            scope = reusable[0] if reusable else self._tokens.enter(scope, element)
         return self._tokens.enter(scope, path[-1])
 
     def modify(self, process_instance: ElementInstance, modification: Modification) -> None:
@@ -118,12 +119,18 @@ class Modifier:
             and all(it.child_count or it in ending or it.is_cancelled for it in process_instance.walk())
         ):
             check_can_end(process_instance)
+
+        def may_reuse(scope: ElementInstance) -> bool:
+            # In a scope that is about to end, the new token would end too.
+            return scope not in ending and not scope.listening
+
+        for entry in entries:
+            self._check_entry(entry, may_reuse)
         for entry in entries:
             if entry.activation.ancestor_key:
                 entered = self.enter_path(entry.ancestor, entry.path, lambda _: False)
             else:
-                # In a scope that is about to end, the new token would end too.
-                entered = self.enter_path(entry.ancestor, entry.path, lambda it: it not in ending and not it.listening)
+                entered = self.enter_path(entry.ancestor, entry.path, may_reuse)
             for scope_id, variables in entry.activation.variables:
                 self._tokens.write(
                     _scope_around(entered, scope_id or process_instance.element.id).key, variables, FROM_CLIENT
@@ -135,6 +142,24 @@ class Modifier:
             elif instance.key in self._state.instances:
                 # Terminating it once more, by its key, skips its listeners.
                 end_cancelled(self._tokens, instance)
+
+    def _check_entry(self, entry: _Entry, may_reuse: Callable[[ElementInstance], bool]) -> None:
+        """Check that the active scopes on an activation's way are unambiguous, and can take its variables."""
+        scope = entry.ancestor
+        for element in () if entry.activation.ancestor_key else entry.path[:-1]:
+            reusable = _list_reusable(scope, element, may_reuse)
+            if not reusable:
+                break
+            if len(reusable) > 1:
+                keys = shorten(", ".join(str(it.key) for it in reusable), 500)
+                raise _invalid(
+                    f"The element {entry.activation.element_id!r} is inside {element.id!r}, which has "
+                    f"{len(reusable):,} active instances. Name one of them as the ancestor: {keys}."
+                )
+            scope = reusable[0]
+        for scope_id, variables in entry.activation.variables:
+            if receiver := next((it for it in ancestors_of(scope) if it.element.id == scope_id), None):
+                check_collections(self._state.documents, receiver, variables, is_local=True)
 
     def _plan(
         self, process_instance: ElementInstance, modification: Modification
@@ -172,11 +197,11 @@ class Modifier:
         self, process_instance: ElementInstance, activation: Activation, source: ElementInstance | None = None
     ) -> _Entry:
         target = find_element(process_instance.element.process, activation.element_id)
-        scopes, ancestor = _list_scopes(target), process_instance
+        scopes, ancestor = list_scopes(target), process_instance
         if activation.ancestor_key:
             ancestor = self._find_by_key(process_instance, activation.ancestor_key)
         elif source is not None:
-            ancestor = next((it for it in scopes_of(source) if it is not source and it.element in scopes), ancestor)
+            ancestor = next((it for it in ancestors_of(source) if it is not source and it.element in scopes), ancestor)
         if ancestor.is_compensating:
             raise _invalid(f"No element can be activated in {ancestor.element.id!r}, which is being compensated.")
         if (held := source if source is not None and source.is_cancelled else ancestor).listening is not None:
@@ -196,6 +221,7 @@ class Modifier:
         """
         current: ElementInstance | None = instance
         while current is not None and current.key in self._state.instances and not current.is_cancelled:
+            self._count_terminated_item(current)
             self._tokens.terminate(current)
             if (current := current.parent) is not None:
                 children = remaining[current] = remaining.get(current) or current.children
@@ -204,6 +230,23 @@ class Modifier:
                 if children:
                     self._tokens.steps.append((current, Step.CONTINUE))
                     return
+
+    def _count_terminated_item(self, instance: ElementInstance) -> None:
+        """Keep the completion condition of a multi-instance activity from counting an item as completed."""
+        body = instance.parent
+        if body is not None and body.element.loop is not None and body.loop is not None:
+            result = body.loop.results[instance.position]
+            self._tokens.emit(LoopItemCompleted(body.key, instance.position, result, is_terminated=True))
+
+
+def _list_reusable(
+    scope: ElementInstance, element: Element, may_reuse: Callable[[ElementInstance], bool]
+) -> list[ElementInstance]:
+    if element.behavior is Behavior.AD_HOC_FLOW:
+        # Each activation in an ad hoc subprocess has its own variables and result.
+        return []
+    active = scope.group_children().get(element)
+    return list(filter(may_reuse, active.values())) if active else []
 
 
 def find_element_instance(state: State, key: int) -> ElementInstance:
@@ -231,11 +274,6 @@ def find_element(process: Process, element_id: str) -> Element:
     if element is None or element is process.root:
         raise _invalid(f"The process {process.id!r} has no element {element_id!r}.")
     return element
-
-
-def _list_scopes(element: Element) -> list[Element]:
-    """Return the scopes around an element, the innermost first."""
-    return [] if element.scope is None else [element.scope, *_list_scopes(element.scope)]
 
 
 def _invalid(reason: str) -> CommandRejected:

@@ -48,6 +48,7 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.listening = instance.listening
     if (loop := instance.loop) is not None:
         row.items, row.results, row.has_ended = loop.items, loop.results, loop.has_ended
+        row.terminated_count = loop.terminated_count
     return [row, *(it for kept in instance.kept.values() for it in list_instance_rows(kept, instance.key))]
 
 
@@ -113,6 +114,7 @@ def build_instances(
             instance.business_id, instance.tags, instance.ends_after = row.business_id, row.tags, row.ends_after
         if row.items is not None:
             instance.loop = LoopProgress(row.items, row.results, has_ended=row.has_ended)
+            instance.loop.terminated_count = row.terminated_count
         if row.listening is not None:
             instance.listening = row.listening
         instance.root.tree_size += instance.size

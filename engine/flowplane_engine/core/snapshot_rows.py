@@ -74,6 +74,7 @@ class InstanceRow(_Row):
     tags: tuple[str, ...] = ()
     ends_after: tuple[str, ...] = ()
     listening: Listening | None = None
+    terminated_count: int = 0
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

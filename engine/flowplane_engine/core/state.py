@@ -345,6 +345,7 @@ class State(WaitTables):
         assert instance.loop is not None
         before = instance.size
         instance.loop.set_result(event.index, event.result)
+        instance.loop.terminated_count += event.is_terminated
         instance.root.tree_size += instance.size - before
 
     def _end_loop(self, event: e.LoopEnded) -> None:

@@ -6,6 +6,7 @@ No token is ever between two elements. So a scope without children is done, and 
 from __future__ import annotations
 
 from collections import deque
+from contextlib import suppress
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
@@ -15,10 +16,10 @@ from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.core import variables as documents
 from flowplane_engine.core.budgets import Budgets
-from flowplane_engine.core.causes import FROM_INPUT
+from flowplane_engine.core.causes import FROM_CLIENT, FROM_INPUT
 from flowplane_engine.core.chains import Chains
 from flowplane_engine.core.changes import VariableChanges
-from flowplane_engine.core.documents import NO_VARIABLES
+from flowplane_engine.core.documents import NO_VARIABLES, join, split
 from flowplane_engine.core.events import (
     ElementEntered,
     ElementLeft,
@@ -36,6 +37,8 @@ from flowplane_engine.core.events import (
 )
 from flowplane_engine.core.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
 from flowplane_engine.core.listening import Listening
+from flowplane_engine.core.output_collections import list_results, name_collection, plan_replacement
+from flowplane_engine.core.propagation import distribute
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.requests import Unsubscribe
 from flowplane_engine.feel import Context
@@ -121,9 +124,28 @@ class Tokens:
     def write(self, scope_key: int, variables: bytes, source: int = FROM_INPUT) -> None:
         """Set variables of one scope. For `source`, see `VariablesSet`."""
         self.written_bytes += len(variables)
+        if source == FROM_CLIENT and name_collection(scope := self.state.instances[scope_key]):
+            variables = self._correct_collection(scope, variables)
+            if variables == NO_VARIABLES:
+                return
         if scope_key in self.state.condition_subscriptions:
             self.changes.note_write(self.state.instances[scope_key], variables)
         self.emit(VariablesSet(scope_key, variables, source))
+
+    def _correct_collection(self, scope: ElementInstance, variables: bytes) -> bytes:
+        """Apply a client's value of a scope's output collection, and return the variables that are left to write."""
+        fields, name = split(variables), name_collection(scope)
+        if name not in fields:
+            return variables
+        # The value was checked when it came. Only a migration while task listeners held it can have made it invalid.
+        with suppress(CommandRejected):
+            if events := plan_replacement(scope, fields.pop(name)):
+                self.changes.note_update(scope, name)
+            for event in events:
+                self.emit(event)
+        if scope.element.ad_hoc is not None:
+            fields[name] = list_results(scope)
+        return join(fields)
 
     def context_of(self, instance: ElementInstance) -> Context:
         """Return the evaluation context for an instance's expressions."""
@@ -297,13 +319,15 @@ class Tokens:
     def take_results(self, instance: ElementInstance, results: bytes) -> None:
         """Write variables from outside. With output mappings they stay here, and only what is mapped leaves."""
         if not instance.element.outputs:
-            self.distribute(instance, results, instance.key)
+            writes = list(distribute(self.state.documents, instance, results, instance.key, self.changes.differs))
+            for scope, patch in writes:
+                self.write(scope.key, patch, instance.key)
         elif results != NO_VARIABLES:
             self.write(instance.key, results, instance.key)
 
     def distribute(self, instance: ElementInstance, variables: bytes, source: int) -> None:
         """Write each variable to the nearest scope that has one of its name, else to the process instance."""
-        for scope, patch in list(documents.distribute(self.state.documents, instance, variables)):
+        for scope, patch in list(distribute(self.state.documents, instance, variables, source)):
             self.write(scope.key, patch, source)
 
     def raise_incident(

@@ -12,10 +12,12 @@ from flowplane_engine.core.events import IncidentReason, JobHeadersChanged
 from flowplane_engine.core.formats import CONDITIONS_FORMAT, require_format
 from flowplane_engine.core.instances import Incident, find_task
 from flowplane_engine.core.listening import Listening
+from flowplane_engine.core.mappings import MAX_EXAMPLE_LENGTH
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.task_listeners import begin_change, check_attributes, check_unchanging, with_attributes
 from flowplane_engine.core.task_listeners import decode_headers as decode_headers
 from flowplane_engine.core.tokens import CannotContinue
+from flowplane_engine.feel import as_text, encode_json, type_name
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -24,6 +26,35 @@ if TYPE_CHECKING:
     from flowplane_engine.core.job_results import PendingChange
     from flowplane_engine.core.state import State
     from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.feel import Context, Expression
+
+_CANDIDATES = ("candidateGroups", "candidateUsers")
+
+
+def evaluate_attributes(expressions: Mapping[str, Expression], context: Context) -> bytes:
+    """Return the headers with the attributes of a user task of either kind. Raises as steps do."""
+    headers = {}
+    for header, expression in expressions.items():
+        if (value := expression.evaluate(context)) is None:
+            continue
+        name = header.removeprefix(HEADER_PREFIX)
+        if expected := _find_expected_type(name, value):
+            reason = f"A user task's {name} must be {expected}, not {as_text(value)[:MAX_EXAMPLE_LENGTH]}."
+            raise CannotContinue(IncidentReason.EVALUATION, reason)
+        headers[header] = as_text(value)
+    return encode_json(headers)
+
+
+def _find_expected_type(name: str, value: object) -> str:
+    """Return what an attribute needs in place of this value, or "". A number can be the id of a user or a group."""
+    is_name = type_name(value) in ("string", "number")
+    if name in _CANDIDATES:
+        is_list = isinstance(value, list) and all(isinstance(it, str) for it in value)
+        return "" if is_name or is_list else "a list of strings"
+    if name in ("dueDate", "followUpDate"):
+        return "a date and time" if isinstance(value, bool | list | dict) else ""
+    # The priority is checked with its range, in `prepare_headers`.
+    return "" if is_name or name == "priority" else "a string"
 
 
 def prepare_headers(document: bytes, now: int) -> bytes:

@@ -1,7 +1,5 @@
 """Variables: one JSON document for each scope. Values are kept as they were written, and read only where an expression
 needs them.
-
-An element sees its own variables, then those of the scopes around it, up to its process instance.
 """
 
 from __future__ import annotations
@@ -11,14 +9,17 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from flowplane_engine.core.documents import LARGE_DOCUMENT, NO_VARIABLES, OpenDocument, join, split
+from flowplane_engine.core.documents import LARGE_DOCUMENT, NO_VARIABLES, OpenDocument, join, merge, split
 from flowplane_engine.core.open_documents import OpenDocuments
+from flowplane_engine.core.output_collections import list_results, name_collection
+from flowplane_engine.core.scopes import scopes_of
 from flowplane_engine.feel import decode_json, encode_json
 
 if TYPE_CHECKING:
-    from collections.abc import Collection, Iterator
+    from collections.abc import Callable, Collection
 
     from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.loop_progress import LoopProgress
 
 _split_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
 # Besides those that the last step has read, the values of this many bytes stay decoded.
@@ -39,23 +40,32 @@ def split_list(document: bytes) -> list[bytes]:
     return [bytes(item) for item in _split_list(document)]
 
 
-def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
-    """Yield the instances whose variables this one sees, itself first."""
-    yield instance
-    while instance.element.scope is not None:
-        assert instance.parent is not None
-        instance = instance.parent
-        yield instance
+def own_document(scope: ElementInstance) -> bytes:
+    """Return a scope's own variables as JSON, with its output collection."""
+    name = name_collection(scope)
+    return merge(scope.variables, join({name: list_results(scope)})) if name else scope.variables
 
 
-def visible_document(instance: ElementInstance) -> bytes:
-    """Return the variables visible to an instance as JSON, without decoding the values."""
-    documents = [scope.document for scope in scopes_of(instance) if scope.document != NO_VARIABLES]
-    if len(documents) < 2:
-        return bytes(documents[0]) if documents else NO_VARIABLES
+def visible_document(
+    instance: ElementInstance, includes_collection: Callable[[ElementInstance], bool] = lambda _: True
+) -> bytes:
+    """Return the variables visible to an instance as JSON, without decoding the values.
+
+    `includes_collection` chooses among the output collections of multi-instance activities.
+    """
+    scopes = [scope for scope in scopes_of(instance) if scope.document != NO_VARIABLES or scope.element.loop]
+    if not scopes:
+        return NO_VARIABLES
+    if len(scopes) == 1 and scopes[0].element.loop is None:
+        return bytes(scopes[0].document)
     fields: dict[str, msgspec.Raw] = {}
-    for document in reversed(documents):
+    for scope in reversed(scopes):
+        document = scope.document
         fields.update(split(document) if isinstance(document, bytes) else document.fields)
+        if scope.element.loop and (name := name_collection(scope)):
+            fields.pop(name, None)
+            if includes_collection(scope):
+                fields[name] = list_results(scope)
     return join(fields)
 
 
@@ -66,6 +76,8 @@ def select_visible(
     selected: dict[str, msgspec.Raw] = {}
     for scope in reversed(list(scopes_of(instance))):
         selected |= {name: value for name, value in documents.read_fields(scope).items() if name in names}
+        if scope.element.loop and (name := name_collection(scope)) and name in names:
+            selected[name] = list_results(scope)
     return selected
 
 
@@ -79,22 +91,6 @@ def visible_size(instance: ElementInstance) -> int:
     return size
 
 
-def distribute(
-    documents: OpenDocuments, instance: ElementInstance, patch: bytes
-) -> Iterator[tuple[ElementInstance, bytes]]:
-    """Yield which scope gets which variables: the nearest one that has a variable of that name, else the outermost."""
-    for scope in scopes_of(instance):
-        if patch == NO_VARIABLES:
-            return
-        if scope.element.scope is None:
-            yield scope, patch
-        elif scope.document != NO_VARIABLES:
-            present, new = documents.read_fields(scope), split(patch)
-            if local := {name: value for name, value in new.items() if name in present}:
-                yield scope, join(local)
-                patch = join({name: value for name, value in new.items() if name not in present})
-
-
 class VariableReader:
     """Decodes the variables visible to an instance, for expressions."""
 
@@ -102,7 +98,7 @@ class VariableReader:
         # The bytes of all large documents that were read so far.
         self.read_bytes = 0
         self._documents = documents
-        self._decoded: OrderedDict[OpenDocument, int] = OrderedDict()
+        self._decoded: OrderedDict[OpenDocument | LoopProgress, int] = OrderedDict()
         self._decoded_bytes = 0
 
     def read(self, instance: ElementInstance) -> dict[str, Any]:
@@ -111,24 +107,25 @@ class VariableReader:
         needed_bytes = 0
         for scope in reversed(list(scopes_of(instance))):
             if len(scope.document) > LARGE_DOCUMENT:
-                values.update(self._decode(self._documents.open(scope)))
+                values.update(self._decode(self._documents.open(scope), len(scope.document)))
                 needed_bytes += len(scope.document)
             elif scope.document != NO_VARIABLES:
                 values.update(decode_json(scope.variables))
-            if scope.loop is not None and (loop := scope.element.loop) is not None and loop.shows_results:
-                self.read_bytes += scope.loop.size_of_results
-                values[loop.results_name] = decode_json(b"[%b]" % b",".join(scope.loop.results))
+            loop = scope.element.loop
+            if loop and loop.results_name and scope.loop and (loop.shows_results or scope.element.has_conditions):
+                values[loop.results_name] = self._decode(scope.loop, scope.loop.size)
+                needed_bytes += scope.loop.size
         while needed_bytes and self._decoded_bytes > needed_bytes + _MAX_DECODED_BYTES:
             oldest, size = self._decoded.popitem(last=False)
             oldest.forget_values()
             self._decoded_bytes -= size
         return values
 
-    def _decode(self, document: OpenDocument) -> dict[str, Any]:
+    def _decode(self, document: OpenDocument | LoopProgress, size: int) -> Any:
         values, read_bytes = document.decode()
         self.read_bytes += read_bytes
-        self._decoded_bytes += len(document) - self._decoded.pop(document, 0)
-        self._decoded[document] = len(document)
+        self._decoded_bytes += size - self._decoded.pop(document, 0)
+        self._decoded[document] = size
         return values
 
 

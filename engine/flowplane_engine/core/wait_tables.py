@@ -6,7 +6,6 @@ from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.core import events as e
-from flowplane_engine.core import variables as documents
 from flowplane_engine.core.due_times import DueTimes
 from flowplane_engine.core.instances import (
     ConditionSubscription,
@@ -23,6 +22,7 @@ from flowplane_engine.core.instances import (
 from flowplane_engine.core.job_queue import JobQueue
 from flowplane_engine.core.message_buffer import MessageBuffer
 from flowplane_engine.core.requests import Controls
+from flowplane_engine.core.scopes import ancestors_of
 from flowplane_engine.core.topics import Subscriptions, discard
 
 if TYPE_CHECKING:
@@ -110,7 +110,7 @@ class WaitTables:
             case SignalSubscription():
                 discard(self.signal_subscriptions, wait.name, wait.key)
             case ConditionSubscription():
-                for scope in documents.scopes_of(wait.owner):
+                for scope in ancestors_of(wait.owner):
                     by_condition = self.condition_subscriptions[scope.key]
                     discard(by_condition, wait.condition, wait.key)
                     if not by_condition:
@@ -218,7 +218,7 @@ class WaitTables:
         self._index_condition(subscription)
 
     def _index_condition(self, wait: ConditionSubscription) -> None:
-        for scope in documents.scopes_of(wait.owner):
+        for scope in ancestors_of(wait.owner):
             self.condition_subscriptions.setdefault(scope.key, {}).setdefault(wait.condition, {})[wait.key] = wait
 
     def _schedule_condition(self, event: e.ConditionScheduled) -> None:

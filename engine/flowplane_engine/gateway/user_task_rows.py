@@ -10,8 +10,9 @@ from flowplane_engine.bpmn.assignments import HEADER_PREFIX, read_attribute
 from flowplane_engine.contract.business_ids import write_business_id
 from flowplane_engine.core.bindings import choose_form
 from flowplane_engine.core.documents import split
+from flowplane_engine.core.scopes import scopes_of
 from flowplane_engine.core.user_tasks import decode_headers
-from flowplane_engine.core.variables import scopes_of
+from flowplane_engine.core.variables import own_document
 from flowplane_engine.feel import EvaluationError
 from flowplane_engine.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.gateway.filters import (
@@ -142,6 +143,6 @@ def list_variables(task: Job) -> list[Row]:
     rows: dict[str, Row] = {}
     for scope in scopes_of(task.owner):
         keys = dict.fromkeys(("scopeKey", "variableKey"), str(scope.key))
-        for name, value in _as_texts(scope.variables).items():
+        for name, value in _as_texts(own_document(scope)).items():
             rows.setdefault(name, {"name": name, "value": value, **keys, **shared})
     return list(rows.values())

@@ -26,7 +26,7 @@ class _TaskResultBody(BodyWithVariables):
     action: str = ""
 
 
-class _TaskChanges(Part):
+class _TaskChanges(Part, forbid_unknown_fields=False):
     """What is null stays as it is. An empty string or list removes a value."""
 
     due_date: str | None = None
@@ -34,6 +34,8 @@ class _TaskChanges(Part):
     candidate_users: list[str] | None = None
     candidate_groups: list[str] | None = None
     priority: Int32 | None = None
+    # This one is refused, because ignoring it would look like a successful assignment.
+    assignee: str | None = None
 
 
 class _TaskChangeBody(Body):
@@ -55,6 +57,8 @@ async def _unassign(request: RestRequest) -> None:
 
 async def _change(request: RestRequest) -> None:
     body = request.read(_TaskChangeBody)
+    if body.changeset.assignee is not None:
+        raise invalid_argument("A changeset cannot change the assignee. Use the task's assignment route for that.")
     changes = write_attributes(msgspec.to_builtins(body.changeset))
     await request.call("ChangeUserTask", UserTaskChange(request.key, changes, action=body.action))
 

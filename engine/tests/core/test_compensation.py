@@ -3,12 +3,14 @@
 from flowplane_engine.core.modification import Modification
 from tests.bpmn.build import (
     boundary,
+    call,
     compensation,
     end,
     error,
     event_subprocess,
     loop,
     process,
+    read_resource,
     service_task,
     start,
     subprocess,
@@ -130,3 +132,26 @@ def test_skipping_one_handler_does_not_run_another_twice():
     scenario.complete("flight")
     scenario.do(scenario.engine.modify_instance, key, Modification(terminations=[hotel]))
     assert scenario.jobs() == ["undo-flight"]
+
+
+def test_a_handler_that_returns_what_it_received_changes_nothing():
+    trip = subprocess("trip", start("s1"), service_task("hotel"), *undo("hotel"), inputs={"price": "=9"})
+    scenario = Scenario(process(start(), trip, end("regret", compensation())))
+    key = scenario.start({"price": 1})
+    scenario.complete("hotel")
+    scenario.complete("undo-hotel", {"price": 9})
+    assert scenario.results[key] == {"price": 1}
+
+
+def test_what_a_called_process_has_returned_hides_nothing_from_the_handler():
+    path = call("hotel", "called", outputs={"room": "=1"}), service_task("pay"), end("regret", compensation())
+    scenario = Scenario(process(start(), process_id="called"), process(start(), *path, *undo("hotel")))
+    scenario.start({"status": "new"})
+    scenario.complete("pay", {"status": "paid"})
+    assert scenario.complete("undo-hotel") == {"status": "paid", "room": 1}
+
+
+def test_a_second_handler_gets_a_warning():
+    second = [service_task("refund", undoes=True)], [boundary("also", "hotel", compensation(), undo="refund")]
+    (warning,) = read_resource(booking(compensation(), *second))[0].warnings
+    assert "several compensation handlers, and 'undo-hotel' is ignored" in warning.message

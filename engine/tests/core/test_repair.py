@@ -52,7 +52,7 @@ def test_a_token_moves_into_a_subprocess_which_begins_without_its_start_event():
     scenario.do(scenario.engine.modify_instance, key, Modification([activation], [key_of(scenario, "a")]))
     assert scenario.active() == ["c", "scope"]
     assert scenario.variables(key) == {"x": 1, "y": 2}
-    assert scenario.complete("c") == {"x": 1, "y": 2, "z": 3, "own": 1}
+    assert scenario.complete("c") == {"x": 1, "y": 2, "z": 3}
     assert key in scenario.results
 
 

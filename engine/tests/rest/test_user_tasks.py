@@ -78,7 +78,7 @@ def test_a_change_keeps_what_it_does_not_name_and_removes_what_is_empty(rest, ta
     before = rest.get(task)
 
     changes = {"priority": 0, "dueDate": "", "candidateGroups": [], "candidateUsers": ["a, b"], "followUpDate": None}
-    rest.patch(task, changeset=changes)
+    rest.patch(task, changeset={**changes, "ownAttribute": 1})
 
     assert rest.get(task) == before | changes | {"dueDate": None, "followUpDate": before["followUpDate"]}
 
@@ -88,7 +88,7 @@ def test_a_change_keeps_what_it_does_not_name_and_removes_what_is_empty(rest, ta
     [
         ({"priority": 101}, "from 0 to 100"),
         ({"dueDate": "31.01.2027"}, "such as 2027-"),
-        ({"assignee": "x"}, "unknown"),
+        ({"assignee": "x"}, "assignment route"),
     ],
 )
 def test_an_invalid_change_changes_nothing(rest, task, change, reason):
