@@ -38,6 +38,7 @@ _WARNINGS = {
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.MOVED_DECISION: "only in a preview: a decision that replaces one of another DMN file",
     WarningCode.NOT_EXECUTABLE: "a process that is left out",
+    WarningCode.NOT_PORTABLE: "an element that [breaks a rule of Camunda 8](../build/camunda.md#more-lenient-rules)",
     WarningCode.INVALID_FORM: "a form that an earlier release took, although it is not JSON",
     WarningCode.MORE_WARNINGS: "the end of a list that is incomplete",
 }

@@ -145,7 +145,11 @@ def read_script_task(source: Source, xml: XmlElement, element: Element) -> None:
         source.problems.add(xml, "needs an expression and a result variable for its script")
     result = Mapping((name,), source.read_expression(xml, "a script", expression or "null"))
     # As with the result of a job: once there are output mappings, only what they name leaves the task.
-    (element.inputs if element.outputs else element.outputs).append(result)
+    if element.outputs:
+        element.inputs.append(result)
+    else:
+        element.outputs.append(result)
+        element.script = result.source
 
 
 def read_call(source: Source, xml: XmlElement, element: Element) -> None:

@@ -237,6 +237,7 @@ class Element:
         has_conditions: one of its `catches` is a conditional event.
         listener_headers: its own task headers, which its listeners get too.
         mapped_inputs: how many of its `inputs` precede start listeners. A script may follow them.
+        script: the expression of a script task that evaluates it as its only output mapping.
     """
 
     id: str
@@ -269,6 +270,7 @@ class Element:
     listeners: dict[ListenerEvent, list[Job]] = field(default_factory=dict)
     listener_headers: bytes = b"{}"
     mapped_inputs: int = 0
+    script: Expression | None = None
 
     @property
     def condition(self) -> Condition | None:

@@ -17,6 +17,7 @@ from flowplane_engine.bpmn.elements import read_process
 from flowplane_engine.bpmn.flows import connect_elements
 from flowplane_engine.bpmn.graph import Process
 from flowplane_engine.bpmn.ignored import check_process, check_surroundings
+from flowplane_engine.bpmn.portability import check_portability
 from flowplane_engine.bpmn.problems import ModelError
 from flowplane_engine.bpmn.routes import complete_graph
 from flowplane_engine.bpmn.source import Source
@@ -92,6 +93,7 @@ def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key
 def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
     draft = _read(source, node, Process(document.attribute(node, "id"), 0, 0, xml))
     check_process(source.warnings, node)
+    check_portability(draft)
     draft.process.recent_feature = source.recent_feature
     draft.process.warnings = source.warnings.take()
     return draft

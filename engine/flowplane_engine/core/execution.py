@@ -43,7 +43,7 @@ from flowplane_engine.core.task_listeners import plan_creation
 from flowplane_engine.core.tokens import CannotContinue
 from flowplane_engine.core.user_tasks import evaluate_attributes, prepare_headers
 from flowplane_engine.dmn.evaluation import evaluate
-from flowplane_engine.feel import Context, EvaluationError, encode_json
+from flowplane_engine.feel import Context, EvaluationError, Expression, decode_json, encode_json
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
@@ -189,6 +189,9 @@ class Execution:
             context = self._tokens.context_of(instance)
             document = documents.encode(apply_mappings(inputs, context))
             require_room(self._tokens, instance, document)
+            # A conditional boundary event may be there to prevent the script, so it is checked first.
+            if element.script is not None and element.inputs and not element.has_conditions:
+                self._check_script(instance, element.script, document)
         elif element.catches:
             context = Context({}, self._state.now)
         action = self._planners[element.behavior](instance, element, context)
@@ -202,6 +205,12 @@ class Execution:
             end_start_listeners(self._tokens, instance)
         if waits and instance.key in self._state.instances:
             self._catcher.open_waits(instance, waits)
+
+    def _check_script(self, instance: ElementInstance, script: Expression, inputs: bytes) -> None:
+        """Let a script fail before its inputs are written, so that resolving the incident maps them again."""
+        context = self._tokens.context_of(instance)
+        context.variables = {**context.variables, **decode_json(inputs)}
+        script.evaluate(context)
 
     def _finish_next(self, instance: ElementInstance) -> None:
         self._tokens.steps.append((instance, Step.FINISH))

@@ -32,13 +32,17 @@ def take_flow(tokens: Tokens, parent: ElementInstance, flow: SequenceFlow) -> No
 
 
 def finish_complete_join(tokens: Tokens, instance: ElementInstance) -> None:
-    """Finish an inclusive join once no token can reach it any more."""
+    """Finish an inclusive join once no token can reach an incoming flow that is still without one."""
     assert instance.parent is not None
     upstream = instance.element.upstream
     if not upstream:
         _report_missing_token(tokens, instance)
         return
-    groups = (group for element, group in instance.parent.group_children().items() if element in upstream)
+    groups = (
+        group
+        for element, group in instance.parent.group_children().items()
+        if element in upstream and _leads_to_missing_flow(instance, element)
+    )
     if not any(_waits_for(instance, other) for group in groups for other in group.values()):
         tokens.steps.append((instance, Step.FINISH))
 
@@ -88,6 +92,10 @@ def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | 
     if not keys:
         keys += (join.key for join in takewhile(lacks_token, reversed(joins.values())))
     return joins[keys[-1]]
+
+
+def _leads_to_missing_flow(join: ElementInstance, source: Element) -> bool:
+    return any(index not in join.arrived_flows for index in find_flows_into(join.element, source))
 
 
 def _waits_for(join: ElementInstance, other: ElementInstance) -> bool:

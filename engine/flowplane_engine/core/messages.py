@@ -161,9 +161,9 @@ class MessageBroker:
     def _offer(self, message: Message, processes: set[str]) -> list[int]:
         """Give a message to a waiting instance of each of these processes, or else start one with it.
 
-        Return the keys of the process instances of this partition that got it.
+        Return the keys of the process instances of this partition that got it, beginning with those that it started.
         """
-        instance_keys = []
+        started_keys, instance_keys = [], []
         state, topic = self._state, (message.name, message.correlation_key)
         if state.backlogs:
             processes = {it for it in processes if not self.backlogs.queues(message, it)}
@@ -177,8 +177,8 @@ class MessageBroker:
                 self._send(message, next(iter(remote.values())))
         for process_id, start in list(state.message_starts.get(message.name, {}).items()):
             if process_id in processes:
-                instance_keys += self._start_instance(message, start)
-        return instance_keys
+                started_keys += self._start_instance(message, start)
+        return started_keys + instance_keys
 
     def _mark_received(self, message: Message, process_id: str) -> None:
         if message.key in self._state.messages:

@@ -66,6 +66,15 @@ def test_each_kind_names_its_element(path, code, text):
     assert text in warning.message
 
 
+def test_events_that_only_resemble_each_other_are_portable():
+    inner = b.event_subprocess("inner", b.start("failed", b.error("E")))
+    noticed = b.event_subprocess("noticed", b.start("changed", b.message("changed", "=own")))
+    scope = b.subprocess("scope", b.start("in"), [inner], [noticed], inputs={"id": "= id", "own": "=1"})
+    events = b.error("E"), b.error(), b.escalation("E"), b.message("paid", "=id"), b.timer("PT1H"), b.timer("PT2H")
+    boundary_events = ([b.boundary(f"event-{number}", "scope", event)] for number, event in enumerate(events))
+    assert not warnings_of(b.process(b.start(), scope, *boundary_events))
+
+
 def test_a_process_that_is_left_out_is_named():
     sketch = b.definition(b.start("other"), process_id="sketch", executable=False)
     assert [it[:2] for it in warnings_of(b.resource(b.definition(b.start()), sketch))] == [("sketch", "NOT_EXECUTABLE")]
