@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core import events as e
@@ -37,6 +38,10 @@ _END: Final = """
 UPDATE elements SET state = ?, ended_at = ?, end_distance = CASE WHEN completed_at THEN end_distance ELSE ? END,
     end_rank = CASE WHEN completed_at THEN end_rank ELSE ? END, is_final = ?
 WHERE key = ? AND ended_at IS NULL"""
+_BEFORE_MIGRATION: Final = """
+SELECT e.flows, source.incoming_flows, target.incoming_flows
+FROM elements e CROSS JOIN steps source ON source.id = e.step CROSS JOIN steps target ON target.id = ?1
+WHERE e.key = ?2 AND e.step != ?1"""
 # The same transaction may have replaced the value already.
 _KEEP_WHOLE: Final = """
 REPLACE INTO large_values SELECT scope, name, ? FROM variables WHERE (instance, scope, name, size) = (?, ?, ?, ?)"""
@@ -250,7 +255,9 @@ class Elements:
         assert instance is not None
         step = self.definitions.find_first_step(event.process_key) + event.element
         self.jobs.separate(event.key, self.now)
-        self._execute("UPDATE elements SET step = ?1 WHERE key = ?2 AND step != ?1", (step, event.key))
+        for taken, old_ids, new_ids in self._execute(_BEFORE_MIGRATION, (step, event.key)).fetchall():
+            flows = _renumber_flows(taken, json.loads(old_ids), json.loads(new_ids))
+            self._execute("UPDATE elements SET step = ?, flows = ? WHERE key = ?", (step, flows, event.key))
         self._execute("UPDATE waits SET step = ? WHERE owner = ? AND kind = 'job'", (step, event.key))
         self._execute("UPDATE incidents SET step = ? WHERE owner = ? AND ended_at IS NULL", (step, event.key))
         self._remember(event.key, instance, step)
@@ -259,3 +266,13 @@ class Elements:
                 "UPDATE instances SET definition = ?1, process_id = ?2 WHERE key = ?3 AND definition != ?1",
                 (event.process_key, self.definitions.find_step(step).process_id, instance),
             )
+
+
+def _renumber_flows(taken: int, old_ids: list[str], new_ids: list[str]) -> int:
+    """Return the bits of the taken flows in another version. A flow whose id is gone there keeps its position."""
+    renumbered = 0
+    for bit, flow_id in enumerate(old_ids):
+        position = new_ids.index(flow_id) if flow_id and flow_id in new_ids else bit
+        if taken >> bit & 1 and position <= _MAX_FLOW_BIT:
+            renumbered |= 1 << position
+    return renumbered

@@ -22,7 +22,7 @@ _OPEN: Final = f"""(SELECT 1 AS is_open, 0 AS is_plain, w.key, w.owner, e.instan
     w.retries, NULL AS ended_at, coalesce(j.state, 'CREATED') AS state,
     iif(w.state = 'activated', w.due, NULL) AS deadline, {_COMMON}
 FROM waits w JOIN elements e ON e.key = w.owner LEFT JOIN jobs j ON j.key = w.key
-WHERE likelihood(w.kind = 'job', 0.9) AND (e.job OR j.key)) x"""
+WHERE likelihood(w.kind = 'job', 0.9) AND (+e.key + e.job = +w.key OR j.key)) x"""
 _ENDED: Final = f"""0 AS is_open, coalesce(j.ended_at, e.completed_at, e.ended_at) AS ended_at, NULL AS deadline,
     CASE WHEN j.ended_at THEN j.state WHEN e.state = 'terminated' AND e.completed_at IS NULL THEN 'CANCELED'
         WHEN j.kind != 'BPMN_ELEMENT' THEN 'CANCELED' ELSE 'COMPLETED' END AS state, e.step, {_COMMON}"""
