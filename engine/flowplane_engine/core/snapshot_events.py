@@ -16,7 +16,7 @@ _PROCESS_INDEX = 0
 
 
 def list_events(tables: rows.Tables) -> Iterator[e.Event]:
-    """Yield the processes, element instances, waits and messages. The progress of loops and the outboxes are left out.
+    """Yield the processes, element instances, waits and messages. The outboxes are left out.
 
     Each element instance is migrated to where it is, because the reader may know it from an earlier version.
     """
@@ -51,6 +51,9 @@ def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
     yield from (e.TokenArrived(row.key, flow) for flow in row.arrived_flows)
     if row.variables != NO_VARIABLES:
         yield e.VariablesSet(row.key, row.variables)
+    if row.items:
+        yield e.LoopStarted(row.key, b"[%b]" % b",".join(row.items))
+        yield from (e.LoopItemCompleted(row.key, index, it) for index, it in enumerate(row.results) if it != b"null")
     if row.kept_in:
         yield e.ElementLeft(row.key, e.Exit.KEPT)
     elif row.is_compensating:

@@ -130,6 +130,13 @@ class Definitions:
         return StoredStep(self.find_first_step(definition), *rest)
 
 
+def read_step_xml(database: sqlite3.Connection, step: int) -> document.XmlElement | None:
+    """Return a step's element in its file, which this parses. The flow of an ad hoc subprocess has none."""
+    query = "SELECT xml, element_id FROM steps s CROSS JOIN definitions d ON d.key = s.definition WHERE s.id = ?"
+    xml, element_id = database.execute(query, (step,)).fetchone()
+    return _index_elements(xml).get(element_id)
+
+
 def _index_elements(xml: bytes) -> dict[str, document.XmlElement]:
     return {document.attribute(it, "id"): it for it in document.parse_xml(xml).iter(f"{document.BPMN}*")}
 

@@ -14,6 +14,7 @@ from flowplane_engine.projection.end_order import EndOrder
 from flowplane_engine.projection.gaps import list_gaps, overlaps
 from flowplane_engine.projection.jobs import JobHistory
 from flowplane_engine.projection.large_trees import ROW_BYTES, TreeSampler
+from flowplane_engine.projection.output_collections import OutputCollections
 from flowplane_engine.projection.row_buffer import ElementRow, InstanceRow, RowBuffer
 from flowplane_engine.projection.subscriptions import SubscriptionHistory
 from flowplane_engine.projection.traces import Traces
@@ -30,6 +31,7 @@ _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
 # In Python 3.11, reading an enum's member costs as much as a call.
 _TERMINATED, _KEPT, _PROCESS = e.Exit.TERMINATED, e.Exit.KEPT, Role.PROCESS
+_CONTAINER = Role.CONTAINER
 _BEFORE_END: Final = """
 SELECT instance, parent, step, waiting_since, state = 'active', EXISTS (SELECT 1 FROM waits WHERE owner = ?1)
 FROM elements WHERE key = ?1"""
@@ -67,6 +69,7 @@ class Elements:
         self.jobs = JobHistory(database, self.buffer, self.order.last_key, partition)
         self.writes = VariableWrites(database, partition, self.buffer, self.order)
         self.subscriptions = SubscriptionHistory(database)
+        self.collections = OutputCollections(database, self)
         self._sampler = TreeSampler(self.buffer.defer)
         self._execute = database.execute
         self._places: dict[int, tuple[int, int]] = {}
@@ -84,7 +87,9 @@ class Elements:
             e.ElementEntered: self._enter,
             e.TokenArrived: self._add_token,
             e.ElementLeft: self._leave,
-            e.VariablesSet: self._set_variables,
+            e.VariablesSet: self.set_variables,
+            e.LoopStarted: self.collections.start,
+            e.LoopItemCompleted: self.collections.set_result,
             e.CompensationStarted: self._start_compensation,
             e.ElementMigrated: self._migrate,
         }
@@ -191,6 +196,8 @@ class Elements:
             row.state, row.ended_at, row.is_final = state, now, is_final
             row.end_distance, row.end_rank = self.order.place_end(key)
         if (step := self.definitions.find_step(step_id)).role not in _TIMED_ROLES:
+            if step.role == _CONTAINER:
+                self.collections.end(key)
             return
         if since is not None:
             if is_terminated:
@@ -228,7 +235,8 @@ class Elements:
             # People cancel what is stuck, so these waits are not usual.
             self._interrupted.clear()
 
-    def _set_variables(self, event: e.VariablesSet) -> None:
+    def set_variables(self, event: e.VariablesSet) -> None:
+        """Store variables of one scope, and note the write."""
         instance, _ = self.locate(event.key)
         if event.variables.find(ENCODED_MARK) > 0:
             self._execute(ADD_REFERENCES, (instance, list_references(event.variables)))
@@ -261,6 +269,8 @@ class Elements:
         self._execute("UPDATE waits SET step = ? WHERE owner = ? AND kind = 'job'", (step, event.key))
         self._execute("UPDATE incidents SET step = ? WHERE owner = ? AND ended_at IS NULL", (step, event.key))
         self._remember(event.key, instance, step)
+        if self.definitions.find_step(step).role == _CONTAINER:
+            self.collections.migrate(event.key, step)
         if event.key == instance:
             self._execute(
                 "UPDATE instances SET definition = ?1, process_id = ?2 WHERE key = ?3 AND definition != ?1",

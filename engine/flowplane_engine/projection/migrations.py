@@ -106,6 +106,17 @@ MIGRATIONS: Final = {
         },
         statements=("CREATE INDEX resources_by_id ON resources (kind, id)",),
     ),
+    # See `projection.output_collections`. `results` has JSON values with commas between them.
+    17: Migration(
+        tables={
+            "collection_parts": """(instance INT, scope INT, number INT, name TEXT, results BLOB,
+                PRIMARY KEY (instance, scope, number))"""
+        },
+        statements=(
+            """CREATE TRIGGER IF NOT EXISTS delete_collection_parts AFTER DELETE ON instances
+                BEGIN DELETE FROM collection_parts WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -46,6 +46,7 @@ _BUFFERED_EVENTS: Final = frozenset(
     {
         *(e.AttachmentBegun, e.AttachmentDeleted),
         *(e.InstanceStarted, e.ElementEntered, e.TokenArrived, e.ElementLeft, e.VariablesSet),
+        *(e.LoopStarted, e.LoopItemCompleted),
         *(e.JobCreated, e.JobActivated, e.WaitEnded),
         *(e.TimerStarted, e.MessageSubscribed, e.SignalSubscribed, e.ConditionSubscribed, e.RemoteSubscribed),
         *(e.MessagePublished, e.MessageCorrelated, e.MessageReturned, e.MessageExpired),
@@ -96,6 +97,7 @@ class Projection:
                     if is_buffered:
                         elements.buffer.read_ending(_list_ends(some, elements.order.last_key))
                     self._store(some, None)
+            elements.collections.store()
             elements.jobs.store()
             elements.aggregates.store(self._database)
             if self.tasks.position == self.position:
@@ -128,6 +130,7 @@ class Projection:
             with transaction(database):
                 # The tables may have these rows already, so the next event must change the stored one.
                 self._apply(some, self._elements.buffer.store)
+                self._elements.collections.store()
                 keys = {(event.key,) for event in some}  # type: ignore[attr-defined] # all have one
                 database.executemany("INSERT OR IGNORE INTO restored VALUES (?)", keys)
             yield
@@ -183,6 +186,7 @@ def _take_some(events: Iterator[e.Event]) -> list[e.Event]:
     for event in islice(events, _RESTORED_AT_ONCE):
         some.append(event)
         size += len(event.xml if isinstance(event, e.ProcessDeployed) else getattr(event, "variables", b""))
+        size += len(event.result) if isinstance(event, e.LoopItemCompleted) else 0
         if size > _RESTORED_BYTES:
             break
     return some

@@ -10,6 +10,8 @@ import msgspec
 
 # Of a longer value, `variables` has the start. `large_values` has all of it while the disk has room.
 MAX_VALUE_BYTES: Final = 64 * 1024
+# Up to this size, the history and the exports have each value of an output collection that is being filled.
+SMALL_COLLECTION_BYTES: Final = 1024
 _STRING: Final = re.compile(r'"(?:[^"\\]++|\\.)*+"')
 
 

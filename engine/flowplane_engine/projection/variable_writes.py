@@ -80,6 +80,22 @@ class VariableWrites:
             document, long_values = _shorten(variables)
             if (size := len(document) + len(long_values or "")) > _MAX_WRITE_BYTES:
                 document = long_values = None
+        return self._append(event, document, long_values, size, instance, now)
+
+    def add_unknown(self, event: VariablesSet, name: str, size: int, instance: int | None, now: int) -> None:
+        """Note a write of a long value that is not kept. No value has a negative checksum."""
+        long_values = to_json({name: (size, -1)})
+        self._append(event, event.variables, long_values, len(long_values), instance, now)
+
+    def _append(
+        self,
+        event: VariablesSet,
+        document: bytes | None,
+        long_values: str | None,
+        size: int,
+        instance: int | None,
+        now: int,
+    ) -> int:
         self._number += 1
         self._buffer.writes.append(
             (instance, self._number, self._order.last_key, event.key, event.source, now, document, long_values)

@@ -6,6 +6,7 @@ from random import Random
 import pytest
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.instances import Incident, Job, PostponedStep
+from flowplane_engine.core.variables import own_document
 from flowplane_engine.projection.projection import OtherLog
 from tests.bpmn.build import end, process, service_task, start
 from tests.core.disturbances import disturb
@@ -22,7 +23,10 @@ def read_engine(state):
         "instances": {(it.key, it.element.process.key) for it in instances if it.is_process_instance},
         "elements": {(it.key, it.process_instance.key, it.element.id, it.key in blocked) for it in instances},
         "variables": {
-            (it.key, name, json.dumps(value)) for it in instances for name, value in json.loads(it.variables).items()
+            (it.key, name, json.dumps(value))
+            for it in instances
+            for name, value in json.loads(own_document(it)).items()
+            if not it.is_compensating
         },
         "waits": {(it.key, it.owner.key) for it in waits},
         "jobs": {(it.key, it.retries, it.due, it.is_active, it.is_blocked) for it in waits if isinstance(it, Job)},
@@ -36,7 +40,7 @@ def read_view(database):
         "instances": "SELECT key, definition FROM instances WHERE state = 'active'",
         "elements": "SELECT key, instance, element_id, waiting_since IS NULL FROM elements JOIN steps ON id = step "
         "WHERE ended_at IS NULL",
-        "variables": "SELECT scope, name, value FROM variables JOIN elements ON key = scope WHERE ended_at IS NULL",
+        "variables": "SELECT scope, name, value FROM variables JOIN elements ON key = scope WHERE state = 'active'",
         "waits": "SELECT key, owner FROM waits",
         "jobs": "SELECT key, retries, coalesce(due, 0), state = 'activated', state = 'blocked' FROM waits "
         "WHERE kind = 'job'",

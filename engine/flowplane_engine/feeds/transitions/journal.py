@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.feeds.journal import COPIED, Journal
 from flowplane_engine.projection.large_trees import ON_SHORTENING
+from flowplane_engine.projection.values import SMALL_COLLECTION_BYTES
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -74,7 +75,10 @@ _TRIGGERS: Final = [
         _AT_STEP.format(change="'resolved'", time="new.ended_at"),
     ),
 ]
-_VARIABLE_TRIGGERS: Final = [("INSERT ON variables", _SET), ("UPDATE ON variables", _SET)]
+# A large output collection is exported once, when its activity passes it on, and not after each item.
+_IS_EXPORTED: Final = f"""new.size <= {SMALL_COLLECTION_BYTES} OR NOT EXISTS (
+    SELECT 1 FROM collection_parts WHERE (instance, scope, number, name) = (new.instance, new.scope, 0, new.name))"""
+_VARIABLE_TRIGGERS: Final = [(f"{change} ON variables WHEN {_IS_EXPORTED}", _SET) for change in ("INSERT", "UPDATE")]
 
 
 class TransitionJournal(Journal):

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.bpmn.assignments import read_time
 from flowplane_engine.projection.rows import to_json
+from flowplane_engine.queries.scopes import name_scopes
 from flowplane_engine.queries.searches.operators import KEY, NUMBER, TEXT, ValueKind, compare, read_tests
 from flowplane_engine.queries.searches.pages import get, read_query, search
 from flowplane_engine.queries.searches.places import business_id_of, in_element, in_instance, in_model, of_step, tags_of
@@ -35,9 +36,8 @@ _SIZES: Final = """
 SELECT name, state, count FROM task_counts
 WHERE kind = ? AND name IN (SELECT value FROM json_each(?)) AND state IN (SELECT value FROM json_each(?))"""
 # A scope's key is lower than those within it.
-_VISIBLE: Final = """(v.instance, v.scope, v.name) IN (WITH RECURSIVE up (key) AS (
-    SELECT :owner UNION SELECT e.parent FROM up CROSS JOIN elements e ON e.key = up.key
-) SELECT instance, max(scope), name FROM variables WHERE instance = :instance AND scope IN up GROUP BY +name)"""
+_VISIBLE: Final = """(v.instance, v.scope, v.name) IN (SELECT instance, max(scope), name FROM variables
+    WHERE instance = :instance AND scope IN (SELECT it.value FROM json_each(:scopes) it) GROUP BY +name)"""
 
 USER_TASKS: Final = Searchable(
     "user task",
@@ -122,8 +122,9 @@ def _write_source(kind: str, place: int, state: str) -> str:
 def _search_variables(request: ViewRequest) -> dict[str, Any]:
     """For a task that has ended, these are the last values in its scopes."""
     task = get(USER_TASKS, request)
-    place = {"owner": int(task["elementInstanceKey"]), "instance": int(task["processInstanceKey"])}
-    return search(replace(VARIABLES, order=("name",)), request, _VISIBLE, **place)
+    scopes = str(list(name_scopes(request.database, int(task["elementInstanceKey"]))))
+    instance = int(task["processInstanceKey"])
+    return search(replace(VARIABLES, order=("name",)), request, _VISIBLE, scopes=scopes, instance=instance)
 
 
 ROUTES: Final[dict[str, Callable[[ViewRequest], object]]] = {

@@ -24,9 +24,11 @@ if TYPE_CHECKING:
 # What a search shows of a value, unless it asks for all.
 PREVIEW_LENGTH: Final = 8191
 _LARGE: Final = "FROM large_values l WHERE l.scope = v.scope AND l.name = v.name"
-_VALUE: Final = f"""compact_json(
-    CASE WHEN v.size > {MAX_VALUE_BYTES} THEN coalesce((SELECT l.value {_LARGE}), v.value) ELSE v.value END)"""
-_IS_CUT: Final = f"v.size > {MAX_VALUE_BYTES} AND NOT EXISTS (SELECT 1 {_LARGE})"
+_PARTS: Final = "FROM collection_parts p WHERE p.instance = v.instance AND p.scope = v.scope AND p.name = v.name"
+_COLLECTED: Final = f"SELECT '[' || group_concat(results) || ']' FROM (SELECT results {_PARTS} ORDER BY number)"
+_VALUE: Final = f"""compact_json(CASE WHEN v.size > {MAX_VALUE_BYTES}
+    THEN coalesce(({_COLLECTED}), (SELECT l.value {_LARGE}), v.value) ELSE v.value END)"""
+_IS_CUT: Final = f"v.size > {MAX_VALUE_BYTES} AND NOT EXISTS (SELECT 1 {_LARGE}) AND NOT EXISTS (SELECT 1 {_PARTS})"
 _IS_LONG: Final = f"v.size > {PREVIEW_LENGTH} AND length(compact_json(v.value)) > {PREVIEW_LENGTH}"
 _START: Final = INDEXED_VALUE.replace("value", "v.value")
 

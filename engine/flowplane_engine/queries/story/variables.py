@@ -13,6 +13,7 @@ from flowplane_engine.projection.gaps import list_gaps, overlaps
 from flowplane_engine.projection.rows import to_json
 from flowplane_engine.projection.values import MAX_VALUE_BYTES, store_value
 from flowplane_engine.projection.variable_writes import compute_checksum
+from flowplane_engine.queries.scopes import name_scopes
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
@@ -30,10 +31,6 @@ SELECT is_partial OR key <= coalesce(earlier_key, key) OR w.position != p.positi
     iif(w.position = p.position, gap_number, coalesce(number, 0)), started_at,
     (SELECT coalesce(max(number), 0) FROM variable_writes WHERE instance = ?1 AND document IS NULL)
 FROM instances LEFT JOIN write_positions w ON w.id = ?2 LEFT JOIN partitions p ON p.id = ?2 WHERE key = ?1"""
-_SCOPES: Final = """
-WITH RECURSIVE scopes (key, parent, step) AS (SELECT key, parent, step FROM elements WHERE key = ?
-    UNION SELECT e.key, e.parent, e.step FROM scopes CROSS JOIN elements e ON e.key = scopes.parent)
-SELECT key, name FROM scopes CROSS JOIN steps ON id = step"""
 _WRITES: Final = """
 SELECT number, last_key, scope, source, written_at, document, long_values FROM variable_writes
 WHERE instance = ? AND scope IN (SELECT value FROM json_each(?)) AND document NOT NULL ORDER BY number"""
@@ -69,6 +66,7 @@ class VariableHistory:
     """One instance's writes, for one answer. A value counts only if no later write can be missing."""
 
     def __init__(self, database: sqlite3.Connection, instance: int) -> None:
+        self._database = database
         self._execute = database.execute
         self._instance = instance
         self._gaps = list_gaps(database, "history")
@@ -81,7 +79,7 @@ class VariableHistory:
 
     def describe_step(self, key: int) -> schemas.ElementVariables:
         """Return what an element instance has seen and written."""
-        self._scope_names = dict(self._execute(_SCOPES, (key,)))
+        self._scope_names = name_scopes(self._database, key)
         started_at, ended_at, end_key = self._execute(_PERIOD, (key,)).fetchone()
         seen = {scope: {} if self._is_whole else self._read_unchanged(scope, started_at) for scope in self._scope_names}
         latest: dict[int, dict[str, _Value]] = {scope: {} for scope in seen}
