@@ -179,6 +179,10 @@ class RegionUnreachable(Temporary):
     code = "region_unreachable"
 
 
+class RegionDiskUnusable(RegionUnreachable):
+    """A local region's disk is full, read-only or broken."""
+
+
 class NoRegionAvailable(Conflict):
     """No region can accept this cluster. The message gives the reason for each region."""
 

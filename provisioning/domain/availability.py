@@ -10,6 +10,8 @@ from provisioning.domain.spec import DesiredSize, ObservedCluster
 MAX_FAILOVER = timedelta(seconds=10)
 # An operation may restart a cluster that was serving. A longer pause than this is an outage like any other.
 MAX_PLANNED_PAUSE = timedelta(minutes=1)
+# While clients wait for a change, a known fault that lasts for this long ends it. The timeouts are for slow progress.
+MAX_KNOWN_FAULT = timedelta(seconds=10)
 
 
 def can_fail_over(size: DesiredSize, observed: ObservedCluster) -> bool:

@@ -21,6 +21,7 @@ TEAM_TEXTS = {
     "release_unavailable": "The region does not have this engine release. Ask an operator for it, or choose another.",
 }
 STORE_TEXT = "The backup store is not available. Flowplane keeps trying."
+DISK_TEXT = "The region’s disk is full or cannot be written. Flowplane keeps trying."
 _PROMISE_TO_RETRY = re.compile(r" Flowplane (keeps trying|will retry)\.")
 
 

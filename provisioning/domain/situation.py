@@ -191,6 +191,7 @@ class Attempts:
         starts: the starts since the engine was last steady.
         start_after: the end of the backoff after the last start.
         rollout_deadline: when the rollout must be healthy; None until its engine has started.
+        failing_since: since when a known fault has kept the clients of the rollout or resize waiting, or None.
     """
 
     now: datetime
@@ -199,6 +200,7 @@ class Attempts:
     starts: int = 0
     start_after: datetime | None = None
     rollout_deadline: datetime | None = None
+    failing_since: datetime | None = None
 
     @property
     def is_in_backoff(self) -> bool:

@@ -15,14 +15,7 @@ from django.db.models import ExpressionWrapper, F, OuterRef, Q, Subquery
 from django.db.models.functions import Coalesce, Now
 
 from provisioning import sql
-from provisioning.domain.enums import (
-    BackupDamage,
-    BackupReason,
-    BackupState,
-    FormerState,
-    PauseReason,
-    Stage,
-)
+from provisioning.domain.enums import BackupDamage, BackupReason, BackupState, FormerState, PauseReason, Stage
 from provisioning.domain.layouts import DataLayout, growth_of
 from provisioning.domain.releases import MANAGED_PATTERN, Feature, supports
 from provisioning.domain.situation import is_observe_only
@@ -274,6 +267,8 @@ class Cluster(OwnedByOrganization):
     was_healthy = models.BooleanField(default=False)
     # Unlike the condition's own time, this leaves out the cluster's creation and any suspension.
     unavailable_since = models.DateTimeField(null=True, editable=False)
+    # Since when a known fault has kept the clients of a rollout or a resize waiting.
+    failing_since = models.DateTimeField(null=True, editable=False)
     # The first failed attempt to bring the current revocations to all nodes.
     revocation_undelivered_since = models.DateTimeField(null=True, editable=False)
     endpoint_grpc = models.CharField(max_length=200, blank=True, verbose_name="address (gRPC)")

@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 
 from common.errors import ControlPlaneError, Permanent
 from provisioning import planner
+from provisioning.domain.availability import MAX_KNOWN_FAULT
 from provisioning.domain.enums import MOVE_KINDS, RELEASE_CHANGES, OperationKind, PauseReason, StepKind
 from provisioning.domain.placement import format_minute
 from provisioning.domain.situation import Attempts, PendingResize, RegionStatus, Situation
@@ -54,6 +55,7 @@ _PAUSE_MESSAGES = {
     PauseReason.DELETION_LIMIT: DeletionLimitReached.default_message,
 }
 _EARLY_EXIT = "The engine exited soon after it started."
+_DISCARDED_WORK = "Any work that the engine has accepted since its restart is discarded."
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,6 +109,7 @@ def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError |
         _maintenance_or_pause(known.situation)
         or _refusal_by_action(action, known)
         or _too_small(known)
+        or _lasting_fault(known)
         or _missed_deadline(known)
     )
 
@@ -144,6 +147,19 @@ def may_skip_repair(error: ControlPlaneError, known: Reconciliation, *, is_leavi
 def rolls_back(known: Reconciliation) -> bool:
     """Return whether a permanent failure now would roll the open operation back."""
     return known.is_rollout
+
+
+def has_known_fault(known: Reconciliation) -> bool:
+    """Return whether the clients of a rollout or resize wait because of a fault, rather than a slow start."""
+    observed = known.observed
+    if observed.available or _keeps_more_memory(known):
+        return False
+    if observed.data_loss is not None:
+        # A rollout blocks both cures. Nodes on other data belong to a restore, which is one of them.
+        return known.is_rollout and all(node.has_desired_data for node in observed.nodes)
+    # The change may be meant to cure the fault of a node that it has not restarted yet.
+    restarted = [node for node in observed.nodes if node.digest == known.desired.digest and node.has_desired_data]
+    return known.attempts.rollout_deadline is not None and any(node.has_fault for node in restarted)
 
 
 def _maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:
@@ -267,15 +283,27 @@ def _too_small(known: Reconciliation) -> ResizeFailed | None:
     return None
 
 
+def _lasting_fault(known: Reconciliation) -> Permanent | None:
+    since = known.attempts.failing_since
+    if since is None or known.attempts.now - since < MAX_KNOWN_FAULT or not has_known_fault(known):
+        return None
+    return _rollout_error(known, known.observed.waits_for)
+
+
+def _keeps_more_memory(known: Reconciliation) -> bool:
+    """Return whether an unhealthy engine keeps its size. Less memory would not cure it, and may no longer suffice."""
+    adds_memory = known.resize is not None and known.resize.added_memory_mib > 0
+    return adds_memory and not known.is_rollout and planner.is_applied(known.desired, known.observed)
+
+
 def _missed_deadline(known: Reconciliation) -> Permanent | None:
     if known.situation.region.unreachable_since is not None:
         return None  # the region responds again, but the deadline has not been extended by the outage yet
     ends_at = known.attempts.rollout_deadline
     if ends_at is None or ends_at >= known.attempts.now or planner.is_steady(known.desired, known.observed):
         return None
-    is_applied = planner.is_applied(known.desired, known.observed)
-    if is_applied and known.resize and known.resize.added_memory_mib > 0 and not known.is_rollout:
-        return None  # less memory would not cure it, and the engine may no longer fit into that
+    if _keeps_more_memory(known):
+        return None
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
 
 
@@ -284,8 +312,11 @@ def _rollout_error(known: Reconciliation, reason: str) -> Permanent:
     if rollout is None and known.resize:
         return ResizeFailed(reason)
     if known.situation.operation not in RELEASE_CHANGES or rollout is None:
-        return RestoreFailed(f"{reason} The cluster is rolled back to its previous data.")
+        return RestoreFailed(f"{reason} The cluster is rolled back to its previous data. {_DISCARDED_WORK}")
+    rollback = f"{reason} The cluster is rolled back to {rollout.previous_release}"
+    if known.observed.data_loss is not None:
+        return UpgradeFailed(f"{rollback}.")
     # Only a single node's upgrade keeps a copy. Otherwise the previous release continues on the same data.
     has_copy = known.desired.size.replication_factor == 1 and known.situation.operation is OperationKind.UPGRADE
-    data = "with its previous data" if has_copy else "and keeps its data"
-    return UpgradeFailed(f"{reason} The cluster is rolled back to {rollout.previous_release}, {data}.")
+    data = f"with its previous data. {_DISCARDED_WORK}" if has_copy else "and keeps its data."
+    return UpgradeFailed(f"{rollback}, {data}")

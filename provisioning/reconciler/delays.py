@@ -40,6 +40,8 @@ RESYNC_REQUESTS_PER_SECOND = 1.0
 UNWATCHED_REQUESTS_PER_SECOND = 10.0
 
 MAX_BACKOFF_SECONDS = 300.0
+# No watch reports that a disk has space again, and a stopped engine waits for that.
+MAX_DISK_BACKOFF_SECONDS = 10.0
 
 # A quarantined cluster without an open operation is retried after this delay.
 QUARANTINE_SECONDS = 3600.0

@@ -21,6 +21,7 @@ from provisioning.backends.engine.archive import LogArchive, RestorePoint
 from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.copying import copy_backup, copy_cluster
 from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.domain.availability import MAX_KNOWN_FAULT
 from provisioning.domain.enums import MOVE_KINDS, OrphanKind, OrphanState, StepKind
 from provisioning.domain.operator_notes import as_final, with_note, word_error
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
@@ -52,8 +53,9 @@ EXTRA_TIME_WITHOUT_STORE = timedelta(seconds=45)
 COPY_SECONDS = 5.0
 
 _SEALED_STEPS = (StepKind.SEAL, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
-# An error that lasts for this long ends a sealed step. The timeouts are for slow progress.
-MAX_SEALED_FAILURE = timedelta(seconds=10)
+# A target that restarts is silent too, so its silence gets more time than a fault that it reports.
+MIN_SILENCE_TIMEOUT = timedelta(seconds=30)
+_TARGET_SILENT = "The engine does not respond in the new region."
 # Clients wait during the sealed steps, so those share one short timeout.
 _TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_SEALED_STEPS, timedelta(minutes=5))}
 _COPYING = "The backups are being copied."
@@ -77,6 +79,9 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
     # The final backup has everything, so the last step goes on without the source.
     is_source_ready = step is StepKind.CATCH_UP or (source.action is None and not source.error_code)
     result = replace(source, action=source.action or planner.Wait(step), step=step)
+    if not is_source_ready and source.observed is not None and source.observed.data_loss is not None:
+        # An open move blocks both cures, which are a restore and continuing without the data.
+        return give_up(move, replace(result, error_message=source.observed.waits_for))
     if is_source_ready and source.error_code != Fenced.code:
         result = _run_step(_Steps(inputs, move, source.observed))
     if step in _SEALED_STEPS:
@@ -135,8 +140,15 @@ def _keeps_clients_waiting(inputs: read.ReconcileInput, move: Move, result: Reco
         # Without the lease, this reconciliation's result is discarded anyway.
         with suppress(Fenced):
             progress.record_failing_since(inputs.row, move, inputs.now)
+    limit = _silence_timeout(move) if result.error_message.startswith(_TARGET_SILENT) else MAX_KNOWN_FAULT
     # A request that has timed out may have used up the time by itself.
-    return database_now() - (move.failing_since or inputs.now) >= MAX_SEALED_FAILURE
+    return database_now() - (move.failing_since or inputs.now) >= limit
+
+
+def _silence_timeout(move: Move) -> timedelta:
+    """An engine does not respond while it loads a snapshot. The earlier steps have shown how slow this data is."""
+    preparation = (move.sealed_since or move.step_since) - move.operation.created_at
+    return max(MIN_SILENCE_TIMEOUT, 2 * preparation)
 
 
 def give_up(move: Move, result: ReconcileResult) -> ReconcileResult:
@@ -144,7 +156,9 @@ def give_up(move: Move, result: ReconcileResult) -> ReconcileResult:
     if move.switched_at is not None:
         return result
     cause = as_final(result.error_message) or f"This step took too long. {result.waits_for}".strip()
-    message = f"{cause} The cluster stays in its region{'' if move.is_recovery else ', with all its data'}."
+    source = result.observed or ObservedCluster()
+    lacks_data = move.is_recovery or source.damage or source.data_loss
+    message = f"{cause} The cluster stays in its region{'' if lacks_data else ', with all its data'}."
     return replace(result, error_code=MoveFailed.code, error_message=message, is_permanent=False, is_rolled_back=True)
 
 
@@ -361,9 +375,12 @@ class _Steps:
         if not self._copy(final):
             return _COPYING
         observed = self._keep_running(target)
+        note = f"See the region “{self.move.target_id}”."
         if observed.failed_starts or any(node.has_fault for node in observed.nodes):
             cause = f"The engine fails in the new region. {observed.waits_for}"
-            raise Temporary(with_note(cause, f"See the region “{self.move.target_id}”."))
+            raise Temporary(with_note(cause, note))
+        if any(node.running and not node.responds for node in observed.nodes):
+            raise Temporary(with_note(_TARGET_SILENT, note))
         if not (planner.is_steady(target, observed) and observed.is_sealed_for(self.move.number)):
             return observed.waits_for or "The engine is reading its data."
         progress.switch_region(self._row, self.move, final)

@@ -8,7 +8,7 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import OperationKind, StepKind
-from provisioning.domain.operator_notes import STORE_TEXT, with_note, without_notes, word_error
+from provisioning.domain.operator_notes import DISK_TEXT, STORE_TEXT, with_note, without_notes, word_error
 from provisioning.domain.placement import format_minute
 from provisioning.domain.spec import ObservedCluster, ReleaseState
 from provisioning.errors import (
@@ -16,6 +16,7 @@ from provisioning.errors import (
     DataDamaged,
     DataMissing,
     NoCapacity,
+    RegionDiskUnusable,
     RegionUnreachable,
     ReleaseUnavailable,
     ResizeFailed,
@@ -99,6 +100,8 @@ def temporary_failure(
     if action is not None and action.step is StepKind.UNSEAL:
         # Clients wait until the seal is lifted, so earlier failures must not add to the delay.
         seconds = max(error.retry_after_seconds, delays.WAITING_SECONDS)
+    if isinstance(error, RegionDiskUnusable):
+        seconds = min(seconds, delays.MAX_DISK_BACKOFF_SECONDS)
     message = _word_temporary(error, observed, action)
     unreachable_since = inputs.situation.region.unreachable_since
     if isinstance(error, RegionUnreachable) and unreachable_since is not None:
@@ -110,6 +113,8 @@ def _word_temporary(error: Temporary, observed: ObservedCluster | None, action: 
     """Return the message to store, with the cause in place of the general text where the cause is known."""
     if isinstance(error, StoreUnavailable):
         return with_note(STORE_TEXT, error.message)
+    if isinstance(error, RegionDiskUnusable):
+        return with_note(DISK_TEXT, error.message)
     needs_port = isinstance(action, TakeBackup | RestoreData | SetSeal | DiscardPrevious)
     if needs_port and observed is not None and observed.management_failure and error.code == Temporary.code:
         return observed.management_failure
@@ -142,7 +147,9 @@ def _failed_resize(
 ) -> ReconcileResult:
     """Go back to the previous size. A change that has superseded the resize continues with that size."""
     assert inputs.resize is not None
-    lacks_data = isinstance(error, DataDamaged | DataMissing) or bool(observed and observed.damage)
+    lacks_data = isinstance(error, DataDamaged | DataMissing) or bool(
+        observed and (observed.damage or observed.data_loss)
+    )
     data = "" if lacks_data else ", with its data"
     cause = word_error(error.code, error.message)
     if isinstance(error, ResizeFailed) and inputs.row.is_converting and not inputs.row.is_gaining_replicas:

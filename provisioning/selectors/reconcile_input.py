@@ -120,6 +120,7 @@ def build_reconcile_input(row: Cluster) -> ReconcileInput:
         starts=row.start_attempts,
         start_after=row.start_after,
         rollout_deadline=row.rollout_deadline,
+        failing_since=row.failing_since,
     )
     return ReconcileInput(row, desired, situation, attempts, annotated.open_operation_id)
 

@@ -80,6 +80,7 @@ def make_due(row: Cluster) -> None:
         start_attempts=0,
         start_after=None,
         rollout_deadline=None,
+        failing_since=None,
         due_at=Now(),
         fencing_token=F("fencing_token") + 1,
         lease_expires_at=None,

@@ -41,7 +41,7 @@ from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backup_damage, backups, drills, resizes
 from provisioning.services.operations import open_operation
-from provisioning.services.rollouts import ROLLOUT_TIMEOUT, rolled_back_fields
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT, find_start_of_fault, rolled_back_fields
 from provisioning.services.webhook_events import announce_health, announce_operation
 from tenants import audit
 from tenants import services as tenancy
@@ -193,7 +193,8 @@ def _is_unhealthy(inputs: read.ReconcileInput, result: ReconcileResult, *, is_av
     """Return whether the cluster has stopped serving beyond a planned pause, and has not served since."""
     row = inputs.row
     is_changing = inputs.situation.operation not in (None, OperationKind.BACK_UP) and not result.is_stall
-    is_planned = is_changing and inputs.now - _start_of_pause(inputs) < MAX_PLANNED_PAUSE
+    has_lost_data = result.observed is not None and result.observed.data_loss is not None
+    is_planned = is_changing and not has_lost_data and inputs.now - _start_of_pause(inputs) < MAX_PLANNED_PAUSE
     should_serve = row.was_healthy and row.lifecycle == Lifecycle.RUNNING and not is_planned
     return not is_available and (should_serve or row.is_announced_unhealthy)
 
@@ -232,6 +233,7 @@ def _observed_fields(inputs: read.ReconcileInput, result: ReconcileResult) -> di
         "conditions": to_json(conditions),
         "was_healthy": row.was_healthy or has_served,
         "unavailable_since": _start_of_pause(inputs) if is_interrupted else None,
+        "failing_since": find_start_of_fault(inputs, observed),
         "is_announced_unhealthy": _is_unhealthy(inputs, result, is_available=is_available),
         "is_recovering": row.is_recovering and not has_served,
         "is_lost": row.is_lost and (observed is None or row.region.unreachable_since is not None),
@@ -399,7 +401,7 @@ def _roll_back_size(operation: Operation, row: Cluster) -> None:
 
 def _roll_back(operation: Operation, kind: str, previous: dict[str, Any]) -> None:
     """Revert the desired state to before a change of this kind, and make the cluster due immediately."""
-    fields = previous | {"start_attempts": 0, "start_after": None, "failures": 0}
+    fields = previous | {"start_attempts": 0, "start_after": None, "failures": 0, "failing_since": None}
     Operation.objects.filter(pk=operation.pk, state__in=OPEN_STATES).update(spec_generation=F("spec_generation") + 1)
     Cluster.objects.filter(pk=operation.cluster_id).update(
         spec_generation=F("spec_generation") + 1, due_at=Now(), **fields

@@ -3,14 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from datetime import timedelta
+from datetime import datetime, timedelta
 from typing import Any
 
 from provisioning import policy
 from provisioning import selectors as read
 from provisioning.domain.enums import MOVE_KINDS, OperationKind
+from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation
+from provisioning.policy.actions import has_known_fault
 
 # A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
 # takes minutes.
@@ -61,6 +63,25 @@ def find_undoable_rollout(row: Cluster) -> Operation | None:
     # A rollout is committed before its last step is recorded as started.
     operation = read.latest_rollout(row) if row.is_rolling_out else None
     return operation if operation and policy.can_undo(read.operation_situation_of(operation)) else None
+
+
+def find_start_of_fault(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> datetime | None:
+    """Return since when a rollout or resize has had a fault that will end it, or None if it has none now."""
+    if observed is None or not has_known_fault(inputs.with_observed(observed)):
+        return None
+    if observed.data_loss is None and _has_served_restored_data(inputs):
+        # A rollback would discard acknowledged work, so the fault gets until the deadline to end.
+        return None
+    # The clock may have gone back.
+    return min(inputs.row.failing_since or inputs.now, inputs.now)
+
+
+def _has_served_restored_data(inputs: read.ReconcileInput) -> bool:
+    row = inputs.row
+    if inputs.situation.operation is not OperationKind.RESTORE_BACKUP or row.rollout_deadline is None:
+        return False
+    restarted_at = row.rollout_deadline - ROLLOUT_TIMEOUT
+    return row.was_healthy and (row.unavailable_since or inputs.now) > restarted_at
 
 
 def commit_rollout(row: Cluster) -> None:

@@ -49,6 +49,7 @@ class FakeNode:
     digest: str = ""
     release: str = ""
     healthy: bool = False
+    is_hung: bool = False
     timeline: int = 0
     is_single: bool = False
     settings_digest: str = ""
@@ -226,8 +227,8 @@ class FakeRegion:
             digest=node.digest,
             release=node.release,
             is_single=node.is_single,
-            responds=node.running and not node.stopping,
-            healthy=node.running and node.healthy,
+            responds=node.running and not node.stopping and not node.is_hung,
+            healthy=node.running and node.healthy and not node.is_hung,
             has_desired_data=node.timeline == desired.data.timeline,
         )
 

@@ -122,7 +122,7 @@ def test_a_restore_of_unreadable_data_is_rolled_back_immediately(
     reconcile_repeatedly(healthy, 4)  # fetch, stop, start, and no further start
     operation = latest_operation(healthy, alice)
     assert operation.error_code == "restore_failed"
-    assert operation.error_message == "Files are damaged. The cluster is rolled back to its previous data."
+    assert operation.error_message.startswith("Files are damaged. The cluster is rolled back to its previous data.")
     region.crash_on_start = False
     reconcile_until_idle(healthy)
     assert region.clusters[healthy.pk].nodes[0].timeline == 0

@@ -15,7 +15,11 @@ from provisioning.domain.spec import DesiredCluster, DesiredSize, ObservedCluste
 BACKUP_NODE = 0
 # A download that has not begun must be requested while others run.
 _DOWNLOAD_ORDER = (TaskState.FAILED, TaskState.ABSENT, TaskState.RUNNING, TaskState.DONE)
-_MESSAGE_RANKS = {NodeStatus.LOG_LOST_RECORDS.message: -1, NodeStatus.STARTING.message: 1}
+_MESSAGE_RANKS = {
+    **{status.message: -1 for status in NodeStatus if status.is_fault},
+    NodeStatus.LOG_LOST_RECORDS.message: -2,
+    NodeStatus.STARTING.message: 1,
+}
 
 
 def least_advanced(downloads: Iterable[tuple[TaskState, str]]) -> tuple[TaskState, str]:
@@ -72,7 +76,7 @@ def choose_message(size: DesiredSize, messages: Iterable[tuple[int, str]]) -> st
     """Return the first message that is not empty, with its node's id if the cluster has several nodes.
 
     Lost records come first. They need an operator, and the other nodes' problems may be their consequence.
-    A starting node comes last, because it may be waiting for the others.
+    Other faults follow. A starting node comes last, because it may be waiting for the others.
     """
     found = [(node_id, message) for node_id, message in messages if message]
     if not found:

@@ -106,6 +106,11 @@ class NodeStatus(StrEnum):
         return self in (NodeStatus.MEMORY_LOW, NodeStatus.MEMORY_FULL)
 
     @property
+    def is_fault(self) -> bool:
+        """Whether the node has a problem of its own, and does not just start, stop or wait for other nodes."""
+        return self not in _ORDINARY_STATUSES
+
+    @property
     def message(self) -> str:
         """Why the node is unhealthy, or "" if it is healthy."""
         return _STATUS_MESSAGES[self]
@@ -191,7 +196,7 @@ class NodeReport:
 
     def add_to(self, node: ObservedNode) -> ObservedNode:
         """Return an observed node with its fault, its part in a move, its revocations and its changes."""
-        node = replace(node, has_fault=self.status not in _ORDINARY_STATUSES)
+        node = replace(node, has_fault=self.status.is_fault)
         node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
         return replace(node, sealed_for=self.sealed_for, is_sealed=self.is_sealed, awaits_backup=awaits_backup)

@@ -14,7 +14,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, cast
 
-from provisioning.errors import RegionUnreachable
+from provisioning.errors import RegionDiskUnusable, RegionUnreachable
 
 # A lock is held for one engine start at most. A caller that times out retries in a later reconciliation.
 LOCK_WAIT_SECONDS = 3.0
@@ -31,7 +31,8 @@ def translate_os_errors() -> Iterator[None]:
         yield
     except OSError as error:
         problem = "The region's disk cannot be used" if error.errno in DISK_ERRORS else "System error in the region"
-        raise RegionUnreachable(
+        kind = RegionDiskUnusable if error.errno in DISK_ERRORS else RegionUnreachable
+        raise kind(
             f"{problem}: {error.strerror or 'no reason given'}. Flowplane keeps retrying until this is fixed.",
             internal=repr(error),
         ) from error

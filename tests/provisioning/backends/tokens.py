@@ -145,9 +145,9 @@ class EngineClient:
         assert len(numbers) == len(jobs), "duplicate instance"
         return numbers
 
-    def call(self, method: str, **fields: Any) -> Any:
+    def call(self, method: str, *, seconds: float = 60, **fields: Any) -> Any:
         request = getattr(gateway_pb2, f"{method}Request")(**fields)
-        return getattr(self._gateway, method)(request, metadata=_bearer(self._token), timeout=60)
+        return getattr(self._gateway, method)(request, metadata=_bearer(self._token), timeout=seconds)
 
 
 def _bearer(token: str | None) -> tuple[tuple[str, str], ...]:

@@ -8,8 +8,9 @@ from django.db.models import F
 from common.errors import Temporary
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.engine.store import translate_store_errors
+from provisioning.domain.data_loss import DataLoss
 from provisioning.errors import RegionUnreachable
-from provisioning.models import Cluster, Move
+from provisioning.models import Cluster, Move, Operation
 from provisioning.monitoring.concerns import CONCERNS
 from provisioning.services.moves.requests import move_cluster
 from tests.provisioning.helpers import latest_operation, reconcile_now
@@ -60,6 +61,17 @@ def test_a_known_error_lifts_the_seal(alice, cluster, region, other, operation, 
     assert serves(region, cluster)
 
 
+@pytest.mark.parametrize("step", ["copy_backups", "final_backup"])
+def test_a_lost_majority_ends_the_move_without_a_claim_that_all_data_is_kept(alice, cluster, region, operation, step):
+    run_until(operation, step)
+    region.clusters[cluster.pk].data_loss = DataLoss(empty_nodes=(0, 1), surviving_nodes=(2,))
+    reconcile_now(cluster)
+
+    message = latest_operation(cluster, alice).error_message
+    assert message.startswith("The data is missing on nodes 0 and 1")
+    assert message.endswith("The cluster stays in its region.")
+
+
 def test_a_single_error_does_not_end_a_move(other, operation):
     run_until(operation, "catch_up")
     other.faults["observe"] = [RegionUnreachable("Down.")]
@@ -96,3 +108,20 @@ def test_two_brief_errors_do_not_end_a_move(cluster, region, operation):
         Move.objects.update(failing_since=F("failing_since") - timedelta(seconds=10))
     operation.refresh_from_db()
     assert operation.state == "running"
+
+
+def test_a_target_that_stops_responding_ends_the_move(alice, cluster, region, other, operation):
+    run_until(operation, "catch_up")
+    other.clusters[cluster.pk].nodes[0].is_hung = True
+    reconcile_now(cluster, 2)
+    Move.objects.update(failing_since=F("failing_since") - timedelta(seconds=30))
+    # Data that took minutes to copy may still be loading.
+    Operation.objects.filter(pk=operation.pk).update(created_at=Move.objects.get().sealed_since - timedelta(minutes=2))
+    reconcile_now(cluster)
+    assert not serves(region, cluster)
+
+    Operation.objects.filter(pk=operation.pk).update(created_at=Move.objects.get().sealed_since)
+    reconcile_now(cluster, 2)
+
+    assert "does not respond in the new region" in latest_operation(cluster, alice).error_message
+    assert serves(region, cluster)
