@@ -217,9 +217,9 @@ testbed-status: setup-development #: Show the testbed's running components, thei
 chaos-engine: setup-faults setup-servers #: Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
 	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
 
-chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
+chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (root; three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
 ifeq ($(CHOSEN),)
-	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
+	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-pairs chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
 else
 	$(call run_chosen,chaos)
 endif
@@ -229,7 +229,7 @@ chaos-kills: setup-development #: Kill a worker at every point of every reconcil
 
 chaos-cases: setup-faults setup-servers setup-browser #: Run the control plane's slow cases that have no name of their own
 	$(PYTEST) -n 2 -m "chaos and not kubernetes" \
-		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves releases samples) \
+		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves pairs releases samples) \
 		$(patsubst %,--ignore tests/provisioning/%.py,test_kills waves/test_crashes backends/test_local_replicated_engines) $(ARGS)
 
 chaos-nodes: setup-development #: Test local clusters of several nodes, their growth, and the closing of an organization
@@ -250,6 +250,9 @@ chaos-product: setup-development #: Kill the product's processes at random, unde
 
 chaos-moves: setup-development #: Move clusters between regions under load, with a crash at each step
 	$(PYTEST) -s -m chaos tests/e2e/test_moves.py $(ARGS)
+
+chaos-pairs: setup-development #: Run each operation against each fault, and check what Flowplane reports (root; ARGS='-k move')
+	$(PYTEST) -s tests/e2e/test_pairs.py $(ARGS)
 
 drill-region: chaos-region
 chaos-region: setup-development #: Lose a region under load, and measure its recovery (N=20: clusters; 5 minutes)

@@ -19,6 +19,7 @@ FIRST = (
     "tests/released/",
     # These start their own stacks. Later, the worker's shared stack would idle beside them.
     "tests/e2e/test_moves.py",
+    "tests/e2e/test_pairs.py",
     "tests/e2e/test_stale_database.py",
     "tests/e2e/test_database_clock.py",
     # A worker stops its shared stack when it leaves the package, so the package must stay together.

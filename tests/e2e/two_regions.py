@@ -1,8 +1,8 @@
 """The whole product with the local regions `local` and `second`, each with its own bucket."""
 
 import json
-from collections.abc import Iterator
-from contextlib import contextmanager, nullcontext
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import Any
 
 import pytest
@@ -59,7 +59,10 @@ class TwoRegions(Stack):
 
 
 @contextmanager
-def two_regions(port_blocks: int = 1) -> Iterator[TwoRegions]:
+def two_regions(
+    port_blocks: int = 1, configure: Callable[[Machine], AbstractContextManager[object]] = nullcontext
+) -> Iterator[TwoRegions]:
+    """Run the product. `configure` surrounds that run, and may change the environment for it."""
     with temporary_machine() as machine, pytest.MonkeyPatch.context() as patch:
         second: dict[str, Any] = {
             "endpoint": f"http://127.0.0.1:{machine.ports.store}",
@@ -72,6 +75,6 @@ def two_regions(port_blocks: int = 1) -> Iterator[TwoRegions]:
         patch.setenv("FLOWPLANE_ENGINE_MEMORY_MB", "16384")
         blocks = [reserve_ports() for _ in range(port_blocks)]
         patch.setenv("FLOWPLANE_ENGINE_PORTS", f"{blocks[0][0]}-{blocks[-1][-1]}")
-        with running(machine, lambda _title: nullcontext()) as supervisor:
+        with configure(machine), running(machine, lambda _title: nullcontext()) as supervisor:
             StoreClient(BackupStore(**second)).ensure_bucket()
             yield TwoRegions(machine, supervisor)
