@@ -155,17 +155,20 @@ def _list_instances(page: ViewPage, form: InstanceFilterForm, columns: list[str]
 
 
 def _list_problems(shown: Json) -> list[Json]:
-    """Return each stall with the first token that it holds. An incident comes with its own message."""
+    """Return each stall with the first token that it holds, here or in a called instance, and that token's incident."""
     stalls = {stall["id"]: stall for stall in shown["stalls"]}
-    problems: dict[tuple[str, str], Json] = {}
+    problems: dict[tuple[str, str, str], Json] = {}
     for token in shown["tokens"]:
-        if token["incidents"] or token["stall_id"] in stalls:
-            problem = {
-                "token": token,
-                "stall": stalls.get(token["stall_id"]),
-                "incident": next(iter(token["incidents"]), None),
-            }
-            problems.setdefault((token["element_id"], token["stall_id"]), problem)
+        own = token | {"instance_key": shown["key"], "process_id": shown["process_id"]}
+        for held in (own, *token.get("causes", ())):
+            if held["incidents"] or held["stall_id"] in stalls:
+                problem = {
+                    "token": held,
+                    "call": None if held is own else token,
+                    "stall": stalls.get(held["stall_id"]),
+                    "incident": next(iter(held["incidents"]), None),
+                }
+                problems.setdefault((token["element_id"], held["element_id"], held["stall_id"]), problem)
     return list(problems.values())
 
 

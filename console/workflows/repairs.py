@@ -73,9 +73,10 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     counted_at = (form.cleaned_data.get("counted_at") if form.is_bound else None) or now
     selection = {"instances": [instance["key"]]} if instance else _select(page, wanted, action, counted_at)
     if is_valid and (started := _start(page, action, form, selection)) is not None:
-        return redirect(
-            page.url("instance", instance["key"], repair=started) if instance else page.url("repair", started)
-        )
+        # The retry of a caller has its outcomes in the called instances, which the batch operation's page lists.
+        if instance and not (action == "retry" and instance.get("called_incident_count")):
+            return redirect(page.url("instance", instance["key"], repair=started))
+        return redirect(page.url("repair", started))
     preview = {"instance_count": int(instance["state"] == "active")} if instance else _preview(page, action, selection)
     count = preview["instance_count"]
     form.show_preview(preview)

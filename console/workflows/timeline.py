@@ -62,7 +62,7 @@ def _mark(element: Json) -> str:
 
 def _note(element: Json, token: Json | None) -> str:
     """The marks are not read aloud, so the note names every state but the usual one."""
-    if token and not token["incidents"]:
+    if token and token_mark(token) != "stops":
         return token_reason(token) or "In progress"
     state = {"done": "", "": "Interrupted", "stops": "Incident", "moves": "In progress"}[_mark(element)]
     facts = (

@@ -105,11 +105,17 @@ def instance_state(instance: Json) -> str:
     """Return an instance's state, which tells running ones apart by what holds them."""
     if instance["incident_count"]:
         return "incident"
-    return "stuck" if any(token["stall_id"] for token in instance["tokens"]) else str(instance["state"])
+    return (
+        "stuck"
+        if any(token["stall_id"] or token.get("causes") for token in instance["tokens"])
+        else str(instance["state"])
+    )
 
 
 def token_mark(token: Json) -> str:
     """Return the mark for a token."""
+    if cause := _find_cause(token):
+        return "stops" if cause["incidents"] else "waits"
     if token["incidents"] or token["stall_id"]:
         return "stops" if token["incidents"] else "waits"
     return "runs" if any(wait["state"] == "activated" for wait in token["waits"]) else "moves"
@@ -119,8 +125,13 @@ def token_reason(token: Json) -> str:
     """Say what a token waits for."""
     if token["incidents"]:
         return headline(token["incidents"][0]["message"])
+    cause = _find_cause(token)
+    if cause and cause["incidents"]:
+        return f"{headline(cause['incidents'][0]['message'])} (at {_describe_place(cause)})"
     if token.get("is_held") and token_mark(token) != "runs":
         return "Stands still: its process is paused, or the instance was stopped at a limit"
+    if cause:
+        return f"Waits for {_describe_place(cause)}"
     if token["called_instance_key"]:
         return "Waits for the called process"
     if token["role"] in _WAITS_BY_ROLE or not token["waits"]:
@@ -135,6 +146,15 @@ def token_reason(token: Json) -> str:
         "message": f"Waits for the message “{wait['name']}” with the key “{wait['correlation_key']}”",
         "signal": f"Waits for the signal “{wait['name']}”",
     }.get(wait["kind"], f"Waits for a {wait['kind']}")
+
+
+def _find_cause(token: Json) -> Json | None:
+    """Return what holds a call activity that has no incident of its own. Engines before 1.8.0 do not say."""
+    return None if token["incidents"] else next(iter(token.get("causes", ())), None)
+
+
+def _describe_place(cause: Json) -> str:
+    return f"“{cause['element_name']}” in the called process {cause['process_name']}"
 
 
 def missing_variable(incident: Json) -> str:

@@ -72,6 +72,11 @@ def download_instances(actor: Actor, cluster: ClusterDetail, wanted: Json) -> Ht
     return csv_response("instances", columns, rows)
 
 
+def _find_first_error(instance: Json) -> str:
+    held = (it for token in instance["tokens"] for it in (token, *token.get("causes", ())))
+    return next((incident["message"] for token in held for incident in token["incidents"]), "")
+
+
 def _to_cell(column: Json) -> Cell:
     text: str = column["value"] or ""
     if column["is_cut_off"]:
@@ -113,7 +118,7 @@ class _Reader:
                 yield (
                     *("" if row.get(name) is None else str(row[name]) for name in _INSTANCE_COLUMNS.values()),
                     ", ".join(token["element_name"] for token in row["tokens"]),
-                    next((it["message"] for token in row["tokens"] for it in token["incidents"]), ""),
+                    _find_first_error(row),
                     # A spreadsheet rounds a key to 15 digits, but leaves it whole in here.
                     f"{settings.PUBLIC_URL}/clusters/{self.cluster.row.pk}/view/instances/{row['key']}",
                     *map(_to_cell, row.get("columns", ())),

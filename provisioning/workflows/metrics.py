@@ -79,8 +79,11 @@ def _read_figures(read: Callable[[str], Json]) -> Iterator[Metric]:
     )
     active = {(it["process_id"],): it["open_count"] for it in processes}
     yield _by(["process"], "process_active_instances", "Active instances of a process", active)
-    incidents = {(it["process_id"],): it["incident_count"] for it in processes}
+    # The incidents of called instances have their own metric, so that a sum over processes counts each incident once.
+    incidents = {(it["process_id"],): it["incident_count"] - it.get("called_incident_count", 0) for it in processes}
     yield _by(["process"], "process_incidents", "Open incidents of a process", incidents)
+    called = {(it["process_id"],): it["called_incident_count"] for it in processes if "called_incident_count" in it}
+    yield _by(["process"], "process_called_incidents", "Open incidents in the processes that a process calls", called)
     yield _by(["reason"], "problems", "Open problems", Counter((it["reason"],) for it in stalls))
     yield from _describe_jobs(read("job-types")["items"])
     with suppress(NoView):  # an earlier release has all the rest

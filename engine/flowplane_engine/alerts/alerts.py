@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from flowplane_engine.contract.protocol import ViewSettings
     from flowplane_engine.projection.follower import Follower
     from flowplane_engine.settings.store import SettingsStore
+    from flowplane_engine.stalls import schemas
     from flowplane_engine.stalls.stall import Stall
 
 # This is the view's only regular search. Lists mark their stuck tokens by its result.
@@ -90,8 +91,8 @@ class Alerts:
         if sender := self._senders.pop(webhook.id, None):
             sender.cancel()
         self._have_changed.set()
-        stalls = {it: self.evaluator.describe(it)["stall"] for it in self.evaluator.list_open().values()}
-        untold = [alert for alert, stall in stalls.items() if not earlier.wants(stall["reason"], stall["process_id"])]
+        stalls = self._describe_open()
+        untold = [alert for alert, stall in stalls.items() if not earlier.wants(stall)]
         # Another service of PagerDuty knows none of them.
         if has_moved:
             self.retired.add(earlier, stalls)
@@ -141,12 +142,23 @@ class Alerts:
             if not self._is_running:
                 self.evaluator.observe(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
                 continue
-            # One transaction, so that no alert changes without its messages.
-            with transaction(self._database):
-                changed = self.evaluator.evaluate(
-                    stalls, follower.progress.now, time.monotonic(), is_complete=is_complete
-                )
-                self._announce(changed, list(self.webhooks.values()))
+            self.update(stalls, follower.progress.now, time.monotonic(), is_complete=is_complete)
+
+    def update(self, stalls: list[Stall], now: int, seconds: float, *, is_complete: bool) -> None:
+        """Open and close alerts, and queue their messages. The arguments are those of `Evaluator.evaluate`."""
+        # One transaction, so that no alert changes without its messages.
+        with transaction(self._database):
+            before = self._describe_open()
+            changed = self.evaluator.evaluate(stalls, now, seconds, is_complete=is_complete)
+            self._announce(changed, list(self.webhooks.values()))
+            # An open alert may have reached another caller, whose webhooks have not heard of it.
+            for alert, stall in self._describe_open().items():
+                earlier = before.get(alert, stall)
+                if stall.get("caller_process_ids") != earlier.get("caller_process_ids"):
+                    self._announce([alert], [it for it in self.webhooks.values() if not it.wants(earlier)])
+
+    def _describe_open(self) -> dict[int, schemas.Stall]:
+        return {it: self.evaluator.describe(it)["stall"] for it in self.evaluator.list_open().values()}
 
     def _announce(self, alerts: Iterable[int], webhooks: list[Channel]) -> None:
         for alert in map(self.evaluator.describe, alerts):
@@ -155,7 +167,7 @@ class Alerts:
                 # A filter that has changed since must leave no incident open.
                 may_be_open = webhook.keeps_incidents and alert["closed_at"]
                 must_close = may_be_open and self.deliveries.has_told(webhook.id, alert["id"])
-                if must_close or webhook.wants(alert["stall"]["reason"], alert["stall"]["process_id"]):
+                if must_close or webhook.wants(alert["stall"]):
                     self.deliveries.add(webhook, kind, to_ms(alert["closed_at"] or alert["opened_at"]), alert)
 
     async def _deliver(self) -> None:

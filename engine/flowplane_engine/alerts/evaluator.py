@@ -133,6 +133,9 @@ class Evaluator:
             name: value[:_MAX_TEXT_LENGTH] if isinstance(value, str) else value
             for name, value in stall.describe().items()
         }
+        # An alert keeps every caller that it has had, so that their webhooks also hear of its end.
+        if callers := {*stall.caller_process_ids, *self.describe(alert)["stall"].get("caller_process_ids", ())}:
+            described["caller_process_ids"] = sorted(callers)
         values = msgspec.json.encode(described), now, count_rebuilds(self._database), token, alert
         self._database.execute("UPDATE alerts SET stall = ?, seen_at = ?, build = ?, token = ? WHERE id = ?", values)
 

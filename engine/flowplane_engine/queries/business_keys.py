@@ -13,12 +13,13 @@ from typing import Any, Final
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.projection.rows import to_json
 from flowplane_engine.queries.request import ViewRequest
-from flowplane_engine.queries.schemas import Instance
+from flowplane_engine.queries.schemas import Incident, Instance
 from flowplane_engine.queries.variable_filters import compile_value_test
 from flowplane_engine.support.key_paths import find_key, split_path
 
 OWN_VALUE: Final = "SELECT value FROM variables WHERE (instance, scope, name) = (?1, ?1, ?2)"
 _IDENTITY: Final = "SELECT process_id, id FROM instances LEFT JOIN business_ids ON instance = key WHERE key = ?"
+_CALLER: Final = "SELECT c.instance FROM instances i CROSS JOIN elements c ON c.key = i.caller WHERE i.key = ?"
 _OF_PROCESSES: Final = """
 SELECT instance FROM variables WHERE name = ? AND {} AND scope = +instance AND EXISTS (
     SELECT 1 FROM instances WHERE key = instance AND +process_id IN (SELECT it.value FROM json_each(?) it))"""
@@ -35,6 +36,18 @@ def show_identity(request: ViewRequest, instance: Instance) -> None:
     """Add the business id and key if the caller may read variables, because they may name a person."""
     if request.may(Scope.READ_VARIABLES):
         instance["business_id"], instance["business_key"] = _identify(request, int(instance["key"]))
+    show_caller_key(request, instance, int(instance["key"]))
+
+
+def show_caller_key(request: ViewRequest, row: Instance | Incident, instance: int) -> None:
+    """Add the business key of the nearest calling instance that has one, if the reader may read variables."""
+    if not request.may(Scope.READ_VARIABLES):
+        return
+    while found := request.database.execute(_CALLER, (instance,)).fetchone():
+        (instance,) = found
+        if key := read_business_key(request, instance):
+            row["caller_business_key"] = key
+            return
 
 
 def show_business_keys(request: ViewRequest, rows: Iterable[Any]) -> None:

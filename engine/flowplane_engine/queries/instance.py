@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page, PageQuery
+from flowplane_engine.projection.calls import INCIDENTS_BELOW, WITH_CALLED
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.projection.values import MAX_VALUE_BYTES
 from flowplane_engine.queries import schemas
@@ -24,10 +25,12 @@ if TYPE_CHECKING:
 _FIRST_ELEMENTS: Final = PageQuery(limit=200)
 _FIRST_VARIABLES: Final = PageQuery(limit=50)
 _MAX_TOKENS: Final = 50
-ELEMENT: Final = """
+_CALLED: Final = WITH_CALLED.format("SELECT key FROM instances WHERE caller = e.key")
+ELEMENT: Final = f"""
 SELECT e.key, e.parent AS parent_key, s.element_id, s.name AS element_name, s.kind AS element_kind, s.role, e.state,
     e.started_at, e.ended_at, e.worker, e.attempts, e.failure,
-    e.ended_at IS NULL AND e.waiting_since IS NULL AS is_blocked,
+    e.ended_at IS NULL AND (e.waiting_since IS NULL
+        OR EXISTS (SELECT 1 FROM incidents WHERE +ended_at IS NULL AND instance IN {_CALLED})) AS is_blocked,
     (SELECT max(key) FROM instances WHERE caller = e.key) AS called_instance_key
 FROM elements e CROSS JOIN steps s ON s.id = e.step WHERE e.key = ?"""
 _VARIABLE: Final = f"""
@@ -42,6 +45,9 @@ SELECT s.element_id, s.incoming_flows, sum(e.ended_at IS NULL), sum(e.state = 'c
     sum(e.ended_at IS NULL AND e.waiting_since IS NULL), group_concat(DISTINCT e.flows)
 FROM elements e CROSS JOIN steps s ON s.id = e.step
 WHERE e.instance = ? AND s.role NOT IN ('process', 'hidden') GROUP BY e.step ORDER BY e.step"""
+_CALLED_INCIDENTS: Final = f"""
+SELECT s.element_id, count(*) FROM {INCIDENTS_BELOW.format("?")}
+    CROSS JOIN elements e ON e.key = call CROSS JOIN steps s ON s.id = e.step GROUP BY 1"""
 
 route = Router[ViewRequest]()
 
@@ -53,7 +59,10 @@ def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     instance["tokens"] = describe_tokens(request, request.key, _MAX_TOKENS)
     show_identity(request, instance)
     own = {token["stall_id"] for token in instance["tokens"]}
+    own |= {cause["stall_id"] for token in instance["tokens"] for cause in token["causes"]}
     elements, taken_flows = describe_path(request.database.execute(_PATH, (request.key,)))
+    for element_id, count in request.database.execute(_CALLED_INCIDENTS, (request.key,)):
+        elements[element_id]["incident_count"] += count
     return {
         **instance,
         "stalls": [stall.describe() for stall in stalls if stall.id in own],

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page
+from flowplane_engine.projection.calls import INCIDENTS_BELOW, with_callers
 from flowplane_engine.queries import parameters, schemas
 from flowplane_engine.queries.business_keys import select_by_business_key, show_identity
 from flowplane_engine.queries.listing import Listing
@@ -20,14 +21,18 @@ from flowplane_engine.support.times import to_ms
 if TYPE_CHECKING:
     pass
 
-INSTANCE: Final = """
+_OWN_COUNT: Final = "(SELECT count(*) FROM incidents WHERE instance = i.key AND +ended_at IS NULL)"
+_CALLED_COUNT: Final = f"iif(i.state = 'active', (SELECT count(*) FROM {INCIDENTS_BELOW.format('i.key')}), 0)"
+INSTANCE: Final = f"""
 SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definition_key, i.state, i.started_at,
     i.ended_at, i.is_partial, (SELECT instance FROM elements WHERE key = i.caller) AS parent_key, i.root AS root_key,
-    (SELECT count(*) FROM incidents WHERE instance = i.key AND +ended_at IS NULL) AS incident_count
+    {_OWN_COUNT} + {_CALLED_COUNT} AS incident_count, {_CALLED_COUNT} AS called_incident_count
 FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
 _ENDED: Final = ("completed", "canceled", "unknown")
 _STATES: Final = {"": ("active", *_ENDED), "ended": _ENDED, "incident": ("active",), "stuck": ("active",)}
-_HAS_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
+_WITH_INCIDENT: Final = with_callers("SELECT instance FROM incidents WHERE ended_at IS NULL")
+_HAS_INCIDENT: Final = f"""(EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)
+    OR EXISTS (SELECT 1 FROM {INCIDENTS_BELOW.format("instances.key")}))"""
 _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
@@ -46,7 +51,7 @@ def select_instances(request: ViewRequest, wanted: parameters.InstanceQuery, any
     listing.filter_time("started_at", wanted.started_after, wanted.started_before)
     if len(any_of) > 1 and "active" in states and "active" not in any_of:
         stuck, stalls = request.view.stalls.select_instances(request.now) if "stuck" in any_of else ("", [])
-        incident = _HAS_INCIDENT if "incident" in any_of else "0"
+        incident = f"+key IN ({_WITH_INCIDENT})" if "incident" in any_of else "0"
         listing.require(f"(+state != 'active' OR {incident} OR +key IN ({stuck}))", *stalls)
     for keys, values, test in _list_subsets(request, wanted, any_of):
         (count,) = request.database.execute(f"SELECT count(*) FROM ({keys} LIMIT {_FEW})", values).fetchone()
@@ -83,14 +88,15 @@ def _list_subsets(
         ended = f"SELECT key FROM instances WHERE state IN {_ENDED} AND {within}"
         subsets.append((ended, list(bounds.values()), f"+({within})"))
     if any_of == {"incident"}:
-        subsets.append(("SELECT instance FROM incidents WHERE ended_at IS NULL", [], _HAS_INCIDENT))
+        subsets.append((_WITH_INCIDENT, [], _HAS_INCIDENT))
     if wanted.element:
         steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
         subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
     if wanted.stall or any_of == {"stuck"}:
         subsets.append((*request.view.stalls.select_instances(request.now, wanted.stall), ""))
     if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
-        subsets.append((f"SELECT instance FROM incidents WHERE {incidents[0]}", incidents[1], ""))
+        owners = f"SELECT instance FROM incidents WHERE {incidents[0]}"
+        subsets.append((owners if wanted.incident else with_callers(owners), incidents[1], ""))
     if wanted.key:
         subsets.append((f"SELECT key FROM instances WHERE key IN ({', '.join(map(str, wanted.key))})", [], ""))
     if wanted.root is not None:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn.reader import find_warnings
 from flowplane_engine.contract.routes import Router
+from flowplane_engine.projection.calls import INCIDENT_MARKS
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries import parameters, schemas
 from flowplane_engine.queries.request import ViewRequest, not_found
@@ -32,9 +33,10 @@ _VERSIONS: Final = f"""
 SELECT {_COLUMNS}, (SELECT count(*) FROM instances WHERE definition = d.key AND state = 'active') AS open_count
 FROM definitions d WHERE process_id = ? AND {_LISTED}
 ORDER BY version = ? DESC, is_deleted, version DESC LIMIT {_MAX_VERSIONS}"""
-_INCIDENTS: Final = """
-SELECT s.{group}, count(*) FROM incidents i CROSS JOIN steps s ON s.id = i.step
-WHERE i.ended_at IS NULL AND {condition} GROUP BY 1"""
+# A process that calls itself has several marks of one incident.
+_INCIDENTS: Final = f"""
+SELECT s.{{group}}, count(DISTINCT incident), count(DISTINCT incident) - sum(is_own)
+FROM {INCIDENT_MARKS} m CROSS JOIN steps s ON s.id = m.step WHERE coalesce(s.definition = ?, 1) GROUP BY 1"""
 _ELEMENTS: Final = """
 SELECT element_id, name, kind, (SELECT count(*) FROM elements WHERE step = s.id AND ended_at IS NULL) AS open_count
 FROM steps s WHERE process_id = ? AND definition = ? AND role NOT IN ('process', 'hidden') ORDER BY id"""
@@ -54,7 +56,7 @@ def read_processes(request: ViewRequest, limit: int) -> tuple[list[schemas.Proce
     last_active = dict(database.execute("SELECT process_id, max(minute) FROM activity GROUP BY 1"))
     everything: list[schemas.Process] = read_rows(database, _LATEST)
     everything.sort(key=lambda it: (last_active.get(it["process_id"], 0), it["deployed_at"]), reverse=True)
-    incidents = dict(database.execute(_INCIDENTS.format(group="process_id", condition="1")))
+    incidents = _count_incidents(request, "process_id")
     started = _count_starts(request)
     items = everything[:limit]
     for item in items:
@@ -62,11 +64,17 @@ def read_processes(request: ViewRequest, limit: int) -> tuple[list[schemas.Proce
         query = "SELECT count(*) FROM instances WHERE process_id = ? AND state = 'active'"
         (item["open_count"],) = database.execute(query, (process_id,)).fetchone()
         item["is_paused"] = process_id in request.view.follower.progress.paused
-        item["incident_count"] = incidents.get(process_id, 0)
+        item["incident_count"], item["called_incident_count"] = incidents.get(process_id, (0, 0))
         item["started_by_hour"] = started.get(process_id, [0] * _HOURS)
         (mean,) = database.execute(_PACE, (process_id, request.now - 7 * DAY)).fetchone()
         item["typical_ms"] = None if mean is None else round(math.exp(mean))
     return items, len(everything)
+
+
+def _count_incidents(request: ViewRequest, group: str, definition: int | None = None) -> dict[str, tuple[int, int]]:
+    """Return by a column of `steps` the number of incidents, and how many of them are in called processes."""
+    rows = request.database.execute(_INCIDENTS.format(group=group), (definition,))
+    return {name: (count, called_count) for name, count, called_count in rows}
 
 
 def _count_starts(request: ViewRequest) -> dict[str, list[int]]:
@@ -94,16 +102,18 @@ def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas
     if not versions or wanted not in (None, versions[0]["version"]):
         raise not_found(f"The history has no {'such version of the ' if versions else ''}process {process_id[:100]!r}.")
     chosen, key = versions[0], int(versions[0]["definition_key"])
-    incidents = dict(database.execute(_INCIDENTS.format(group="element_id", condition="s.definition = ?"), (key,)))
+    incidents = _count_incidents(request, "element_id", key)
+    incident_count, called_count = _count_incidents(request, "process_id", key).get(process_id, (0, 0))
     # The items of a multi-instance activity come after the element that holds them, and take its place.
     elements = {row.pop("element_id"): row for row in read_rows(database, _ELEMENTS, (process_id, key))}
     for element_id, element in elements.items():
-        element["incident_count"] = incidents.get(element_id, 0)
+        element["incident_count"] = incidents.get(element_id, (0, 0))[0]
     return {
         "process_id": process_id,
         **chosen,
         "is_paused": process_id in request.view.follower.progress.paused,
-        "incident_count": sum(incidents.values()),
+        "incident_count": incident_count,
+        "called_incident_count": called_count,
         "started_by_hour": _count_starts(request).get(process_id, [0] * _HOURS),
         "elements": elements,
         "versions": sorted(versions, key=lambda it: it["version"], reverse=True),

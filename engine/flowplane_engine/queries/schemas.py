@@ -10,6 +10,12 @@ _BusinessKey: TypeAlias = Annotated[
     str | None,
     about("The variable chosen for the process, or else the business id. With `variables:read`, from engine 1.7.0 on."),
 ]
+_CallerKey: TypeAlias = Annotated[
+    str, about("The business key of the nearest caller that has one. With `variables:read`, from engine 1.8.0 on.")
+]
+_CalledCount: TypeAlias = Annotated[
+    int, about("How many of the incidents are in called instances. Engines before 1.8.0 do not count those.")
+]
 
 
 class Stalls(TypedDict):
@@ -36,6 +42,7 @@ class _ProcessFigures(Version):
 
     process_id: str
     incident_count: int
+    called_incident_count: NotRequired[_CalledCount]
     is_paused: NotRequired[bool]
     started_by_hour: list[int]
 
@@ -126,6 +133,20 @@ class TokenIncident(TypedDict):
     raised_at: datetime
 
 
+class Cause(TypedDict):
+    """A stuck token in a called instance at any depth, for which a call activity waits."""
+
+    key: str
+    instance_key: str
+    process_id: str
+    process_name: str
+    version: int
+    element_id: str
+    element_name: str
+    stall_id: str | None
+    incidents: list[TokenIncident]
+
+
 class _ElementInstance(TypedDict):
     """What tokens and the timeline have in common."""
 
@@ -148,6 +169,7 @@ class Token(_ElementInstance):
     waits: list[Wait]
     incidents: list[TokenIncident]
     is_held: NotRequired[bool]
+    causes: NotRequired[Annotated[list[Cause], about("The first ones, incidents first. From engine 1.8.0 on.")]]
 
 
 class Element(_ElementInstance):
@@ -195,7 +217,9 @@ class Instance(TypedDict):
     business_id: NotRequired[Annotated[str | None, about("Only with `variables:read`, from engine 1.7.0 on.")]]
     business_key: NotRequired[_BusinessKey]
     columns: NotRequired[list[VariableColumn]]
+    caller_business_key: NotRequired[_CallerKey]
     incident_count: int
+    called_incident_count: NotRequired[_CalledCount]
     tokens: list[Token]
 
 
@@ -250,6 +274,7 @@ class Incident(_AtElement):
     """An open incident."""
 
     instance_key: str
+    caller_business_key: NotRequired[_CallerKey]
     element_key: str
     reason: str
     message: str

@@ -8,10 +8,11 @@ from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TY
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page
 from flowplane_engine.projection.aggregates import PRESENCE_MS
+from flowplane_engine.projection.calls import INCIDENT_MARKS
 from flowplane_engine.projection.jobs import ATTEMPTS, JOIN_LISTENER
 from flowplane_engine.projection.rows import JOIN_PLACE, PLACE, convert, read_rows
 from flowplane_engine.queries import parameters, schemas
-from flowplane_engine.queries.business_keys import show_business_keys
+from flowplane_engine.queries.business_keys import show_business_keys, show_caller_key
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import ViewRequest
 
@@ -25,6 +26,9 @@ _MESSAGE_STATES: Final = ("buffered", "received", "late", "unmatched")
 _INCIDENT: Final = f"""
 SELECT i.key, i.instance AS instance_key, i.owner AS element_key, {PLACE}, i.reason, i.message, i.raised_at
 FROM incidents i {JOIN_PLACE.format(step="i.step")} WHERE i.key = ?"""
+_IS_SHOWN_AT: Final = f"""key IN (
+SELECT incident FROM {INCIDENT_MARKS} m CROSS JOIN steps s ON s.id = m.step
+WHERE ? IN ('', s.process_id) AND ? IN ('', s.element_id) AND coalesce(m.instance = ?, 1))"""
 _WAIT: Final = f"""
 SELECT w.key, w.instance AS instance_key, {PLACE}, w.since AS since_at, {{}}
 FROM waits w {JOIN_PLACE.format(step="w.step")} LEFT JOIN elements e ON e.key = w.owner
@@ -54,10 +58,19 @@ def _read(request: ViewRequest, listing: Listing, wanted: parameters.PlaceQuery,
 
 @route("GET", "incidents")
 def list_incidents(request: ViewRequest, query: parameters.FailureQuery) -> Page[schemas.Incident]:
-    """List open incidents."""
+    """List open incidents.
+
+    A process, element or instance also has the incidents of the instances that it calls.
+    """
     listing = Listing("incidents", ("raised_at", "key"), is_descending=True, conditions=["ended_at IS NULL"])
     listing.filter("contains_text(message, ?)", query.message)
-    return _read(request, listing, query, _INCIDENT)
+    if query.process or query.element or query.instance is not None:
+        listing.require(_IS_SHOWN_AT, query.process, query.element, query.instance)
+    page: Page[schemas.Incident] = listing.read(request.database, query, _INCIDENT)
+    show_business_keys(request, page["items"])
+    for incident in page["items"]:
+        show_caller_key(request, incident, int(incident["instance_key"]))
+    return page
 
 
 @route("GET", "jobs")

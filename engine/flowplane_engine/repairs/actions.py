@@ -8,6 +8,7 @@ import msgspec
 
 from flowplane_engine.contract.protocol import Command
 from flowplane_engine.contract.types import Key, about
+from flowplane_engine.projection.calls import INCIDENTS_BELOW
 from flowplane_engine.projection.values import store_value
 
 if TYPE_CHECKING:
@@ -56,6 +57,11 @@ class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
         frozenset[Key] | None, about("For `retry`: only the incidents with these keys.", maxItems=1000)
     ] = None
 
+    @property
+    def sets_variables(self) -> bool:
+        """Whether the retry first changes business data."""
+        return bool(self.variables)
+
     def includes(self, incident: int) -> bool:
         """Return whether `incidents` allows this one."""
         return self.incidents is None or incident in self.incidents
@@ -70,6 +76,9 @@ class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
                 commands.append(_command("PATCH", f"jobs/{job}", changeset={"retries": self.retries}))
             commands.append(_command("POST", f"incidents/{key}/resolution"))
         if not commands:
+            below = f"SELECT 1 FROM {INCIDENTS_BELOW.format('?')}"
+            if self.sets_variables and database.execute(below, (instance,)).fetchone():
+                raise NothingToDo("Its incident is in a called instance. To set a variable, retry that instance.")
             such = "" if self.incidents is None else "such "
             raise NothingToDo(f"It has no {such}incident{' at this element' if self.element else ''}.")
         return commands

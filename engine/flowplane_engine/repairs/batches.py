@@ -11,8 +11,9 @@ import msgspec
 
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.contract.types import Key
+from flowplane_engine.projection.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.queries.searches.decisions import DECISION_INSTANCES
-from flowplane_engine.queries.searches.instances import INSTANCES, WITH_CALLED
+from flowplane_engine.queries.searches.instances import INSTANCES
 from flowplane_engine.queries.searches.pages import get, search
 from flowplane_engine.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
 from flowplane_engine.repairs.batch_filters import select_keys
@@ -29,6 +30,7 @@ if TYPE_CHECKING:
 
 _RUNS: Final = "i.state = 'active'"
 _HAS_INCIDENT: Final = "i.key IN (SELECT instance FROM incidents WHERE ended_at IS NULL)"
+_SHOWS_INCIDENT: Final = f"i.key IN (SELECT instance FROM {INCIDENT_MARKS})"
 _ENDED_OF_PROCESS: Final = f"SELECT key FROM instances i WHERE definition = ? AND NOT {_RUNS}"
 _EVALUATIONS_OF_FILE: Final = "SELECT DISTINCT evaluation FROM decision_instances WHERE file = ?"
 _DEPLOYED: Final = """
@@ -118,7 +120,7 @@ ROUTES: Final[dict[str, Callable[[RepairRequest], object]]] = {
     "POST /process-instances/cancellation": partial(_start, Cancel(), f"{_RUNS} AND i.caller IS NULL"),
     "POST /process-instances/migration": _migrate,
     "POST /process-instances/modification": _modify,
-    "POST /process-instances/incident-resolution": partial(_start, Retry(), _HAS_INCIDENT),
+    "POST /process-instances/incident-resolution": partial(_start, Retry(), _SHOWS_INCIDENT),
     "POST /process-instances/{key}/incident-resolution": _resolve_incidents_of,
     "POST /process-instances/deletion": partial(_start, Delete(), f"NOT {_RUNS}"),
     "POST /decision-instances/deletion": partial(_start, DeleteEvaluation(), "1", resource=DECISION_INSTANCES),

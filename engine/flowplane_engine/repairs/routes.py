@@ -19,6 +19,7 @@ from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found
 from flowplane_engine.repairs import schemas
 from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry, SetVariables, StoredAction
+from flowplane_engine.repairs.called_incidents import follow_calls
 from flowplane_engine.repairs.dry_runs import describe_preview
 from flowplane_engine.repairs.runner import UNFINISHED
 from flowplane_engine.repairs.schemas import MAX_INSTANCES
@@ -82,11 +83,13 @@ def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Rep
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
-    return _describe(request, add_repair(request, _narrow(request, body, instances), instances, body.requested_by))
+    return _describe(request, add_repair(request, _narrow(request, body), instances, body.requested_by))
 
 
 def add_repair(request: RepairRequest, action: StoredAction, instances: list[int], requested_by: str = "") -> int:
     """Store a repair, and return its id. Raises `Refused`."""
+    if isinstance(action, Retry):
+        action, instances = follow_calls(request.database, action, instances)
     if not request.view.repairs.make_room(len(instances)):
         detail = "Too many batch operations are running. Nothing was changed. Wait for them, or stop some."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
@@ -124,14 +127,13 @@ def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:
     raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
 
 
-def _narrow(request: RepairRequest, body: schemas.NewRepair, instances: list[int]) -> AnyAction:
+def _narrow(request: RepairRequest, body: schemas.NewRepair) -> AnyAction:
     """Keep a retry to the incidents that its filter means, because their instances may have others too."""
     action = body.action
     if not (isinstance(action, Retry) and body.filter and (selected := select_incidents(request, body.filter))):
         return action
-    rows = request.database.execute(f"SELECT key, instance FROM incidents WHERE {selected[0]}", selected[1])
-    repaired = set(instances)
-    keys = frozenset(key for key, instance in rows if instance in repaired and action.includes(key))
+    rows = request.database.execute(f"SELECT key FROM incidents WHERE {selected[0]}", selected[1])
+    keys = frozenset(key for (key,) in rows if action.includes(key))
     return msgspec.structs.replace(action, incidents=keys)
 
 

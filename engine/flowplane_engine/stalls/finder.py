@@ -5,7 +5,9 @@ from __future__ import annotations
 import time
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.projection.calls import with_callers
 from flowplane_engine.stalls.baselines import Baselines
+from flowplane_engine.stalls.callers import add_callers
 from flowplane_engine.stalls.incidents import IncidentGroups
 from flowplane_engine.stalls.messages import find_unmatched_messages
 from flowplane_engine.stalls.rules import RULES
@@ -58,7 +60,8 @@ class StallFinder:
             ]
             stalls = self._explain(stalls)
             stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
-            self._stalls, self._found_at, self._changes = stalls[:MAX_STALLS], now, database.total_changes
+            self._stalls = add_callers(database, stalls[:MAX_STALLS])
+            self._found_at, self._changes = now, database.total_changes
             self._rest_ms = measure_rest(started_at)
         return self._stalls
 
@@ -66,13 +69,18 @@ class StallFinder:
         """Drop the last result, which may quote erased data."""
         self._stalls, self._found_at = [], -1
 
+    def list_steps(self) -> list[int]:
+        """Return the steps at which the last search has found stuck tokens without an incident."""
+        waiting = (it for it in self._stalls if it.tokens and it.tokens.table != "incidents")
+        return [step for it in waiting if it.place for step in it.place.steps]
+
     def find_for_token(self, key: int, step: int) -> Stall | None:
         """Return the stall that holds a token, among those of the last search."""
         here = (it for it in self._stalls if it.place and step in it.place.steps)
         return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
 
     def select_instances(self, now: int, stall_id: str = "") -> tuple[str, list[Any]]:
-        """Return a query of the instances that one stall or any stall holds, and its values."""
+        """Return a query of one stall's instances, or of all stuck ones with their callers, and its values."""
         held = [stall.tokens for stall in self.find(now) if stall.tokens and stall_id in ("", stall.id)]
         queries = ["SELECT NULL AS instance WHERE 0"]
         if not stall_id:
@@ -80,7 +88,8 @@ class StallFinder:
             queries = ["SELECT instance FROM incidents WHERE ended_at IS NULL"]
             held = [tokens for tokens in held if tokens.table != "incidents"]
         queries += [tokens.select("instance") for tokens in held]
-        return " UNION ALL ".join(queries), [value for tokens in held for value in tokens.values]
+        query = " UNION ALL ".join(queries)
+        return query if stall_id else with_callers(query), [value for tokens in held for value in tokens.values]
 
     def list_instances(self, now: int) -> list[int]:
         """Return the instances that are stuck."""

@@ -22,6 +22,11 @@ class Stall(TypedDict):
     element_id: str | None
     element_name: str | None
     is_mixed: NotRequired[Annotated[bool, about("It holds incidents with different errors.")]]
+    caller_process_ids: NotRequired[
+        Annotated[
+            list[str], about("The processes that it holds through call activities, if any. From engine 1.8.0 on.")
+        ]
+    ]
 
 
 class Alert(TypedDict):

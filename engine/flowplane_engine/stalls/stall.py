@@ -98,6 +98,7 @@ class Stall:
         subject: the job type, the message's name, the kind of incident, or the id of the export or monitor.
         count: the tokens that it holds, or the messages or cases.
         variant: tells apart the stalls of one subject at one place, such as different errors.
+        caller_process_ids: the other processes whose instances wait for those that it holds.
     """
 
     reason: Reason
@@ -110,6 +111,7 @@ class Stall:
     place: Place | None = None
     tokens: Tokens | None = field(default=None, repr=False)
     variant: str = ""
+    caller_process_ids: tuple[str, ...] = ()
 
     @property
     def id(self) -> str:
@@ -120,7 +122,7 @@ class Stall:
     def describe(self) -> schemas.Stall:
         """Return it as JSON."""
         place = self.place
-        return {
+        described: schemas.Stall = {
             "id": self.id,
             "reason": self.reason,
             "summary": self.summary,
@@ -135,6 +137,9 @@ class Stall:
             "element_id": place.element_id if place else None,
             "element_name": place.element_name if place else None,
         }
+        if self.caller_process_ids:
+            described["caller_process_ids"] = list(self.caller_process_ids)
+        return described
 
 
 def find_place(database: sqlite3.Connection, process_id: str, element_id: str) -> Place:

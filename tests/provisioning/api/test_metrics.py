@@ -52,6 +52,7 @@ def test_a_running_cluster_has_its_figures(client, cluster, view_engine):
         ("active_instances",): 3,
         ("process_active_instances", "orders0"): 2,
         ("process_incidents", "orders0"): 1,
+        ("process_called_incidents", "orders0"): 0,
         ("jobs", "ready", '注"\\\n文'): 1,
     }
     assert {key: values[key] for key in expected} == expected

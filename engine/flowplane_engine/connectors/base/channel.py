@@ -16,7 +16,7 @@ from flowplane_engine.outbound.addresses import check_url, parse_url
 from flowplane_engine.outbound.probes import Inconclusive
 from flowplane_engine.outbound.rules import HttpRules
 from flowplane_engine.outbound.signatures import make_secret
-from flowplane_engine.stalls.schemas import Alert
+from flowplane_engine.stalls.schemas import Alert, Stall
 from flowplane_engine.stalls.stall import Reason
 
 if TYPE_CHECKING:
@@ -79,10 +79,12 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
         """The filter on reasons."""
         return *self.reasons, *self.later_reasons
 
-    def wants(self, reason: str, process_id: str | None) -> bool:
+    def wants(self, stall: Stall) -> bool:
         """Return whether an alert passes both filters."""
         reasons = self.all_reasons
-        return (not reasons or reason in reasons) and (not self.processes or process_id in self.processes)
+        held = {stall["process_id"], *stall.get("caller_process_ids", ())}
+        is_of_process = not self.processes or not held.isdisjoint(self.processes)
+        return (not reasons or stall["reason"] in reasons) and is_of_process
 
     def name_incident(self, alert_id: int, reporter: Reporter) -> str:
         """Return an alert's key at the receiver. By the stall's id, a late end would resolve its next alert."""

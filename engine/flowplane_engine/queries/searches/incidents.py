@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.queries.searches.instances import ELEMENTS, INSTANCES, WITH_CALLED
+from flowplane_engine.projection.calls import WITH_CALLED
+from flowplane_engine.queries.searches.instances import ELEMENTS, INSTANCES
 from flowplane_engine.queries.searches.operators import KEY, TIME
 from flowplane_engine.queries.searches.pages import get, search
 from flowplane_engine.queries.searches.places import in_element, in_instance, in_model

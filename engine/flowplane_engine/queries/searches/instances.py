@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from flowplane_engine.projection.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.projection.details import ELEMENT_TYPES
 from flowplane_engine.queries.searches.operators import KEY, NUMBER, TIME, choose_words, compare, refuse, whether
 from flowplane_engine.queries.searches.places import (
@@ -18,17 +19,7 @@ from flowplane_engine.queries.searches.places import (
 from flowplane_engine.queries.searches.resource import Searchable, choice, column, flag, lookup
 from flowplane_engine.queries.searches.variables import by_variables
 
-# An incident also marks the call activities and instances above it. A filter goes up from all open incidents, and a
-# result goes down from its own row.
-_BLOCKED: Final = """(WITH RECURSIVE up (element, instance) AS (
-    SELECT owner, instance FROM incidents WHERE ended_at IS NULL
-    UNION SELECT c.key, c.instance FROM up CROSS JOIN instances p ON p.key = up.instance
-        CROSS JOIN elements c ON c.key = p.caller
-) SELECT {} FROM up)"""
-WITH_CALLED: Final = """(WITH RECURSIVE down (key) AS (
-    {} UNION ALL SELECT p.key FROM down CROSS JOIN elements c ON c.instance = down.key
-        CROSS JOIN instances p ON p.caller = c.key
-) SELECT key FROM down)"""
+# An incident also marks the call activities and instances above it.
 _IS_ANY_BLOCKED: Final = f"EXISTS (SELECT 1 FROM incidents WHERE +ended_at IS NULL AND instance IN {WITH_CALLED})"
 _IS_CALL_BLOCKED: Final = _IS_ANY_BLOCKED.format("SELECT key FROM instances WHERE caller = e.key")
 _OPEN_INCIDENTS: Final = "(SELECT key, owner FROM incidents WHERE ended_at IS NULL) n"
@@ -55,7 +46,7 @@ ELEMENTS: Final = Searchable(
         "endDate": column("coalesce(e.completed_at, e.ended_at)", TIME),
         "hasIncident": flag(
             f"e.ended_at IS NULL AND (e.waiting_since IS NULL OR {_IS_CALL_BLOCKED})",
-            f"e.key IN {_BLOCKED.format('element')}",
+            f"e.key IN (SELECT element FROM {INCIDENT_MARKS})",
         ),
         "incidentKey": lookup("n.key", KEY, _OPEN_INCIDENTS, "n.owner", "e.key"),
         **in_instance("e.instance"),
@@ -103,7 +94,7 @@ INSTANCES: Final = Searchable(
         ),
         "hasIncident": flag(
             f"i.state = 'active' AND {_IS_ANY_BLOCKED.format('SELECT i.key')}",
-            f"i.key IN {_BLOCKED.format('instance')}",
+            f"i.key IN (SELECT instance FROM {INCIDENT_MARKS})",
         ),
         "parentProcessInstanceKey": lookup("c.instance", KEY, "elements c", "c.key", "i.caller"),
         "parentElementInstanceKey": column("i.caller", KEY),
