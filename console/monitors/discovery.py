@@ -1,7 +1,7 @@
 """What the pages make of a monitor's graph and variants: its figures, and the part of it that is worth drawing.
 
-The typical duration is the median of the complete cases in the 100 most frequent variants, each with its variant's
-mean.
+An engine before 1.8.0 reports neither the open cases nor the median duration. Both are then estimated from the 100
+most frequent variants.
 """
 
 from __future__ import annotations
@@ -33,6 +33,23 @@ class Discovery:
     returns: list[Json]
     case_count: int
     typical_ms: int | None
+    # How many cases the engine has measured for `typical_ms`. None means that the figures are estimates.
+    measured_count: int | None
+
+    @property
+    def guessed_ends(self) -> list[str]:
+        """The names of the activities that count as ends only because cases have stopped there."""
+        return [it["name"] for it in self.activities.values() if it["end_source"] == "guess"]
+
+    @property
+    def is_estimated(self) -> bool:
+        """Whether `open_count` and `typical_ms` rest on a guess."""
+        return self.measured_count is None or bool(self.guessed_ends)
+
+    @property
+    def is_sampled(self) -> bool:
+        """Whether `typical_ms` leaves out some complete cases."""
+        return 0 < (self.measured_count or 0) < self.case_count - self.open_count
 
     @property
     def open_count(self) -> int:
@@ -73,26 +90,53 @@ class Discovery:
 
 def discover(graph: Json, variants: list[Json], *, has_given_ends: bool) -> Discovery:
     """Join the view's two answers. The most frequent variants are enough."""
+    if "median_ms" not in graph:
+        graph = _estimate_figures(graph, variants, has_given_ends=has_given_ends)
+    activities, paths = {}, list(graph["edges"])
+    for it in graph["activities"]:
+        ended = it["end_count"] - it["open_count"]
+        activities[it["id"]] = it
+        paths.append({"source": START, "target": it["id"], "count": it["start_count"], "typical_ms": None})
+        paths.append({"source": it["id"], "target": END, "count": ended, "typical_ms": None})
+    ways_back = {way for it in graph["returns"] for way in _find_ways_back(graph, it)}
+    paths = [it | {"is_return": (it["source"], it["target"]) in ways_back} for it in paths if it["count"]]
+    return Discovery(
+        activities, paths, graph["returns"], graph["case_count"], graph["median_ms"], graph.get("median_case_count")
+    )
+
+
+def _estimate_figures(graph: Json, variants: list[Json], *, has_given_ends: bool) -> Json:
+    """Add to the graph of an engine before 1.8.0 what later engines measure."""
+    activities = [
+        it | {"end_source": _find_end_source(it, has_given_ends=has_given_ends)} for it in graph["activities"]
+    ]
+    graph = graph | {"activities": activities}
     complete = [it for it in variants if _is_complete(graph, it, has_given_ends=has_given_ends)]
     # A complete case may have further steps, such as a mail after the delivery.
     past_end: Counter[str] = Counter()
     for variant in complete:
         past_end[variant["activities"][-1]["id"]] += variant["case_count"]
-    activities, paths = {}, list(graph["edges"])
-    for it in graph["activities"]:
-        ended = it["end_count"] if it["is_end"] else min(past_end[it["id"]], it["end_count"])
-        activities[it["id"]] = it | {"open_count": it["end_count"] - ended}
-        paths.append({"source": START, "target": it["id"], "count": it["start_count"], "typical_ms": None})
-        paths.append({"source": it["id"], "target": END, "count": ended, "typical_ms": None})
-    ways_back = {way for it in graph["returns"] for way in _find_ways_back(graph, it)}
-    paths = [it | {"is_return": (it["source"], it["target"]) in ways_back} for it in paths if it["count"]]
-    return Discovery(activities, paths, graph["returns"], graph["case_count"], _median_duration(complete))
+    for it in activities:
+        it["open_count"] = 0 if it["end_source"] else max(it["end_count"] - past_end[it["id"]], 0)
+    return graph | {"median_ms": _median_duration(complete)}
+
+
+def _find_end_source(activity: Json, *, has_given_ends: bool) -> str | None:
+    if not activity["is_end"]:
+        return None
+    if activity["kind"] == "cancellation":
+        return "model"
+    if has_given_ends:
+        return "given"
+    # Such an engine also takes a task for an end if many instances wait after it.
+    is_midway = activity["kind"] not in ("event", "endEvent") and activity["end_count"] < activity["count"]
+    return None if is_midway else "guess"
 
 
 def _is_complete(graph: Json, variant: Json, *, has_given_ends: bool) -> bool:
     """As in the view, a learned end that a case has passed counts only if it might as well have come last."""
     passed = [it["id"] for it in variant["activities"]]
-    ends = {it["id"] for it in graph["activities"] if it["is_end"]}
+    ends = {it["id"] for it in graph["activities"] if it["end_source"]}
     if not has_given_ends:
         ends &= {passed[-1], *(it["target"] for it in graph["edges"] if it["source"] == passed[-1])}
     return not ends.isdisjoint(passed)

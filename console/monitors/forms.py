@@ -50,7 +50,10 @@ class MonitorForm(forms.Form):
     variable_key = _code(
         "Business key of an instance", "Needed with a process: a variable, or a path in one.", "order.id"
     )
-    end_activities = _choices("A case is complete after", "Without a choice, the monitor learns where cases end.")
+    end_activities = _choices(
+        "A case is complete after",
+        "Without a choice, the monitor takes the ends of its processes, and guesses those among outside events.",
+    )
 
     def __init__(self, data: Any, monitor: Json, seen: Mapping[str, Iterable[tuple[str, str]]]) -> None:
         """`seen` has the values and labels that the cluster offers for each list. `monitor` is empty for a new one."""

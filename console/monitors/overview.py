@@ -60,7 +60,9 @@ def variants(page: ViewPage, monitor_id: str) -> HttpResponse:
 
 def _show(page: ViewPage, monitor: Json, percentage: int | None = None) -> Json:
     found = page.query("monitors", monitor["id"], "graph")
-    frequent = page.query("monitors", monitor["id"], "variants", limit=_COUNTED_VARIANTS)["items"]
+    frequent = []
+    if "median_ms" not in found:
+        frequent = page.query("monitors", monitor["id"], "variants", limit=_COUNTED_VARIANTS)["items"]
     discovery = discover(found, frequent, has_given_ends=bool(monitor["end_activities"]))
     percentage = discovery.readable_percentage if percentage is None else percentage
     drawing = _draw(page, monitor["id"], discovery, percentage) if discovery.activities else None

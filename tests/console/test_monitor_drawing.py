@@ -10,12 +10,12 @@ from console.monitors.drawing import draw_graph
 from console.monitors.text_metrics import format_wait, shorten, wrap
 
 
-def discovered(variants, ends="z", stuck="", returns=(), has_given_ends=True):
+def discovered(variants, ends="z", stuck="", returns=(), has_given_ends=True, kind="event"):
     """Each letter of a variant is an activity, and its system is "upper" or "lower". A step takes a second."""
     steps = [name for path, count in variants.items() for name in path * count]
     edges = Counter(pair for path, count in variants.items() for pair in list(pairwise(path)) * count)
     activities = [
-        {"id": name, "name": name, "kind": "event", "system": "upper" if name.isupper() else "lower", "count": count}
+        {"id": name, "name": name, "kind": kind, "system": "upper" if name.isupper() else "lower", "count": count}
         | {"is_end": name in ends, "stuck_count": stuck.count(name)}
         | {"start_count": sum(n for path, n in variants.items() if path[0] == name)}
         | {"end_count": sum(n for path, n in variants.items() if path[-1] == name)}
@@ -57,6 +57,11 @@ def test_a_process_without_a_complete_case_has_no_duration_and_no_end():
 def test_a_return_is_the_path_home_from_a_system_that_the_case_went_to():
     found = discovered({"aBCz": 10, "Dz": 9, "aDz": 1}, returns=[11])
     assert pairs(it for it in found.paths if it["is_return"]) == {"Cz"}
+
+
+def test_the_figures_of_an_earlier_engine_are_estimates_in_which_no_case_ends_midway():
+    found = discovered({"abz": 9, "ab": 11}, ends="bz", has_given_ends=False, kind="serviceTask")
+    assert (found.open_count, found.typical_ms, found.guessed_ends, found.is_estimated) == (11, 2000, ["z"], True)
 
 
 def test_rare_paths_are_hidden_but_stuck_cases_and_the_way_to_them_are_not():

@@ -97,6 +97,8 @@ def test_all_monitors_are_on_one_page_with_their_figures_and_graphs(user, view, 
     sections = dict(re.findall(r'<section id="monitor-(\w+)"(.*?)</section>', text, re.DOTALL))
     expected = {"Cases": "32", "Open": "1", "Stuck": "1 stuck in Orders", "Median duration": "2 min", "Systems": "2"}
     assert figures_in(sections["orders"]) == expected
+    assert figures_in(sections["payments"])["Open (estimated)"] == "0"
+    assert "guesses that cases end after “order.paid”" in sections["payments"]
     assert (sections["orders"].count('class="path return"'), "order.paid in bank" in sections["payments"]) == (1, True)
     assert keys_in(follow(user, text, r'held"[^>]* href="([^"]+)')) == ["key-stuck & #1"]
 

@@ -2,7 +2,7 @@
 
 Without `end_activities`, an activity is an end if at least a quarter of its cases stopped there, and at least five.
 Only the time of the older half of the cases that went on counts, so an outage does not make an end. A case whose last
-two activities came in the other order is complete too.
+two activities came in the other order is complete too. A case in the table `running_cases` has not stopped.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ SELECT sum(count), total(count * log_of_wait(total_ms / count)), total_ms / coun
     total(count * 1.0 * hour * {HOUR} + total_offset_ms - total_ms)
 FROM monitor_pace WHERE source = ? AND hour BETWEEN ? AND ? GROUP BY hour"""
 _COUNT_STOPPED: Final = """
-SELECT count(*) FROM (SELECT 1 FROM monitor_cases WHERE last_activity = ? AND last_at >= ? AND last_at < ? LIMIT ?)"""
+SELECT count(*) FROM (SELECT 1 FROM monitor_cases WHERE last_activity = ? AND last_at >= ? AND last_at < ?
+    AND number NOT IN (SELECT number FROM running_cases) LIMIT ?)"""
 
 
 class ActivityBaseline(NamedTuple):

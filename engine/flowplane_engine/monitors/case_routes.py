@@ -31,7 +31,9 @@ SELECT CAST(id AS TEXT) AS id, activities, count AS case_count, total_ms / count
 WHERE id = ?"""
 _CASES: Final = """
 SELECT key, CAST(variant AS TEXT) AS variant, step_count, return_count, first_at, last_at, last_activity,
-    EXISTS (SELECT 1 FROM stuck_cases s WHERE s.monitor = c.monitor AND s.number = c.number) AS is_stuck, is_truncated
+    EXISTS (SELECT 1 FROM stuck_cases s WHERE s.monitor = c.monitor AND s.number = c.number) AS is_stuck, is_truncated,
+    EXISTS (SELECT 1 FROM stuck_cases s WHERE s.monitor = c.monitor AND s.number = c.number AND is_in_engine)
+        AS is_instance_stuck
 FROM monitor_cases c WHERE """
 _STEPS: Final = f"""
 SELECT activity, system, time, time - lag(time) OVER (ORDER BY {STEP_ORDER}) AS wait_ms,
@@ -94,7 +96,7 @@ def _select(tracker: Tracker, names: Names, stalls: dict[int, Stall], wanted: sc
         listing.require(_STUCK.format("1"), tracker.number)
     if wanted.stall:
         activity = next((number for number, stall in stalls.items() if stall.id == wanted.stall), None)
-        listing.require(_STUCK.format("activity = ?"), tracker.number, activity)
+        listing.require(_STUCK.format("activity = ? AND NOT is_in_engine"), tracker.number, activity)
     if wanted.has_returns:
         listing.require("return_count > 0")
     return listing

@@ -128,19 +128,24 @@ def _describe(model: StoredModel) -> schemas.Model:
 
 def read_cases(tracker: Tracker, history: sqlite3.Connection, now: int) -> Cases:
     """Return what to compare, without the cases that may lack steps."""
-    monitor, activities = tracker.monitor, tracker.read_names().activities
-    ends = {number for number, it in activities.items() if tracker.stalls.is_end(monitor, number, it, now)}
-    variants = []
-    for variant_id, text, count in tracker.database.execute(_VARIANTS, (tracker.number,)).fetchall():
-        steps = split_numbers(text)
-        # A learned end may be one that other cases pass early on.
-        has_ended = not ends.isdisjoint(steps if monitor.end_activities else steps[-1:])
-        variants.append(Variant(str(variant_id), list(map(str, steps)), count, has_ended))
-    partial, after_gap = count_partial_cases(tracker, history, [int(it.id) for it in variants if not it.has_ended])
+    ends = tracker.find_ends(now)
+    rows = tracker.database.execute(_VARIANTS, (tracker.number,)).fetchall()
+    open_counts = {variant: ends.count_open(variant, split_numbers(text), count) for variant, text, count in rows}
+    all_open = [variant for variant, _, count in rows if open_counts[variant] == count]
+    mixed = [variant for variant, _, count in rows if 0 < open_counts[variant] < count]
+    partial, after_gap = count_partial_cases(tracker, history, all_open, mixed)
     whole = [
-        Variant(it.id, it.activities, count, it.has_ended, after_gap[int(it.id)])
-        for it in variants
-        if (count := it.case_count - partial[int(it.id)])
+        Variant(
+            str(variant),
+            text.split(","),
+            count - partial[variant, is_open],
+            has_ended=not is_open,
+            after_gap_count=after_gap[variant, is_open],
+            is_end_guessed=not is_open and ends.is_guessed(split_numbers(text)),
+        )
+        for variant, text, total in rows
+        for is_open, count in ((False, total - open_counts[variant]), (True, open_counts[variant]))
+        if count > partial[variant, is_open]
     ]
-    named = {str(number): activity for number, activity in activities.items()}
+    named = {str(number): activity for number, activity in tracker.read_names().activities.items()}
     return Cases(named, whole, read_totals(tracker, now)["case_count"], partial.total())

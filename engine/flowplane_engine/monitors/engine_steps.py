@@ -72,6 +72,10 @@ class EngineSteps:
         """Whether more instances may need reading than are known."""
         return self._searched_until is not None or not self._follower.is_complete
 
+    def list_pending(self) -> list[int]:
+        """Return the instances that are known to need reading."""
+        return list(self._pending)
+
     def note(self, instance: int, variable: str | None) -> None:
         """Note that one of an instance's elements has ended, or that a variable was set."""
         if variable is None:

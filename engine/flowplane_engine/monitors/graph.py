@@ -1,19 +1,25 @@
-"""Reads a monitor's process from its counts. The number of cases does not matter to the time that this takes."""
+"""Reads a monitor's process from its counts. Of its cases, it reads only the open and the latest ones."""
 
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import closing
+from itertools import islice
+from statistics import median
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.monitors.tables import split_numbers
 from flowplane_engine.projection.rows import read_rows
 
 if TYPE_CHECKING:
     from flowplane_engine.monitors import schemas
+    from flowplane_engine.monitors.ends import Ends
     from flowplane_engine.monitors.names import Names
     from flowplane_engine.monitors.tracker import Tracker
 
 _MAX_EDGES: Final = 1000
 _MAX_RETURNS: Final = 100
+_MAX_MEDIAN_CASES: Final = 10_000
 
 _TOTALS: Final = """
 SELECT (SELECT coalesce(sum(count), 0) FROM monitor_edges WHERE monitor = ?1 AND source = 0) AS case_count,
@@ -40,6 +46,9 @@ _ACTIVITIES: Final = """
 SELECT activity, sum(count), system, max(count) FROM monitor_places WHERE monitor = ? GROUP BY 1 ORDER BY 2 DESC, 1"""
 _RETURNS: Final = f"""
 SELECT system, via, count, case_count FROM monitor_returns WHERE monitor = ? ORDER BY count DESC LIMIT {_MAX_RETURNS}"""
+_LATEST_CASES: Final = """
+SELECT activities, number IN (SELECT number FROM running_cases), last_at - first_at FROM monitor_cases
+WHERE monitor = ? AND NOT is_truncated ORDER BY last_at DESC"""
 
 
 def describe_progress(tracker: Tracker) -> schemas.MonitorProgress:
@@ -53,7 +62,7 @@ def read_totals(tracker: Tracker, now: int) -> schemas.Totals:
     (totals,), (left_out,) = (read_rows(tracker.database, it, (tracker.number,)) for it in (_TOTALS, _LEFT_OUT))
     return {
         **totals,
-        "stuck_count": sum(it.count for it in tracker.find_stalls(now).values()),
+        "stuck_count": _count_stuck(tracker, now).total(),
         "left_out": left_out,
         "progress": describe_progress(tracker),
     }
@@ -65,11 +74,15 @@ def read_graph(tracker: Tracker, now: int) -> schemas.Graph:
     rows = database.execute(_EDGES, (number,)).fetchall()
     edges = [row for row in rows if row[0]]
     query = "SELECT count(*) FROM monitor_variants WHERE monitor = ?"
+    ends = tracker.find_ends(now)
+    durations = _list_durations(tracker, ends)
     return {
         **read_totals(tracker, now),
+        "median_ms": round(median(durations)) if durations else None,
+        "median_case_count": len(durations),
         "variant_count": database.execute(query, (number,)).fetchone()[0],
         "edge_count": len(edges),
-        "activities": _list_activities(tracker, names, rows, now),
+        "activities": _list_activities(tracker, names, ends, rows, now),
         "edges": [_describe_edge(tracker, names, *edge) for edge in edges[:_MAX_EDGES]],
         "returns": [
             {"system": names.systems[system], "via": names.systems[via], "count": count, "case_count": case_count}
@@ -78,9 +91,39 @@ def read_graph(tracker: Tracker, now: int) -> schemas.Graph:
     }
 
 
-def _list_activities(tracker: Tracker, names: Names, edges: list[tuple[int, ...]], now: int) -> list[schemas.Activity]:
+def _count_stuck(tracker: Tracker, now: int) -> Counter[int]:
+    """Count the stuck cases by their last activities, including those whose instance is stuck."""
+    tracker.find_stalls(now)
+    query = "SELECT activity, count(*) FROM stuck_cases WHERE monitor = ? GROUP BY 1"
+    return Counter(dict(tracker.database.execute(query, (tracker.number,)).fetchall()))
+
+
+def _count_open(tracker: Tracker, ends: Ends) -> Counter[int]:
+    """Count the open cases by their last activities."""
+    counts = Counter[int]()
+    query = "SELECT id, activities, count FROM monitor_variants WHERE monitor = ?"
+    for variant, activities, case_count in tracker.database.execute(query, (tracker.number,)):
+        steps = split_numbers(activities)
+        counts[steps[-1]] += ends.count_open(variant, steps, case_count)
+    return counts
+
+
+def _list_durations(tracker: Tracker, ends: Ends) -> list[int]:
+    """Return how long the latest complete cases took. A truncated case lacks the time of its end."""
+    if not ends.sources:
+        return []
+    with closing(tracker.database.execute(_LATEST_CASES, (tracker.number,))) as cases:
+        complete = (ms for path, runs, ms in cases if ends.is_complete(split_numbers(path), is_running=runs))
+        return list(islice(complete, _MAX_MEDIAN_CASES))
+
+
+def _list_activities(
+    tracker: Tracker, names: Names, ends: Ends, edges: list[tuple[int, ...]], now: int
+) -> list[schemas.Activity]:
     starts = {target: count for source, target, count, _ in edges if not source}
-    continued, stalls = Counter[int](), tracker.find_stalls(now)
+    stuck_counts = _count_stuck(tracker, now)
+    open_counts = _count_open(tracker, ends)
+    continued = Counter[int]()
     for source, _, count, _ in edges:
         continued[source] += count
     return [
@@ -92,8 +135,10 @@ def _list_activities(tracker: Tracker, names: Names, edges: list[tuple[int, ...]
             "count": count,
             "start_count": starts.get(number, 0),
             "end_count": count - continued[number],
-            "is_end": tracker.stalls.is_end(tracker.monitor, number, names.activities[number], now),
-            "stuck_count": stalls[number].count if number in stalls else 0,
+            "is_end": number in ends.sources,
+            "end_source": ends.sources.get(number),
+            "open_count": open_counts[number],
+            "stuck_count": stuck_counts[number],
         }
         for number, count, system, _ in tracker.database.execute(_ACTIVITIES, (tracker.number,)).fetchall()
     ]

@@ -2,10 +2,12 @@
 
 from collections.abc import Sequence
 from datetime import datetime
-from typing import Annotated, TypedDict
+from typing import Annotated, Literal, NotRequired, TypeAlias, TypedDict
 
 from flowplane_engine.contract.types import Attributed, Input, Key, Page, PageQuery, Tagged, about
 from flowplane_engine.monitors.definition import Definition
+
+EndSource: TypeAlias = Literal["given", "model", "guess"]
 
 
 # A stored definition may have members of a later release, and a request may not.
@@ -101,6 +103,8 @@ class Activity(StepActivity):
     start_count: int
     end_count: int
     is_end: bool
+    end_source: NotRequired[Annotated[EndSource | None, about("How the end is known. From engine 1.8.0 on.")]]
+    open_count: NotRequired[Annotated[int, about("The open cases whose last step is here. From engine 1.8.0 on.")]]
     stuck_count: int
 
 
@@ -111,7 +115,7 @@ class GraphEdge(TypedDict):
     target: str
     count: int
     mean_ms: int
-    typical_ms: int
+    typical_ms: Annotated[int, about("An estimate of the median, accurate to within 19 %.")]
 
 
 class Return(TypedDict):
@@ -128,6 +132,8 @@ class Graph(Totals):
 
     variant_count: int
     edge_count: int
+    median_ms: NotRequired[Annotated[int | None, about("The duration of complete cases. From engine 1.8.0 on.")]]
+    median_case_count: NotRequired[Annotated[int, about("How many of the latest complete cases the median covers.")]]
     activities: list[Activity]
     edges: list[GraphEdge]
     returns: list[Return]
@@ -159,6 +165,7 @@ class Case(TypedDict):
     first_at: datetime
     last_at: datetime
     is_stuck: bool
+    is_instance_stuck: NotRequired[Annotated[bool, about("One of its instances is stuck. From engine 1.8.0 on.")]]
     is_truncated: bool
     last_activity: NamedActivity
 

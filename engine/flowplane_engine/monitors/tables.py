@@ -57,9 +57,11 @@ CREATE TABLE IF NOT EXISTS monitor_returns (monitor INT, system INT, via INT, co
 -- Within one transaction: the cases that change from a time on, and the edges that they lose (-1) and gain (1).
 CREATE TEMP TABLE IF NOT EXISTS touched_cases (number INTEGER PRIMARY KEY, since INT, changed_at INT);
 CREATE TEMP TABLE IF NOT EXISTS touched_edges (sign INT, source INT, target INT, time INT, wait_ms INT, bucket INT);
--- The result of the last search for stalls.
-CREATE TEMP TABLE IF NOT EXISTS stuck_cases (monitor INT, number INT, activity INT, since INT,
+-- The result of the last search for stalls. `is_in_engine`: the stall of an instance reports the case.
+CREATE TEMP TABLE IF NOT EXISTS stuck_cases (monitor INT, number INT, activity INT, since INT, is_in_engine INT,
     PRIMARY KEY (monitor, number)) WITHOUT ROWID;
+-- The cases with a running instance, of the monitor whose ends were found last.
+CREATE TEMP TABLE IF NOT EXISTS running_cases (number INTEGER PRIMARY KEY, variant INT);
 """
 # A row whose count falls to 0 is deleted.
 _KEYS_OF_COUNTS: Final = {

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.monitors.baselines import ActivityBaselines
 from flowplane_engine.monitors.cases import Cases
+from flowplane_engine.monitors.ends import Ends, mark_running
 from flowplane_engine.monitors.engine_steps import EngineSteps
 from flowplane_engine.monitors.event_steps import EVENTS_AT_ONCE, EventSteps
 from flowplane_engine.monitors.names import Names
@@ -32,7 +34,8 @@ class Tracker:
         self.number = number
         self.database = around.events.database
         self.cases = cases = Cases(self.database, number)
-        self.stalls = CaseStalls(cases, around.stalls, self.list_gaps)
+        self.baselines = ActivityBaselines(self.database, self.list_gaps)
+        self.stalls = CaseStalls(cases, around.stalls, self.baselines, self.list_gaps, self.find_ends)
         self.engine_steps = EngineSteps(monitor, cases, around.database, around.follower) if monitor.processes else None
         self._event_steps = EventSteps(monitor, cases, around.events, around.own_source)
         self._events = around.events
@@ -83,6 +86,12 @@ class Tracker:
     def read_names(self) -> Names:
         """Return the activities and systems."""
         return Names(self.database, self.number)
+
+    def find_ends(self, now: int) -> Ends:
+        """Return where the cases end, and which of them have a running instance."""
+        unread = self.engine_steps.list_pending() if self.engine_steps else []
+        running = mark_running(self.monitor, self.cases, self._history, unread)
+        return Ends(self.monitor, self.cases, self._history, running, lambda it: self.baselines.find(it, now).is_end)
 
     def find_stalls(self, now: int) -> dict[int, Stall]:
         """Return the stalls by the numbers of their activities. The table `stuck_cases` then has their cases."""

@@ -18,6 +18,7 @@ class Variant(msgspec.Struct, frozen=True):
     has_ended: bool
     # How many of them may have begun in a gap.
     after_gap_count: int = 0
+    is_end_guessed: bool = False
 
 
 class Cases(msgspec.Struct, frozen=True):

@@ -123,6 +123,12 @@ class _Comparison:
         unknown = [key for key in variant.activities if self._is_unknown(key)]
         steps = self._merge_reports([key for key in variant.activities if self._elements[key]])
         alignment = self._ended.align(steps) if variant.has_ended else self._running.align([*steps, SO_FAR])
+        if variant.is_end_guessed and alignment.skipped:
+            so_far = self._running.align([*steps, SO_FAR])
+            # The model continues after the guessed end, so the steps that are missing may still come.
+            if len(so_far.skipped) < len(alignment.skipped) and len(so_far.unexpected) <= len(alignment.unexpected):
+                alignment = so_far
+                variant = msgspec.structs.replace(variant, has_ended=False)
         # A step in the wrong place is both missing and unexpected, but to call it skipped would be untrue.
         misplaced = {element for key in alignment.unexpected for element in self._elements[key]}
         skipped = [element for element in alignment.skipped if element not in misplaced]
