@@ -71,6 +71,12 @@ class _Handler(BaseHTTPRequestHandler):
     def do_POST(self):
         self.do_GET()
 
+    def do_PUT(self):
+        self.do_GET()
+
+    def do_PATCH(self):
+        self.do_GET()
+
     def log_message(self, *_):
         """Keep the tests' output clean."""
 
