@@ -11,6 +11,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 from common.errors import ControlPlaneError
 from console.views.common import status_of
 from console.workflows.page import ViewPage, view_page
+from provisioning.domain.releases import Feature, supports
 from provisioning.workflows.contract import max_length
 from tenants.roles import Permission
 
@@ -29,15 +30,21 @@ class ConnectorSecretForm(forms.Form):
         help_text="It is never shown again. Set a value of several lines through the API.",
         widget=forms.PasswordInput({"autocomplete": "new-password"}),
     )
+    is_setting = forms.BooleanField(
+        required=False,
+        label="This is a setting, not a credential",
+        help_text="Connectors do not mask a setting, such as a region or a project id, so it can appear in variables.",
+    )
 
 
 @require_GET
 @view_page()
 def connector_list(page: ViewPage) -> HttpResponse:
     """Show the switch, the secrets and the webhooks."""
-    return page.render(
-        "connectors", {"connectors": page.query("connectors"), "secrets": page.query("secrets")["items"]}
-    )
+    connectors = page.query("connectors")
+    secrets = page.query("secrets")["items"]
+    maskings = [{"secret": secret["name"], **it} for secret in secrets for it in secret.get("maskings", ())]
+    return page.render("connectors", {"connectors": connectors, "secrets": secrets, "maskings": maskings})
 
 
 @require_http_methods(["GET", "POST"])
@@ -56,12 +63,14 @@ def switch(page: ViewPage, *, is_enabled: bool) -> HttpResponse:
 def secret_store(page: ViewPage) -> HttpResponse:
     """Create or replace a secret."""
     request = page.request
-    form = ConnectorSecretForm(
-        request.POST if request.method == "POST" else None, initial={"name": request.GET.get("name")}
-    )
+    initial = {"name": request.GET.get("name"), "is_setting": "setting" in request.GET}
+    form = ConnectorSecretForm(request.POST if request.method == "POST" else None, initial=initial)
+    if not supports(page.cluster.situation.release, Feature.SETTING_SECRETS):
+        del form.fields["is_setting"]
     if form.is_valid():
+        body = dict(form.cleaned_data)
         try:
-            page.change("store_connector_secret", form.cleaned_data["name"], body={"value": form.cleaned_data["value"]})
+            page.change("store_connector_secret", body.pop("name"), body=body)
         except ControlPlaneError as error:
             form.add_error(None, error.message)
         else:

@@ -43,6 +43,7 @@ class Feature(Enum):
     ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
+    SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
 
 
 @dataclass(frozen=True, slots=True)
@@ -105,7 +106,15 @@ TABLE = (
             Feature.SCOPES,
         ),
     ),
-    ReleaseEntry("1.8.0", EngineKind.OWN, data_format=5, adds=(Feature.LOSS_DETECTION,)),
+    ReleaseEntry(
+        "1.8.0",
+        EngineKind.OWN,
+        data_format=5,
+        adds=(
+            Feature.LOSS_DETECTION,
+            Feature.SETTING_SECRETS,
+        ),
+    ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),
 )
 RELEASES = tuple(release for release in TABLE if release.kind is EngineKind.OWN)

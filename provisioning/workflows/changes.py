@@ -52,7 +52,7 @@ def change(
         return _start_repair(actor, cluster, route, content)
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
-    if operation in ("create_export", "create_source"):
+    if operation in ("create_export", "create_source", "store_connector_secret"):
         _check_members(cluster, route.kinds[content["kind"]]["body"] if route.kinds else route.body, content)
     if operation == "assign_task":
         content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"])

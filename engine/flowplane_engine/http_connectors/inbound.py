@@ -42,6 +42,7 @@ _MAX_RESPONSE_BYTES: Final = 1024 * 1024
 _MAX_HEADER_BYTES: Final = 8 * 1024
 _STATUSES: Final = {str(it.value): it for it in HTTPStatus if it >= HTTPStatus.OK}
 _BUSY: Final = "The cluster cannot take the request now. Nothing was done. Try again soon."
+_MASKED_KEY: Final = "The webhook cannot use this correlation key. Its team finds the reason on the page Connectors."
 _NOT_USABLE: Final = "This webhook is not set up correctly. Its team finds the reason on the page Connectors."
 
 
@@ -96,6 +97,14 @@ class InboundHooks:
 
     async def _respond(self, request: InboundRequest, hooks: list[InboundHook]) -> InboundResponse:
         calls = await self._admit(request, hooks)
+        try:
+            return await self._deliver(request, calls)
+        finally:
+            now = self._state.follower.estimate_now()
+            for call in calls:
+                self._state.maskings.record(call.hook.process_id, call.hook.element_id, call.vault.masked_parts, now)
+
+    async def _deliver(self, request: InboundRequest, calls: list[HookCall]) -> InboundResponse:
         async with self._sharing_time(request):
             for call in calls:
                 if (answer := call.evaluate("verificationExpression", call.original, has_secrets=True)) is not None:
@@ -107,10 +116,9 @@ class InboundHooks:
                 raise Refused("The request does not meet the activation condition.", HTTPStatus.UNPROCESSABLE_ENTITY)
             return InboundResponse(HTTPStatus.OK, b"{}")
         for call in filter(_uses_documents, active):
-            for name, file, kind in call.files:
-                masked = content.FilePart(call.vault.mask(name), call.vault.mask_file(file), kind)
+            for file in call.files:
                 call.documents.append(
-                    await self._engine.store_document(masked, processDefinitionId=call.hook.process_id)
+                    await self._engine.store_document(file, call.vault, processDefinitionId=call.hook.process_id)
                 )
         async with self._sharing_time(request):
             commands = [_plan(it) for it in active]
@@ -121,7 +129,7 @@ class InboundHooks:
     async def _admit(self, request: InboundRequest, hooks: list[InboundHook]) -> list[HookCall]:
         """Return a call for each webhook that accepts the caller."""
         secrets, calls, refusals = self._state.settings.read_values(), [], []
-        vault = Vault(secrets)
+        vault = Vault(secrets, self._state.settings.list_marked_settings())
         for hook in (it for it in hooks if _read_method(it) in ("ANY", request.method)):
             call = HookCall(request, hook, vault, self._state.follower.estimate_now())
             if hook.fault or not hook.secret_names <= secrets.keys():
@@ -220,6 +228,9 @@ def _plan(call: HookCall) -> tuple[str, Json]:
         return _START, body | waiting | {"processDefinitionKey": str(hook.process_key)}
     needs_key = not hook.is_start or settings.get("correlationRequired") == "required"
     key = _read_key(call, "correlationKeyExpression", is_required=needs_key)
+    # No instance would ever get this message, although its sender is told that it was accepted.
+    if "***" in key and key != to_text(call.evaluate("correlationKeyExpression", call.masked | call.original)):
+        raise Refused(_MASKED_KEY, HTTPStatus.UNPROCESSABLE_ENTITY)
     body |= {"name": hook.message, "correlationKey": key}
     if waits:
         return "messages/correlation", body
@@ -253,7 +264,8 @@ def _make_response(value: Any, vault: Vault) -> InboundResponse:
     given = read_context(value, "a response")
     if (status := _STATUSES.get(to_text(given.get("statusCode") or 200))) is None:
         raise Unusable("A response's statusCode must be a registered one, from 200 on.")
-    headers, body = content.read_headers(vault.mask(given.get("headers"))), vault.mask(given.get("body"))
+    headers = content.read_headers(vault.mask(given.get("headers"), "response"))
+    body = vault.mask(given.get("body"), "response")
     if isinstance(body, str):
         headers.setdefault("content-type", "text/plain; charset=utf-8")
     encoded = b"" if status in (HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED) else to_text(body).encode()

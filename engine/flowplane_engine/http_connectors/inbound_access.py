@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
-from urllib.parse import urlencode
+from urllib.parse import quote, urlencode
 
 import msgspec
 from joserfc import jwk, jws, jwt
@@ -124,16 +124,31 @@ def _list_signed(call: HookCall, scopes: set[str]) -> list[bytes]:
     if "URL" not in scopes:
         return [request.body]
     if "BODY" not in scopes or ("PARAMETERS" in scopes and request.method == "GET"):
-        rest = f"?{urlencode(call.parameters)}"
-    elif isinstance(call.body, list):
-        rest = encode_json(call.body).decode()
-    elif isinstance(call.body, dict) and not call.files and all(isinstance(it, str) for it in call.body.values()):
-        rest = "".join(name + value for name, value in sorted(call.body.items()))
+        endings = _list_signed_queries(call)
     else:
-        raise _refuse()
+        endings = _list_signed_bodies(call)
+        if request.method == "GET" and not request.body:
+            endings += _list_signed_queries(call)
     # A proxy may have ended TLS.
     address = request.headers.get("host", "") + request.target.partition("?")[0]
-    return [f"{scheme}://{address}{rest}".encode() for scheme in ("https", "http")]
+    return [f"{scheme}://{address}{ending}".encode() for scheme in ("https", "http") for ending in endings]
+
+
+def _list_signed_queries(call: HookCall) -> list[str]:
+    """Senders differ in the order of the parameters, and in how they encode a space."""
+    pairs = list(call.parameters.items())
+    orders = (pairs, sorted(pairs))
+    return [f"?{query}" for it in orders for query in (urlencode(it), urlencode(it, quote_via=quote))]
+
+
+def _list_signed_bodies(call: HookCall) -> list[str]:
+    """Senders sign compact JSON, or the sorted names and values of a form. Neither would cover an uploaded file."""
+    if not isinstance(call.body, dict | list) or call.files:
+        raise _refuse()
+    texts = [encode_json(call.body).decode()]
+    if isinstance(call.body, dict) and all(isinstance(it, str) for it in call.body.values()):
+        texts.append("".join(name + value for name, value in sorted(call.body.items())))
+    return texts
 
 
 def _check_token(call: HookCall, keys: list[Any]) -> None:

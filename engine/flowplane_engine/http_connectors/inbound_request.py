@@ -74,8 +74,8 @@ class HookCall:
     @cached_property
     def masked(self) -> Json:
         """The request without credentials. Read it only after the authentication, which finds them."""
-        request = {name: self.vault.mask(part) for name, part in self.original["request"].items()}
-        return {"request": request, "connectorData": {}, "documents": self.documents}
+        request = {name: self.vault.mask(part, name) for name, part in self.original["request"].items()}
+        return {"request": request, "connectorData": {}, "documents": self.documents, **self.vault.describe_masked()}
 
     def read(self, name: str) -> Any:
         """Return a setting with its secrets. Raises `Unusable`."""

@@ -16,7 +16,7 @@ from urllib.parse import urljoin
 from flowplane_engine.bpmn.http_settings import REST_AUTHENTICATIONS
 from flowplane_engine.http_connectors import content
 from flowplane_engine.http_connectors.content import to_text
-from flowplane_engine.http_connectors.errors import Unusable
+from flowplane_engine.http_connectors.errors import CallFailed, Unusable
 from flowplane_engine.http_connectors.rest_request import READING_METHODS, OutgoingRequest, read_target
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.oauth import read_token
@@ -48,7 +48,7 @@ class _Token:
 
 
 class RestClient:
-    """Every request obeys the address rules. All coroutines raise `Unusable` and `RemoteFailed`."""
+    """Every request obeys the address rules. All coroutines raise `Unusable` and `CallFailed`."""
 
     def __init__(self, networks: Sequence[str]) -> None:
         self._sender = Sender(_RULES, networks, lookups=_LOOKUPS)
@@ -69,20 +69,24 @@ class RestClient:
             if not is_redirect or not (is_safe if choice is None else content.is_true(choice)):
                 return response
             request = _redirect(request, response)
-        raise RemoteFailed(f"The server redirects more than {_MAX_REDIRECTS} times.")
+        raise CallFailed(f"The server redirects more than {_MAX_REDIRECTS} times.")
 
     async def _send(self, request: OutgoingRequest) -> Response:
         timeouts = Timeouts(request.connect_seconds, request.read_seconds)
-        response = await self._sender.send(request.target, request.headers, request.body, request.method, timeouts)
+        try:
+            response = await self._sender.send(request.target, request.headers, request.body, request.method, timeouts)
+        except RemoteFailed as error:
+            # Models expect this code whenever no response arrives, also if the connection is refused or lost.
+            raise CallFailed(str(error), HTTPStatus.REQUEST_TIMEOUT) from None
         body = response.body
         if response.headers.get(b"content-encoding", b"").lower() == b"gzip" and 0 < len(body) <= MAX_RESPONSE_BYTES:
             unpacker = zlib.decompressobj(zlib.MAX_WBITS | 16)
             with suppress(zlib.error):
                 body = unpacker.decompress(body, MAX_RESPONSE_BYTES + 1)
             if not unpacker.eof and len(body) <= MAX_RESPONSE_BYTES:
-                raise RemoteFailed("The server's response is not valid gzip.")
+                raise CallFailed("The server's response is not valid gzip.")
         if len(body) > MAX_RESPONSE_BYTES:
-            raise Unusable(f"The server's response has more than {MAX_RESPONSE_BYTES >> 20} MB.")
+            raise CallFailed(f"The server's response has more than {MAX_RESPONSE_BYTES >> 20} MB.", is_retryable=False)
         return response._replace(body=body)
 
     async def _authenticate(self, request: OutgoingRequest, settings: Json, vault: Vault) -> _Token | None:
@@ -131,15 +135,23 @@ class RestClient:
                         replace(request, method="POST", target=target, headers=headers, body=body)
                     )
                     token.value, token.expires_at = _read_token(response)
-                except RemoteFailed as error:
-                    raise RemoteFailed(f"The token endpoint gave no token. {error}") from None
+                except CallFailed as error:
+                    raise CallFailed(
+                        f"The token endpoint gave no token. {error}",
+                        error.status,
+                        error.response,
+                        is_retryable=error.is_retryable,
+                    ) from None
         return token
 
 
 def _read_token(response: Response) -> tuple[str, float]:
     if refusal := _RULES.describe_refusal(response.status):
-        raise RemoteFailed(refusal)
-    return read_token(content.decode_body(response.body, ""))
+        raise CallFailed(refusal, response.status, response)
+    try:
+        return read_token(content.decode_body(response.body, ""))
+    except RemoteFailed as error:
+        raise CallFailed(str(error)) from None
 
 
 def _require(settings: Json, name: str) -> str:
@@ -158,13 +170,13 @@ def _redirect(request: OutgoingRequest, response: Response) -> OutgoingRequest:
     try:
         target = read_target(urljoin(before.origin + before.path, response.headers[b"location"].decode()))
     except (Unusable, ValueError):
-        raise RemoteFailed("The server redirects to a URL that is not valid.") from None
+        raise CallFailed("The server redirects to a URL that is not valid.") from None
     following = replace(request, target=target)
     becomes_read = request.method == "POST" or (response.status == HTTPStatus.SEE_OTHER and request.method != "HEAD")
     if becomes_read and response.status not in _REPEATING:
         following.method, following.body = "GET", b""
     if target.origin != before.origin:
         if following.body:
-            raise Unusable("The server redirects the body to another host. Use the final URL.")
+            raise CallFailed("The server redirects the body to another host. Use the final URL.", is_retryable=False)
         following.headers = {name: value for name, value in request.headers.items() if name in _PUBLIC_HEADERS}
     return following

@@ -16,18 +16,16 @@ from flowplane_engine.feel import EvaluationError, decode_json, encode_json
 from flowplane_engine.feel.arithmetic import drop_scale
 from flowplane_engine.http_connectors import content
 from flowplane_engine.http_connectors.content import read_context, to_text
-from flowplane_engine.http_connectors.errors import Unusable
-from flowplane_engine.http_connectors.rest_request import make_request, read_target
+from flowplane_engine.http_connectors.errors import CallFailed, Unusable
+from flowplane_engine.http_connectors.rest_request import READING_METHODS, make_request, read_method, read_target
 from flowplane_engine.http_connectors.vault import Vault
-from flowplane_engine.outbound.errors import RemoteFailed
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping
-
     from flowplane_engine.contract.types import Json
     from flowplane_engine.http_connectors.commands import EngineCommands
     from flowplane_engine.http_connectors.rest_client import RestClient
     from flowplane_engine.http_connectors.secret_places import Places
+    from flowplane_engine.http_connectors.state import ConnectorState
     from flowplane_engine.outbound.sender import Response
 
 _ERROR_TYPE: Final = "io.camunda.connector.api.error.ConnectorException"
@@ -61,17 +59,31 @@ class JobReport(NamedTuple):
         return cls("failure", body | {"variables": variables or {}})
 
 
+class _Failure(NamedTuple):
+    """Why a call has failed: the sentence for its incident, and the variable `error` for the model."""
+
+    message: str
+    error: Json
+    is_retryable: bool = True
+
+    @property
+    def variables(self) -> Json:
+        """The variables of the failed job. A large response is left out."""
+        is_large = len(encode_json(self.error)) > _MAX_ERROR_BYTES
+        return {"error": {name: it for name, it in self.error.items() if name != "variables" or not is_large}}
+
+
 class RestJob:
     """The model's expressions only see what is masked, so they cannot bring a secret into a variable."""
 
-    def __init__(
-        self, job: TakenJob, places: Places | None, secrets: Mapping[str, str], read_clock: Callable[[], int]
-    ) -> None:
+    def __init__(self, job: TakenJob, places: Places | None, state: ConnectorState) -> None:
         self._job = job
         self._headers = job.custom_headers
         self._places = places or Counter()
-        self._secrets = secrets
-        self._read_clock = read_clock
+        self._secrets = state.settings.read_values()
+        self._vault = Vault(self._secrets, state.settings.list_marked_settings())
+        self._maskings = state.maskings
+        self._read_clock = state.follower.estimate_now
         self._retry_after_ms = 0
 
     def find_host(self) -> str:
@@ -85,26 +97,44 @@ class RestJob:
         """Make the call. A fault of the model is an incident at once, because each retry would call again."""
         try:
             back_off_ms = self._check_headers()
-            response, error, retries = None, None, max(self._job.retries - 1, 0)
             try:
                 response = await self._call(client, engine)
-            except (Unusable, RemoteFailed) as failure:
-                error = {"type": _ERROR_TYPE, "code": None, "message": (message := str(failure))}
-                retries = retries if isinstance(failure, RemoteFailed) else 0
-            if response and response["status"] >= HTTPStatus.BAD_REQUEST:
-                error, message = _describe_error(response), f"The server responded with {response['status']}."
-            variables = self._map_result(response) if response and not error else {}
-            if report := self._handle_error(response or {}, variables, error):
-                return report
-            if not error:
-                return JobReport("completion", {"variables": variables})
-            if len(encode_json(error)) > _MAX_ERROR_BYTES:
-                error.pop("variables", None)
-            return JobReport.fail(message, retries, max(back_off_ms, self._retry_after_ms), {"error": error})
+            except (Unusable, CallFailed) as cause:
+                return self._report_failure(self._describe_failure(cause), {}, back_off_ms)
+            if response["status"] >= HTTPStatus.BAD_REQUEST:
+                message = f"The server responded with {response['status']}."
+                return self._report_failure(_Failure(message, _describe_error(response)), response, back_off_ms)
+            variables = self._map_result(response)
+            return self._handle_error(response, variables, None) or JobReport("completion", {"variables": variables})
         except Unusable as failure:
             return JobReport.fail(str(failure))
         except (EvaluationError, RecursionError):
             return JobReport.fail("The request or its response is nested too deeply, or has too large a number.")
+        finally:
+            job = self._job
+            self._maskings.record(
+                job.process_definition_id, job.element_id, self._vault.masked_parts, self._read_clock()
+            )
+
+    def _describe_failure(self, cause: Unusable | CallFailed) -> _Failure:
+        if isinstance(cause, Unusable):
+            # With a code, a model would take its own fault for that of the server.
+            return _Failure(str(cause), {"type": _ERROR_TYPE, "code": None, "message": str(cause)}, is_retryable=False)
+        # The engine repeats the id of a document that it lacks.
+        message = self._vault.mask(str(cause), "error")
+        error = {"type": _ERROR_TYPE, "code": str(int(cause.status)), "message": message}
+        if cause.response is not None:
+            error = _describe_error(self._describe_response(cause.response)) | error
+        return _Failure(message, error, cause.is_retryable)
+
+    def _report_failure(self, failure: _Failure, response: Json, back_off_ms: int) -> JobReport:
+        try:
+            if report := self._handle_error(response, {}, failure.error):
+                return report
+        except Unusable as fault:
+            return JobReport.fail(f"{failure.message} {fault}", variables=failure.variables)
+        retries = max(self._job.retries - 1, 0) if failure.is_retryable else 0
+        return JobReport.fail(failure.message, retries, max(back_off_ms, self._retry_after_ms), failure.variables)
 
     def _check_headers(self) -> int:
         """Return the pause before a retry. What cannot be read is found before anything is sent."""
@@ -117,27 +147,41 @@ class RestJob:
         return content.read_duration(self._evaluate("retryBackoff", {}) if text[:1] == "=" else text, "retryBackoff")
 
     async def _call(self, client: RestClient, engine: EngineCommands) -> Json:
-        job, vault = self._job, Vault(self._secrets)
-        try:
-            inputs = vault.fill(decode_json(bytes(job.variables)), self._places)
-            response = await client.call(await make_request(inputs, engine), inputs, vault)
-        except RemoteFailed as failure:
-            # The engine repeats the id of a document that it lacks.
-            raise RemoteFailed(vault.mask(str(failure))) from None
+        inputs = self._read_inputs()
+        response = await client.call(await make_request(inputs, engine), inputs, self._vault)
         self._retry_after_ms = round(response.retry_after_seconds * 1000)
+        groups = content.is_true(inputs.get("groupSetCookieHeaders"))
+        if not content.is_true(inputs.get("storeResponse")) or response.status >= HTTPStatus.BAD_REQUEST:
+            return self._describe_response(response, groups=groups)
+        result = self._describe_response(response._replace(body=b""), groups=groups)
+        result["document"] = await engine.store_document(
+            content.FilePart("response", response.body, _read_content_type(response)),
+            self._vault,
+            processDefinitionId=self._job.process_definition_id,
+            processInstanceKey=self._job.process_instance_key,
+        )
+        return result | self._vault.describe_masked()
+
+    def _read_inputs(self) -> Json:
+        variables = decode_json(bytes(self._job.variables))
+        body = variables.pop("body", None)
+        inputs: Json = self._vault.fill(variables, self._places)
+        # The secrets in a body that is not sent must not be masked in the response.
+        if read_method(inputs) not in READING_METHODS:
+            inputs["body"] = self._vault.fill(body, self._places, ("body",))
+        return inputs
+
+    def _describe_response(self, response: Response, *, groups: bool = False) -> Json:
+        vault = self._vault
         vault.hide_all()
-        headers = vault.mask(_read_headers(response, groups=content.is_true(inputs.get("groupSetCookieHeaders"))))
-        kind, body, document = response.headers.get(b"content-type", b"").decode("latin-1"), None, None
-        if content.is_true(inputs.get("storeResponse")) and response.status < HTTPStatus.BAD_REQUEST:
-            document = await engine.store_document(
-                content.FilePart("response", vault.mask_file(response.body), vault.mask(kind)),
-                processDefinitionId=job.process_definition_id,
-                processInstanceKey=job.process_instance_key,
-            )
-        else:
-            body = vault.mask(content.decode_body(response.body, kind))
-        reason = responses.get(response.status, "")
-        return {"status": response.status, "headers": headers, "body": body, "reason": reason, "document": document}
+        return {
+            "status": response.status,
+            "headers": vault.mask(_read_headers(response, groups=groups), "headers"),
+            "body": vault.mask(content.decode_body(response.body, _read_content_type(response)), "body"),
+            "reason": responses.get(response.status, ""),
+            "document": None,
+            **vault.describe_masked(),
+        }
 
     def _map_result(self, response: Json) -> Json:
         name = self._headers.get("resultVariable", "").strip()
@@ -175,8 +219,12 @@ class RestJob:
 
 
 def _describe_error(response: Json) -> Json:
-    details = {"response": {"headers": response["headers"], "body": response["body"]}}
+    details = {"response": {name: response[name] for name in ("headers", "body", "masked") if name in response}}
     return {"type": _ERROR_TYPE, "code": str(response["status"]), "message": response["reason"], "variables": details}
+
+
+def _read_content_type(response: Response) -> str:
+    return response.headers.get(b"content-type", b"").decode("latin-1")
 
 
 def _read_headers(response: Response, *, groups: bool) -> Json:

@@ -62,9 +62,14 @@ def read_target(url: Any) -> Target:
         raise Unusable(str(error)) from None
 
 
+def read_method(inputs: Json) -> str:
+    """Return the request's method, which may not be a valid one."""
+    return to_text(inputs.get("method")).strip().upper() or "GET"
+
+
 async def make_request(inputs: Json, engine: EngineCommands) -> OutgoingRequest:
-    """Return the request without its authentication. Raises `Unusable` and `RemoteFailed`."""
-    if (method := to_text(inputs.get("method")).strip().upper() or "GET") not in _METHODS:
+    """Return the request without its authentication. Raises `Unusable` and `CallFailed`."""
+    if (method := read_method(inputs)) not in _METHODS:
         raise Unusable(f"The method must be one of {', '.join(_METHODS)}.")
     if any(read_context(inputs.get("clientTls"), "clientTls").values()):
         raise Unusable("This engine sends no client certificate. Use a worker for this call.")

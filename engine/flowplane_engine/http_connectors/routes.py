@@ -92,6 +92,8 @@ def list_connector_secrets(request: _Request) -> schemas.ConnectorSecrets:
             "changed_at": to_datetime(stored[name].changed_at) if name in stored else None,
             "changed_by": stored[name].changed_by if name in stored else None,
             "process_ids": sorted(users.get(name, ())),
+            "is_setting": name in stored and stored[name].is_setting,
+            "maskings": connectors.maskings.list_recent(name, request.now),
         }
         for name in sorted(names[:_MAX_ITEMS])
     ]
@@ -108,8 +110,11 @@ def store_connector_secret(request: _Request, body: schemas.SecretValue) -> None
     if len(values) > MAX_SECRETS or sum(len(it.encode()) for it in values) > _MAX_TOTAL_BYTES:
         detail = f"A cluster has at most {MAX_SECRETS} secrets, with {_MAX_TOTAL_BYTES >> 10} kB. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+    was_setting = request.name in secrets and secrets[request.name].is_setting
+    is_setting = was_setting if body.is_setting is None else body.is_setting
+    now = request.view.follower.progress.now
     with writing("secrets"):
-        secrets.put(StoredSecret(request.name, body.value, request.view.follower.progress.now, request.actor_id))
+        secrets.put(StoredSecret(request.name, body.value, now, request.actor_id, is_setting))
 
 
 @route("DELETE", "secrets/{secret_name}")

@@ -1,7 +1,7 @@
 """The requests and responses about connectors and secrets."""
 
 from datetime import datetime
-from typing import Annotated, TypedDict
+from typing import Annotated, NotRequired, TypedDict
 
 import msgspec
 
@@ -18,6 +18,10 @@ class SecretValue(Input):
     """No response has it."""
 
     value: Annotated[str, msgspec.Meta(min_length=1, max_length=8192), about(exact=True)]
+    is_setting: Annotated[
+        bool | None,
+        about("A setting, such as a region, is not masked. By default, a secret stays what it was.", since="1.8.0"),
+    ] = None
 
 
 class InboundWebhook(TypedDict):
@@ -39,6 +43,16 @@ class Connectors(TypedDict):
     webhooks: list[InboundWebhook]
 
 
+class SecretMasking(TypedDict):
+    """A place at which a connector has replaced a secret's value by `***`."""
+
+    process_id: str
+    element_id: str
+    part: Annotated[str, about("`body`, `headers`, `params`, `document`, `error`, or `response` for a webhook's own.")]
+    count: Annotated[int, about("The number of calls or requests.")]
+    last_at: datetime
+
+
 class ConnectorSecret(Attributed):
     """A secret that the cluster has, or that a model needs."""
 
@@ -46,6 +60,8 @@ class ConnectorSecret(Attributed):
     is_missing: bool
     changed_at: Annotated[datetime | None, about("Null if it is missing, or comes from the engine's environment.")]
     process_ids: list[str]
+    is_setting: NotRequired[Annotated[bool, about("From engine 1.8.0 on. A setting is not masked.")]]
+    maskings: NotRequired[Annotated[list[SecretMasking], about("From engine 1.8.0 on: those of the last 30 days.")]]
 
 
 class ConnectorSecrets(TypedDict):

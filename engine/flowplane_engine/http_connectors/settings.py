@@ -29,6 +29,7 @@ class StoredSecret(msgspec.Struct, frozen=True):
     value: str
     changed_at: int
     changed_by: str | None = None
+    is_setting: bool = False
 
 
 class ConnectorSettings:
@@ -59,3 +60,7 @@ class ConnectorSettings:
     def read_values(self) -> dict[str, str]:
         """Return all secrets by their names."""
         return self._given | {name: it.value for name, it in self.secrets.items()}
+
+    def list_marked_settings(self) -> set[str]:
+        """Return the names of the secrets that a person has marked as settings."""
+        return {name for name, it in self.secrets.items() if it.is_setting}

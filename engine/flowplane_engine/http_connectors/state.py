@@ -11,6 +11,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.contract.protocol import Command, Response
     from flowplane_engine.http_connectors.catalogue import ConnectorCatalogue
+    from flowplane_engine.http_connectors.maskings import Maskings
     from flowplane_engine.http_connectors.settings import ConnectorSettings
     from flowplane_engine.projection.follower import Follower
 
@@ -24,6 +25,7 @@ class ConnectorState:
     follower: Follower
     networks: tuple[str, ...]
     send_command: Callable[[Command], Awaitable[Response]]
+    maskings: Maskings
     has_news: asyncio.Event = field(default_factory=asyncio.Event)
 
     @property

@@ -8,7 +8,7 @@ import json
 import re
 from collections import Counter
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import quote, quote_plus
 
 from flowplane_engine.bpmn.connector_expressions import PLACEHOLDER
@@ -16,7 +16,7 @@ from flowplane_engine.feel import as_text, encode_json, type_name
 from flowplane_engine.http_connectors.errors import Unusable
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Mapping
+    from collections.abc import Collection, Iterable, Mapping
 
     from flowplane_engine.http_connectors.secret_places import Places, ValuePath
 
@@ -34,17 +34,39 @@ _TRIVIAL: Final = re.compile(r"(?is).{0,3}|true|false|null")
 _BASE_URL: Final = re.compile(
     r"(https?://[\w.-]+|([a-z0-9-]+\.)+[a-z]{2,8})(:\d+)?([/-]([a-z]{1,12}|v?\d[\d.]{0,3})){0,4}/?"
 )
-# A word, a number or a mail address, which unrelated responses have too.
-_EVERYDAY: Final = re.compile(r"[A-Z]?[a-z]{1,15}|\d{1,12}|[\w.+-]+@[\w.-]+\.[a-z]+")
+# Only its name can say that a secret which was not sent is a credential, so the name must leave no doubt.
+_CREDENTIAL_WORD: Final = re.compile(
+    r"((api|access|app|auth|private|secret)?key|pass|pin|.*(token|secret|pass(word|phrase)|pwd|credential|authorization))s?"
+)
+# As in TOKEN_ENDPOINT or KEY_VAULT_NAME.
+_SETTING_WORDS: Final = ("bucket", "endpoint", "host", "id", "name", "path", "prefix", "region", "type", "uri", "url")
+_MAX_LISTED_PLACES: Final = 20
+_MAX_PATH_LENGTH: Final = 200
 _MAX_FILLED_CHARACTERS: Final = 1024 * 1024
 
 
-class Vault:
-    """The secrets during one call or one inbound request."""
+class MaskedPart(NamedTuple):
+    """A secret's name, and the part of a message in which it was masked, such as "body"."""
 
-    def __init__(self, values: Mapping[str, str]) -> None:
+    secret: str
+    part: str
+
+
+class Vault:
+    """The secrets during one call or one inbound request.
+
+    Attributes:
+        masked_parts: where it has masked stored secrets. This holds no workflow data.
+    """
+
+    def __init__(self, values: Mapping[str, str], settings: Collection[str] = ()) -> None:
+        """`settings` are the names of the secrets that a person has marked as settings."""
+        self.masked_parts: set[MaskedPart] = set()
         self._values = values
-        self._hidden: set[str] = set()
+        self._settings = settings
+        # The name of the secret for each text. An access token, for example, has none.
+        self._hidden: dict[str, str | None] = {}
+        self._masked_paths: dict[tuple[str | None, str], None] = {}
         self._uses: Places = Counter()
         self._filled_characters = 0
 
@@ -80,40 +102,81 @@ class Vault:
         self._filled_characters += len(value)
         if self._filled_characters > _MAX_FILLED_CHARACTERS:
             raise Unusable("The secrets would add more than 1 MB to the request.")
-        if _CREDENTIAL.search(f"{name} {place}") or not (len(value) < _DISTINCT_LENGTH or _BASE_URL.fullmatch(value)):
-            self.hide(value)
+        resembles_setting = len(value) < _DISTINCT_LENGTH or _BASE_URL.fullmatch(value)
+        if name not in self._settings and (_CREDENTIAL.search(f"{name} {place}") or not resembles_setting):
+            self.hide(value, name)
         return value
 
-    def hide(self, value: str) -> None:
+    def hide(self, value: str, name: str | None = None) -> None:
         """Mask a value from now on, also in the encodings in which servers repeat one."""
         if value in self._hidden or _TRIVIAL.fullmatch(value.strip()):
             return
         # A header's value may be stored with its scheme.
         for text in {value, value.strip(), re.sub(r"(?i)^(bearer|basic|token) +", "", value.strip())} - {""}:
             escaped, content = json.dumps(text)[1:-1], text.encode()
-            self._hidden |= {text, escaped, escaped.replace("/", r"\/"), html.escape(text), content.decode("latin-1")}
-            self._hidden |= {quote_plus(text), *(quote(text, safe) for safe in ("", "/", URL_CHARACTERS))}
-            self._hidden.add(base64.b64encode(content).decode().rstrip("="))
+            forms = {text, escaped, escaped.replace("/", r"\/"), html.escape(text), content.decode("latin-1")}
+            forms |= {quote_plus(text), *(quote(text, safe) for safe in ("", "/", URL_CHARACTERS))}
+            forms.add(base64.b64encode(content).decode().rstrip("="))
+            self._hidden = dict.fromkeys(forms, name) | self._hidden
 
     def hide_all(self) -> None:
-        """Also mask what a server may remember from other calls."""
+        """Also mask the credentials that a server may remember from other calls."""
         for name, value in self._values.items():
-            is_setting = not _CREDENTIAL.search(name) and (_BASE_URL.fullmatch(value) or _EVERYDAY.fullmatch(value))
-            if len(value) >= _DISTINCT_LENGTH and not is_setting:
-                self.hide(value)
+            if len(value) >= _DISTINCT_LENGTH and name not in self._settings and _names_credential(name):
+                self.hide(value, name)
 
-    def mask(self, value: Any) -> Any:
-        """Return a value without secrets. Raises `EvaluationError` if it is nested too deeply."""
+    def mask(self, value: Any, part: str = "body") -> Any:
+        """Return a part of a message without secrets. Raises `EvaluationError` if it is nested too deeply."""
         content = encode_json(value)
         present = [it for it in self._hidden if encode_json(it)[1:-1] in content]
-        return _mask(value, re.compile(_make_pattern(present))) if present else value
+        return self._mask(value, re.compile(_make_pattern(present)), part, part) if present else value
 
     def mask_file(self, content: bytes) -> bytes:
         """Return a file without secrets. Masking the short ones would damage binary files."""
         for text in sorted(self._hidden, key=len, reverse=True):
-            if len(text) >= _DISTINCT_LENGTH:
+            if len(text) >= _DISTINCT_LENGTH and text.encode() in content:
                 content = content.replace(text.encode(), _MASK.encode())
+                self._record([text], "document", "document")
         return content
+
+    def describe_masked(self) -> dict[str, Any]:
+        """Return the member `masked` for a connector's result, if anything was masked."""
+        places = [{"secret": name, "path": path} for name, path in self._masked_paths]
+        return {"masked": places} if places else {}
+
+    def _mask(self, value: Any, pattern: re.Pattern[str], part: str, path: str) -> Any:
+        path = path[:_MAX_PATH_LENGTH]
+        if isinstance(value, dict):
+            masked = {}
+            for key, item in value.items():
+                name = pattern.sub(_MASK, key)
+                self._record(pattern.findall(key), part, f"{path}.{name}")
+                masked[name] = self._mask(item, pattern, part, f"{path}.{name}")
+            return masked
+        if isinstance(value, list):
+            return [self._mask(item, pattern, part, f"{path}[{number}]") for number, item in enumerate(value, 1)]
+        if isinstance(value, str):
+            self._record(pattern.findall(value), part, path)
+            return pattern.sub(_MASK, value)
+        if type_name(value) == "number" and pattern.fullmatch(as_text(value)):
+            self._record([as_text(value)], part, path)
+            return _MASK
+        return value
+
+    def _record(self, texts: Iterable[str], part: str, path: str) -> None:
+        for text in texts:
+            if name := self._hidden[text]:
+                self.masked_parts.add(MaskedPart(name, part))
+            if len(self._masked_paths) < _MAX_LISTED_PLACES:
+                self._masked_paths[name, path[:_MAX_PATH_LENGTH]] = None
+
+
+def _names_credential(name: str) -> bool:
+    words = [it.lower() for it in re.findall("[A-Z]*[a-z]+|[A-Z]+", name)]
+    # Whoever knows the URL of a webhook can call it.
+    if any(it.endswith(("hook", "hooks")) for it in words):
+        return True
+    return any(map(_CREDENTIAL_WORD.fullmatch, words)) and words[-1] not in _SETTING_WORDS
 
 
 def _begins_with(path: ValuePath, start: ValuePath) -> bool:
@@ -125,13 +188,3 @@ def _make_pattern(texts: Iterable[str]) -> str:
         re.escape(it) if len(it) >= _DISTINCT_LENGTH else rf"(?<![^\W_]){re.escape(it)}(?![^\W_])"
         for it in sorted(texts, key=len, reverse=True)
     )
-
-
-def _mask(value: Any, pattern: re.Pattern[str]) -> Any:
-    if isinstance(value, dict):
-        return {pattern.sub(_MASK, key): _mask(item, pattern) for key, item in value.items()}
-    if isinstance(value, list):
-        return [_mask(item, pattern) for item in value]
-    if isinstance(value, str):
-        return pattern.sub(_MASK, value)
-    return _MASK if type_name(value) == "number" and pattern.fullmatch(as_text(value)) else value

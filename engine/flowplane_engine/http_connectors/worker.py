@@ -114,9 +114,7 @@ class RestWorker:
             # This node's replica may lack a model that was just deployed.
             await self._keep(key, _RETRY_SECONDS if state.is_enabled else 0)
             return
-        work = RestJob(
-            job, version.calls.get(job.element_id), state.settings.read_values(), state.follower.estimate_now
-        )
+        work = RestJob(job, version.calls.get(job.element_id), state)
         host = self._hosts.setdefault(work.find_host(), _Host())
         host.postponed.pop(key, None)
         if host.calls >= (CALLS_PER_HOST if 2 * self._measure_load() < 1 else _CALLS_PER_HOST_WHEN_BUSY):

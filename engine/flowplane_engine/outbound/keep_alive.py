@@ -49,11 +49,11 @@ class KeepAliveSender(Sender):
         timer.cancel()
         return reader, writer
 
-    async def _connect(self, target: Target) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def _connect(self, target: Target, seconds: float) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
         self._is_reusable = False
         if self._kept and self._kept[1].is_closing():
             self.close()
-        return self._take() or await super()._connect(target)
+        return self._take() or await super()._connect(target, seconds)
 
     async def _read_response(self, connection: h11.Connection, reader: asyncio.StreamReader) -> Response:
         response = await super()._read_response(connection, reader)

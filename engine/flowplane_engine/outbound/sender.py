@@ -73,7 +73,7 @@ class Sender:
         try:
             async with asyncio.timeout(seconds) as limit:
                 tls = await self._resolver.load_tls()
-                reader, writer = await self._connect(target)
+                reader, writer = await self._connect(target, timeouts.connect_seconds if timeouts else 0)
                 try:
                     if target.is_encrypted and not writer.get_extra_info("sslcontext"):
                         await writer.start_tls(tls, server_hostname=target.host.rstrip("."))
@@ -96,16 +96,18 @@ class Sender:
                 f"The {noun} closed the connection, or does not speak {target.scheme.upper()}."
             ) from None
 
-    async def _connect(self, target: Target) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+    async def _connect(self, target: Target, seconds: float) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+        """Only the host's last address gets the `seconds` that a request has chosen, so that each one is tried."""
         proxy, failure = (
             self._resolver.proxy,
             f"The {self._rules.noun} accepts no connection, or a firewall is in the way.",
         )
-        for address in await self._resolver.resolve(target.host, target.port, is_encrypted=target.is_encrypted):
+        addresses = await self._resolver.resolve(target.host, target.port, is_encrypted=target.is_encrypted)
+        for number, address in enumerate(addresses, 1):
             try:
                 if proxy.carries(target.host, address, is_encrypted=target.is_encrypted):
                     return await asyncio.open_connection(sock=await open_tunnel(proxy, address, target.port))
-                async with asyncio.timeout(_CONNECT_SECONDS):
+                async with asyncio.timeout(max(_CONNECT_SECONDS, seconds if number == len(addresses) else 0)):
                     return await asyncio.open_connection(address, target.port)
             except OSError as error:
                 failure = str(error) if isinstance(error, ProxyFailed) else failure

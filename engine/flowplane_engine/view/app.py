@@ -15,6 +15,7 @@ from flowplane_engine.events.follower import EventFollower
 from flowplane_engine.events.store import EventStore
 from flowplane_engine.exports.exports import Exports
 from flowplane_engine.http_connectors.catalogue import ConnectorCatalogue
+from flowplane_engine.http_connectors.maskings import Maskings
 from flowplane_engine.http_connectors.runtime import HttpConnectors
 from flowplane_engine.http_connectors.settings import ConnectorSettings
 from flowplane_engine.monitors.comparison.comparisons import Comparisons
@@ -105,7 +106,7 @@ class View:
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store, self.retention)
         catalogue = ConnectorCatalogue(database, read_models)
         self.connectors = HttpConnectors(
-            ConnectorSettings(store), catalogue, self.follower, settings.networks, send_command
+            ConnectorSettings(store), catalogue, self.follower, settings.networks, send_command, Maskings(database)
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
         self.drafts = DraftStore(store)

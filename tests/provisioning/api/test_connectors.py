@@ -2,6 +2,7 @@
 
 import pytest
 
+from provisioning.models import Cluster
 from tenants.models import AuditEvent
 from tests.conftest import set_role
 from tests.console.pages import text_of
@@ -42,3 +43,26 @@ def test_a_team_gives_a_webhook_its_secret_and_closes_it_again(view_engine, clus
 
     set_role("flowplane_system")
     assert [it.changes for it in AuditEvent.objects.filter(action__contains="connector")] == [{}] * 4
+
+
+def test_a_team_sees_where_a_secret_was_masked_and_marks_it_as_a_setting(view_engine, cluster, api, browser, alice):
+    def echo():
+        return view_engine.request("POST", "/inbound/shop-4711-eu", "no token", json=["shop-4711-eu"]).json()
+
+    view_engine.serve(cluster)
+    view = f"/clusters/{cluster.pk}/view"
+    pages = browser(alice)
+    settings = {"context": "{{secrets.PROJECT}}", "responseBodyExpression": "=request.body"}
+    view_engine.command("deployments", files={"resources": ("model.bpmn", make_webhook_model("echo", settings))})
+    secret = {"name": "PROJECT", "value": "shop-4711-eu"}
+    pages.post(f"{view}/connectors/on")
+    pages.post(f"{view}/secrets/new", secret)
+    assert echo() == ["***"]
+    assert "body</span> of 1 call" in text_of(pages, f"{view}/connectors")
+    assert "Setting, not masked" in pages.post(f"{view}/secrets/new", secret | {"is_setting": "on"}, follow=True).text
+    assert echo() == ["shop-4711-eu"]
+
+    Cluster.objects.filter(pk=cluster.pk).update(release="1.7.0")
+    assert pages.post(f"{view}/secrets/new", secret).status_code == 302
+    refusal = api(alice).put(f"/api/v1{view}/secrets/PROJECT", {"value": "a", "is_setting": True}, format="json")
+    assert "1.8.0" in refusal.json()["detail"]

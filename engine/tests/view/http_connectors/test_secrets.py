@@ -55,7 +55,7 @@ def test_data_that_cannot_be_told_from_the_models_placeholder_is_refused(source)
 
 
 def test_secrets_are_masked_in_their_usual_encodings_and_short_ones_as_words():
-    vault = Vault({"PIN": "4711", "UNUSED": "eu", "EARLIER": 'pass "word"'})
+    vault = Vault({"PIN": "4711", "UNUSED": "eu", "EARLIER_PASSWORD": 'pass "word"'})
     vault.take("PIN")
     vault.hide_all()
     echoes = [4711, "4711", "pass+%22word%22", r"pass \"word\"", "pass &quot;word&quot;", "cGFzcyAid29yZCI"]
