@@ -8,6 +8,7 @@ from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.elements import ACTIVITIES, BEHAVIORS
 from flowplane_engine.bpmn.events import COMPENSATION, THROWING, event_kind
 from flowplane_engine.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE, list_unsupported
+from flowplane_engine.bpmn.missing_values import list_missing_values, list_passed_secrets
 from flowplane_engine.bpmn.problems import name_kind, shorten
 from flowplane_engine.bpmn.warnings import WarningCode
 
@@ -91,6 +92,8 @@ def check_process(warnings: Warnings, process: XmlElement) -> None:
         _check_settings(warnings, owner)
         for text in _list_overruled(owner):
             warnings.add(owner, WarningCode.IGNORED_SETTING, text)
+    for call, text in list_passed_secrets(process):
+        warnings.add(call, WarningCode.MISSING_VALUE, text)
 
 
 def check_surroundings(source: Source, executable: list[XmlElement]) -> None:
@@ -181,6 +184,12 @@ def _check_settings(warnings: Warnings, owner: XmlElement) -> None:
     for namespace, names in foreign.items():
         text = f"has settings for {document.OTHER_PRODUCTS[namespace]}, which are ignored: {', '.join(names)}"
         warnings.add(owner, WarningCode.OTHER_PRODUCT, text)
+    _check_values(warnings, owner, [xml for xml, _ in waiting])
+
+
+def _check_values(warnings: Warnings, owner: XmlElement, parts: list[XmlElement]) -> None:
+    for text in list_missing_values(owner, parts):
+        warnings.add(owner, WarningCode.MISSING_VALUE, text)
 
 
 def _check_extension(warnings: Warnings, owner: XmlElement, xml: XmlElement, parent: str) -> bool:

@@ -9,6 +9,7 @@ from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn import document
+from flowplane_engine.bpmn.missing_values import list_missing_names
 from flowplane_engine.bpmn.problems import Problems, name_kind, shorten
 from flowplane_engine.bpmn.warnings import ModelWarning, WarningCode, Warnings
 from flowplane_engine.dmn.logic_reader import (
@@ -198,6 +199,10 @@ def _find_ignored(root: XmlElement) -> list[ModelWarning]:
     for element in children_of(root, "decisionService", "import"):
         warn(element, "is ignored: only this file's decisions can be evaluated")
     for owner in children_of(root, "decision", "businessKnowledgeModel"):
+        for expression in owner.iter("{*}text"):
+            if not expression.getparent().tag.endswith("annotationEntry"):
+                for text in list_missing_names(document.text(expression)):
+                    warn(owner, text, WarningCode.MISSING_VALUE)
         for table in owner.iter("{*}decisionTable"):
             has_values = any(map(document.text, table.iterfind("{*}output/{*}outputValues")))
             if document.attribute(table, "hitPolicy") in RANKING_POLICIES and not has_values:
