@@ -75,6 +75,8 @@ def _count_erased(report: Json) -> Changes:
         f"{noun}s": (None, int(report[f"{noun}_count"]))
         for noun in ("instance", "message", "event", "case", "document")
     }
+    if report.get("evaluation_count"):
+        counts["evaluations"] = (None, int(report["evaluation_count"]))
     return {**_id_of("erasure")(report), **counts}
 
 

@@ -106,8 +106,11 @@ class Eraser:
         return True
 
     async def erase_mentions(self) -> None:
-        """Delete the cases, topics and texts that have a business key."""
+        """Delete the evaluations, cases, topics and texts that have a business key."""
         search = self._search
+        for keys in search.find_evaluations(self._database):
+            removal.remove_evaluations(self._database, keys)
+            await asyncio.sleep(0)
         if self._events is not None:
             for steps in search.find_steps(self._events):
                 removal.remove_steps(self._events, steps)

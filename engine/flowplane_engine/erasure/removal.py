@@ -51,8 +51,13 @@ def remove_instances(database: sqlite3.Connection, events: sqlite3.Connection | 
 
 def remove_deleted(database: sqlite3.Connection, events: sqlite3.Connection | None, keys: list[int]) -> None:
     """Delete ended instances and evaluations of decisions. No key is that of both."""
-    database.execute(f"DELETE FROM decision_instances WHERE evaluation {_LISTED}", (json.dumps(keys),))
+    remove_evaluations(database, keys)
     remove_instances(database, events, keys)
+
+
+def remove_evaluations(database: sqlite3.Connection, keys: list[int]) -> None:
+    """Delete evaluations, each with all of its decisions."""
+    database.execute(f"DELETE FROM decision_instances WHERE evaluation {_LISTED}", (json.dumps(keys),))
 
 
 def _quotes_incident(stall: dict[str, Any], process_id: str, element_id: str, message: str) -> bool:

@@ -149,6 +149,7 @@ def _draft(
         "running_count": sum(running.values()),
         "document_count": sum(database.execute(stored, (it,)).fetchone()[0] for it in ids),
         "message_count": sum(map(len, search.find_messages(database))),
+        "evaluation_count": len(set(chain(*search.find_evaluations(database)))),
         "event_count": len(set(chain(*search.find_events(events)))) if events else 0,
         "case_count": len({step[0] for step in chain(*search.find_steps(events))}) if events else 0,
     }

@@ -24,7 +24,10 @@ class NewErasure(Input, kw_only=True):
     business_key: Annotated[
         str,
         msgspec.Meta(max_length=MAX_BUSINESS_ID_LENGTH),
-        about("The exact business id, key of a monitor's case, subject of events or correlation key of messages."),
+        about(
+            "The exact business id, key of a monitor's case, subject of events or correlation key of messages. "
+            "From engine 1.8.0 on, it also matches a value in a direct evaluation of a decision."
+        ),
     ] = ""
     instances: Annotated[
         list[Key], msgspec.Meta(max_length=1000), about("Each is erased with its callers, and all that these called.")
@@ -45,6 +48,7 @@ class ErasedCounts(TypedDict):
     event_count: int
     case_count: int
     document_count: int
+    evaluation_count: NotRequired[Annotated[int, about("Direct evaluations of decisions, from engine 1.8.0 on.")]]
 
 
 class ErasurePreview(ErasedCounts):

@@ -20,6 +20,9 @@ if TYPE_CHECKING:
 _AT_ONCE: Final = 1000
 # An event may have a megabyte.
 _EVENTS_AT_ONCE: Final = 50
+_EVALUATIONS_AT_ONCE: Final = 100
+# A record has only the start of a long value, which is not valid JSON. So its texts and numbers are read one by one.
+_SCALAR: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|-?[0-9][0-9.eE+-]*')
 # An instance from a snapshot has the snapshot's time instead of its start.
 _START: Final = "coalesce((SELECT started_at FROM instances WHERE key = {} AND NOT is_partial), 0)"
 _ATTACHED: Final = f"""WITH erased AS (SELECT value FROM json_each(?1))
@@ -108,6 +111,16 @@ class Search:
             for rows in _scan(database, column, query):
                 yield [key for key, time in rows if self.names(name_deletion(key), time)]
 
+    def find_evaluations(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of direct evaluations with a business key. A task's evaluation belongs to its instance."""
+        if not self._has_keys:
+            return
+        may_match = self._may_match("inputs || rules || result || coalesce(failure, '')")
+        query = f"""evaluation, evaluated_at, inputs, rules, result, failure FROM decision_instances NOT INDEXED
+            WHERE instance IS NULL AND evaluated_at <= ? AND {may_match}"""
+        for rows in _scan(database, "rowid", query, (self._until,), limit=_EVALUATIONS_AT_ONCE):
+            yield [key for _, key, time, *record in rows if any(self.names(it, time) for it in _list_values(*record))]
+
     def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of messages."""
         query = f"correlation_key, published_at FROM messages WHERE {self._may_match('correlation_key')}"
@@ -186,6 +199,13 @@ class Search:
 
     def _may_match(self, column: str) -> str:
         return f"instr({column}, '{self._hint}')" if self._hint else str(int(self._has_keys))
+
+
+def _list_values(inputs: str, rules: str, result: str, failure: str | None) -> set[str | None]:
+    """Return all that may be a business key in the record of one decision, at any depth."""
+    cells = [*json.loads(inputs), *(cell for _, _, outputs in json.loads(rules) for cell in outputs)]
+    texts = [result, failure or "", *(value for _, _, value in cells)]
+    return {find_key(scalar, []) for text in texts for scalar in _SCALAR.findall(text)}
 
 
 def has_cases(database: sqlite3.Connection) -> bool:
