@@ -42,8 +42,15 @@ class StoredResponse:
 
 def fingerprint(method: str, path: str, body: Any) -> str:
     """Return a hash of the method, the path with its query, and the body regardless of its formatting."""
-    canonical = json.dumps([method, path, body], sort_keys=True, separators=(",", ":"))
+    content = json.loads(json.dumps(body), parse_float=_read_number)
+    canonical = json.dumps([method, path, content], sort_keys=True, separators=(",", ":"))
     return hashlib.sha256(canonical.encode()).hexdigest()
+
+
+def _read_number(text: str) -> float:
+    """JSON libraries write the same number as 3 or as 3.0."""
+    number = float(text)
+    return int(number) if number.is_integer() else number
 
 
 def parse_key(header: str) -> str:

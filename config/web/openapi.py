@@ -162,6 +162,8 @@ def describe_problems(result: dict[str, Any], generator: Any, **_: Any) -> dict[
             is_of_view = cluster_of(path) is not None
             if is_of_view:
                 errors |= _OF_THE_VIEW | (_ON_REPAIRS if is_write else {})
+            if any(parameter["name"] == "Idempotency-Key" for parameter in operation.get("parameters", ())):
+                errors["422"] = _ON_WRITES["422"]
             for status, description in errors.items():
                 operation["responses"].setdefault(status, _response(description))
             if is_write and not is_of_view:

@@ -44,6 +44,7 @@ class Feature(Enum):
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
     SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
+    IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,6 +114,7 @@ TABLE = (
         adds=(
             Feature.LOSS_DETECTION,
             Feature.SETTING_SECRETS,
+            Feature.IDEMPOTENCY_KEYS,
         ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),

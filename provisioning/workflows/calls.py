@@ -26,6 +26,7 @@ from provisioning.workflows.contract import ViewRoute
 from provisioning.workflows.task_people import identify
 from tenants import tokens
 from tenants.actor import Actor
+from tenants.errors import IdempotencyMismatch
 from tenants.roles import VIEW_SCOPES
 
 # A new token's statement also keeps the transaction from being idle for too long.
@@ -109,6 +110,7 @@ def send(
     *,
     is_change: bool = False,
     view_tokens: ViewTokens | None = None,
+    idempotency_key: str = "",
 ) -> dict[str, Any]:
     """Return the view's response. The caller has checked the actor's right to read or to write."""
     row = cluster.row
@@ -121,7 +123,7 @@ def send(
     token = (view_tokens or ViewTokens()).provide(actor, cluster, with_identity=route.is_about_tasks)
     try:
         response = ViewClient(row.endpoint_grpc, authority=authority, region=row.region_id).request(
-            route.method, target, token=token, body=body
+            route.method, target, token=token, body=body, idempotency_key=idempotency_key
         )
     except NoResponse as error:
         if is_change and error.was_sent:
@@ -159,7 +161,8 @@ def _error_of(response: NodeResponse, *, is_change: bool) -> ControlPlaneError:
     sentence = str(problem.get("detail", "")) if isinstance(problem, dict) else ""
     internal = f"the view's endpoint responded with {status}"
     if sentence and status in _REFUSALS:
-        return _REFUSALS[status](sentence)
+        is_reused = problem.get("title") == "IDEMPOTENCY_KEY_REUSED"
+        return IdempotencyMismatch(sentence) if is_reused else _REFUSALS[status](sentence)
     if status in _TOO_LARGE:
         return InvalidRequest("The request is too large for the history. Use shorter filters, or fewer instances.")
     if status == HTTPStatus.UNAUTHORIZED:

@@ -12,7 +12,7 @@ from django.db import transaction
 
 from common.errors import Conflict, InvalidRequest, NotFound
 from provisioning import policy
-from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.errors import NoView, OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.audit_rules import RULES
@@ -35,6 +35,7 @@ def change(
     body: Mapping[str, Any] | None = None,
     *,
     if_match: str | None = None,
+    idempotency_key: str = "",
 ) -> Json:
     """Run an operation of the contract, or with `dry_run` only preview it. `name` is its path's variable part.
 
@@ -58,7 +59,15 @@ def change(
         content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"])
     if operation == "delete_erasure":
         _check_no_backup_has(actor, cluster, str(name))
-    return _run(actor, cluster, route, str(name), content, _check_precondition(cluster, route, if_match))
+    return _run(
+        actor,
+        cluster,
+        route,
+        str(name),
+        content,
+        _check_precondition(cluster, route, if_match),
+        idempotency_key=idempotency_key,
+    )
 
 
 def list_permissions(route: ViewRoute) -> list[Permission]:
@@ -122,12 +131,23 @@ def _check_precondition(cluster: ClusterDetail, route: ViewRoute, if_match: str 
 
 
 def _run(
-    actor: Actor, cluster: ClusterDetail, route: ViewRoute, name: str, body: Json, if_match: str | None = None
+    actor: Actor,
+    cluster: ClusterDetail,
+    route: ViewRoute,
+    name: str,
+    body: Json,
+    if_match: str | None = None,
+    *,
+    idempotency_key: str = "",
 ) -> Json:
     target = route.fill(quote(name, safe="", errors="replace"))
     # A node of an earlier release drops the header when it forwards a request, but keeps this parameter.
     target += f"?{urlencode({'if_match': if_match})}" if if_match else ""
-    call = partial(send, actor, cluster, route, target, encode(body))
+    if idempotency_key:
+        # Release 1.7.0 knows only the body's id, and its nodes still serve during an upgrade.
+        body = body | {"request_id": body.get("request_id") or idempotency_key}
+    header = idempotency_key if supports(cluster.situation.release, Feature.IDEMPOTENCY_KEYS) else ""
+    call = partial(send, actor, cluster, route, target, encode(body), idempotency_key=header)
     if body.get("dry_run") is True and "dry_run" in members_of(route.body):
         return call()
     rule = RULES[route.id]

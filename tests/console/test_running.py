@@ -8,6 +8,7 @@ import pytest
 
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
+from tenants.models import IdempotencyRecord
 from tenants.roles import Role
 from tests.console.pages import page, text_of
 from tests.engine_releases import OLDER_RELEASE
@@ -161,6 +162,33 @@ def test_rest_refuses_unclear_starts(ann, api, alice):
     for body, status in (*((it, 400) for it in wrong), ({"process_id": "none"}, 404), ({"variables": {"a": 1}}, 201)):
         response = api(alice).post(f"/api/v1{ann.view}/instances", {"process_id": process} | body, format="json")
         assert response.status_code == status, response.text
+
+
+def test_an_idempotency_key_starts_one_instance_and_refuses_another_body(ann, api, alice, orders):
+    def start(key, **variables):
+        body = {"process_id": process, "variables": variables}
+        return api(alice).post(f"/api/v1{ann.view}/instances", body, format="json", headers={"Idempotency-Key": key})
+
+    ann.engine.deploy(process := unique("orders"))
+    first, again, other = start("k", a=1, b=2), start('"k"', b=2, a=1), start("k", a=1, b=3)
+    assert (first.status_code, again.status_code, other.status_code) == (201, 201, 422)
+    assert first.json()["instance_key"] == again.json()["instance_key"]
+    assert other.json()["code"] == "idempotency_key_reused"
+    assert ann.read(f"instances?process={process}")["total"] == 1
+    assert not IdempotencyRecord.objects.exists()
+    Cluster.objects.filter(pk=orders.row.pk).update(release="1.7.0")
+    assert start("earlier").json()["instance_key"] == start("earlier").json()["instance_key"]
+
+
+def test_the_engines_own_key_compares_numbers_by_their_value(ann):
+    def start(variables):
+        body = f'{{"processDefinitionId": "{process}", "variables": {variables}}}'
+        return ann.engine.request("POST", "/v2/process-instances", data=body, headers={"Idempotency-Key": process})
+
+    ann.engine.deploy(process := unique("orders"))
+    first = start('{"a": 1, "b": 0.123456789012345678901}')
+    assert start('{"b": 0.1234567890123456789010, "a": 1.0}').json() == first.json()
+    assert start('{"a": 1, "b": 0.123456789012345678902}').status_code == 400
 
 
 def test_a_viewer_and_an_earlier_release_get_no_actions(ann, browser, acorn, orders):

@@ -80,6 +80,7 @@ class ViewRoutes:
         method = "GET" if head.method == "HEAD" else head.method
         call = ClientRequest(method, head.target.removeprefix(PREFIX), body, scopes)
         call.content_type, call.event_headers = head.content_type, head.event_headers
+        call.idempotency_key = head.idempotency_key
         call.set_precondition(head.if_match)
         try:
             response = await self._view.request(call)

@@ -251,6 +251,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     rest_route: str = ""
     # That of the node that has checked the token. During a revocation, the view's node may have another.
     token_version: int = 0
+    idempotency_key: str = ""
 
     def set_precondition(self, header: str | None) -> None:
         """Add `If-Match`. A view before 1.7.0 would ignore it, so the method gets a suffix that such a view refuses."""

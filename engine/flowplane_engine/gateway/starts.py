@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
@@ -23,8 +24,11 @@ from flowplane_engine.gateway.protocol import gateway
 from flowplane_engine.node.waiters import MAX_RESPONSE_BYTES
 from flowplane_engine.rpc import RpcError, RpcStatus
 from flowplane_engine.rpc.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.support.equal_json import read_comparable
 
 if TYPE_CHECKING:
+    from collections.abc import Callable
+
     from flowplane_engine.core.engine import FinishedInstance
     from flowplane_engine.node.partition import Partition
 
@@ -43,7 +47,7 @@ class StartCalls:
     async def create(self, request: gateway.CreateProcessInstanceRequest) -> gateway.CreateProcessInstanceResponse:
         """Start an instance, or name the one that the same request has started."""
         arguments, partition = _read_creation(request), self._partition
-        if "fingerprint" in arguments and (first := await self._find_first(arguments["fingerprint"])):
+        if "fingerprint" in arguments and (first := await self._find_first(request, arguments)):
             members = self._describe_first(first)
             await partition.wait_for_disk()
             if partition.wait_for_delivery is not None:
@@ -58,7 +62,7 @@ class StartCalls:
         """Start an instance, and respond with its variables once it has completed. A repeat waits for the first."""
         arguments = _read_creation(request.request)
         timeout_ms = limit_duration(request.requestTimeout) if request.requestTimeout > 0 else DEFAULT_RESULT_TIMEOUT_MS
-        members = await self._begin(arguments)
+        members = await self._begin(request.request, arguments)
         end = await self._wait_for_end(members["processInstanceKey"], timeout_ms)
         # Avoid a status that clients retry, because a retry would start another instance.
         if not end.is_completed:
@@ -73,10 +77,10 @@ class StartCalls:
         response = gateway.CreateProcessInstanceWithResultResponse(**members, variables=variables.decode())
         return add_labels(response, arguments["tags"], arguments["business_id"])
 
-    async def _begin(self, arguments: dict[str, Any]) -> dict[str, Any]:
+    async def _begin(self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]) -> dict[str, Any]:
         """Describe the instance to wait for. This pauses only before it raises, so the caller cannot miss the end."""
         partition = self._partition
-        if "fingerprint" in arguments and (first := await self._find_first(arguments["fingerprint"])):
+        if "fingerprint" in arguments and (first := await self._find_first(request, arguments)):
             if partition.engine.state.find_instance(first.instance_key):
                 return self._describe_first(first)
             await partition.wait_for_disk()
@@ -103,12 +107,19 @@ class StartCalls:
             message = f"The process instance {key} has not completed within {timeout_ms} ms. {progress}"
             raise RpcError(RpcStatus.DEADLINE_EXCEEDED, message) from None
 
-    async def _find_first(self, fingerprint: bytes) -> FirstStart | None:
+    async def _find_first(
+        self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]
+    ) -> FirstStart | None:
         """This is no command, so a repeat is also answered during a shortage."""
         self._partition.check_leading()
+        keys = self._partition.engine.state.start_keys
+        now = self._partition.read_ms()
         try:
-            return self._partition.engine.state.start_keys.find(fingerprint, self._partition.read_ms())
+            return keys.find(arguments["fingerprint"], now)
         except CommandRejected:
+            # Release 1.7.0 has stored digests in which every fraction is a float, and a retry may span the upgrade.
+            with suppress(CommandRejected, msgspec.DecodeError):
+                return keys.find(_make_fingerprint(request, arguments, msgspec.json.decode), now)
             await self._partition.wait_for_disk()
             raise
 
@@ -161,14 +172,18 @@ def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, A
         "tags": tags,
         "ends_after": read_ends(request),
     }
-    if key := IDEMPOTENCY_KEY.get():
-        # Its digest is stored, so a later release must describe a request in the same way.
-        process = request.processDefinitionKey or (request.bpmnProcessId, max(request.version, 0))
-        content = msgspec.json.decode(arguments["variables"]), business_id, sorted(tags)
-        arguments["fingerprint"] = make_fingerprint(
-            key, (process, content, arguments["start_at"], arguments["ends_after"])
-        )
+    if IDEMPOTENCY_KEY.get():
+        arguments["fingerprint"] = _make_fingerprint(request, arguments, read_comparable)
     return arguments
+
+
+def _make_fingerprint(
+    request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any], decode: Callable[[bytes], object]
+) -> bytes:
+    """The digest is stored, so a later release must describe a request in the same way."""
+    process = request.processDefinitionKey or (request.bpmnProcessId, max(request.version, 0))
+    content = decode(arguments["variables"]), arguments["business_id"], sorted(arguments["tags"])
+    return make_fingerprint(IDEMPOTENCY_KEY.get(), (process, content, arguments["start_at"], arguments["ends_after"]))
 
 
 def _check_labels(tags: tuple[str, ...], business_id: str) -> None:

@@ -86,6 +86,7 @@ class FeatureRequest(Request, Generic[_View_co]):
     now: int
     if_match: tuple[str, ...] | None = ()
     token_version: int = 0
+    idempotency_key: str = ""
 
     @property
     def database(self) -> sqlite3.Connection:

@@ -9,7 +9,7 @@ from typing import Final
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.queries.interventions import record_intervention
 from flowplane_engine.running import schemas
-from flowplane_engine.running.repeats import RunRequest, identify, once
+from flowplane_engine.running.repeats import RunRequest, once
 from flowplane_engine.stalls.near_misses import list_waiting_keys, pair_keys
 from flowplane_engine.support.times import SECOND
 
@@ -66,7 +66,7 @@ async def publish_message(request: RunRequest, body: schemas.MessageToPublish) -
         "correlationKey": body.correlation_key,
         "variables": body.read_variables(),
         "timeToLive": body.time_to_live_seconds * SECOND,
-        "messageId": identify(body),
+        "messageId": request.idempotency_key,
     }
     key = int((await request.view.commands.call("messages/publication", message))["messageKey"])
     receivers = await find_receivers(request, body.correlation_key, key)

@@ -23,8 +23,8 @@ class Repeatable(Input, kw_only=True):
         str,
         msgspec.Meta(max_length=200),
         about(
-            "The same request with the same id takes effect once. A start is remembered for 24 hours. "
-            "Of the others, the last 1,000 are remembered until the view restarts."
+            "The same request with the same id takes effect once, and a different request is a new one. "
+            "A start is remembered for 24 hours, and from engine 1.8.0 on, the others for two days."
         ),
     ] = ""
 

@@ -15,7 +15,7 @@ from flowplane_engine.core.documents import merge
 from flowplane_engine.queries.interventions import has_starter, record_intervention
 from flowplane_engine.queries.request import refusing_invalid
 from flowplane_engine.running import schemas
-from flowplane_engine.running.repeats import RunRequest, identify
+from flowplane_engine.running.repeats import RunRequest, once
 from flowplane_engine.running.suggestions import read_process, suggest_names
 from flowplane_engine.support.form_results import FormFields
 
@@ -51,6 +51,7 @@ def _describe(request: RunRequest, start: Element) -> schemas.StartEvent:
 
 
 @route("POST", "instances", proxy_status=HTTPStatus.CREATED)
+@once
 async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> schemas.AffectedInstance:
     """Start an instance.
 
@@ -65,7 +66,7 @@ async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> sc
         "businessId": body.business_key,
         "startInstructions": [{"elementId": it} for it in _list_first_steps(request, body)],
     }
-    started = await request.view.commands.call("process-instances", creation, idempotency_key=identify(body))
+    started = await request.view.commands.call("process-instances", creation, idempotency_key=request.idempotency_key)
     key = int(started["processInstanceKey"])
     if not has_starter(request.database, key):
         record_intervention(request, "start", key)

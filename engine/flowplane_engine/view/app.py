@@ -25,6 +25,7 @@ from flowplane_engine.queries.commands import NodeCommands
 from flowplane_engine.repairs.previews import Previews
 from flowplane_engine.repairs.runner import RepairRunner
 from flowplane_engine.replication.replicator import RETRY_SECONDS
+from flowplane_engine.running.first_attempts import FirstAttempts
 from flowplane_engine.senders.keys import SenderKeys
 from flowplane_engine.settings.damaged_files import was_set_aside
 from flowplane_engine.settings.retention import Retention
@@ -46,7 +47,6 @@ if TYPE_CHECKING:
     from flowplane_engine.contract.http_connectors import Models
     from flowplane_engine.contract.protocol import Command, Progress, Response, ViewSettings
     from flowplane_engine.replication.replicator import Replicator
-    from flowplane_engine.running.repeats import FirstAttempt
     from flowplane_engine.stalls.stall import Stall
 
 
@@ -90,7 +90,7 @@ class View:
             self._forget_copies,
             key_sources=settings.key_sources,
         )
-        self.attempts: dict[str, FirstAttempt] = {}
+        self.attempts = FirstAttempts(database, replicator.confirm if replicator else None)
         self.changing_sample = asyncio.Lock()
         self.previews = Previews()
         self.repairs = RepairRunner(

@@ -120,7 +120,9 @@ def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bo
     # Flowplane's API sends the header as a parameter, which no forwarding node drops.
     if checks_etag and not if_match and "if_match" in parameters:
         if_match = tuple(",".join(parameters.pop("if_match")).split(","))
-    return FeatureRequest(name, parameters, call.body, call.scopes, view, now, if_match, call.token_version)
+    return FeatureRequest(
+        name, parameters, call.body, call.scopes, view, now, if_match, call.token_version, call.idempotency_key
+    )
 
 
 def _describe_freshness(view: View) -> Freshness:

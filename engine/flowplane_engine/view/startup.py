@@ -48,6 +48,7 @@ REPLICATED_TABLES: Final = (
     Table("alerts", 32, watched="closed_at", from_replica="build = 0", from_backup="build = 0"),
     Table("interventions", 250),
     Table("maskings", 100),
+    Table("first_attempts", 100),
     Table("repair_items", 2000),
     Table(
         "repairs",

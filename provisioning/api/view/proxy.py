@@ -34,6 +34,13 @@ from tenants.idempotency import parse_key
 _IF_MATCH = OpenApiParameter(
     "If-Match", str, OpenApiParameter.HEADER, description="The setting's ETag. Returns 412 if it has changed since."
 )
+_IDEMPOTENCY_KEY = OpenApiParameter(
+    KEY_HEADER,
+    str,
+    OpenApiParameter.HEADER,
+    description="For two days, an equal request with the same key gets the first result, and a different one gets 422. "
+    "The engine 1.7.0 treats the key as a `request_id`.",
+)
 # The engine has no ETag for these. The values are the members that change by themselves.
 _PLAIN_SETTINGS = {
     "limits": ("defaults", "shortages", "use"),
@@ -82,10 +89,8 @@ def make_proxy(path: str) -> type[LiveView]:
 
 def _make_handler(route: ViewRoute) -> Callable[..., HttpResponse]:
     headers = [_IF_MATCH] if route.if_match_since else []
-    if request_id := members_of(route.body).get("request_id"):
-        headers.append(
-            OpenApiParameter(KEY_HEADER, str, OpenApiParameter.HEADER, description=request_id["description"])
-        )
+    if "request_id" in members_of(route.body):
+        headers.append(_IDEMPOTENCY_KEY)
 
     @extend_schema(**_document(route))
     @accepts(make_query(route), *headers)
@@ -114,13 +119,13 @@ def _change(view: LiveView, route: ViewRoute, cluster: selectors.ClusterDetail, 
     request = view.request
     request.parser_context = {**(request.parser_context or {}), "max_body_bytes": route.max_body_bytes}
     content = read_content(route, request) | view.query
+    key = ""
     if KEY_HEADER in request.headers:
-        # A key may be longer than a request_id. The body's own id has the same effect.
+        # The key also serves as a request_id, which is shorter and is shared by all callers.
         key = etags.digest(f"{view.actor.principal_id} {parse_key(request.headers[KEY_HEADER])}".encode())
-        content["request_id"] = content.get("request_id") or key
     header = request.headers.get("If-Match")
     if_match = ",".join(f'"{it}"' for it in etags.read_revisions(header)) or header
-    result = workflows.change(view.actor, cluster, route.id, name, content, if_match=if_match)
+    result = workflows.change(view.actor, cluster, route.id, name, content, if_match=if_match, idempotency_key=key)
     if view.query.get("dry_run"):
         return Response(result)
     location = {"Location": f"{request.path}/{result['id']}"} if route.status == HTTPStatus.ACCEPTED else {}

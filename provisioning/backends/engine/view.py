@@ -60,7 +60,9 @@ class ViewClient:
         self._region = region
         self._pool_target = f"{address} {part}"
 
-    def request(self, method: str, target: str, *, token: str, body: bytes | None = None) -> NodeResponse:
+    def request(
+        self, method: str, target: str, *, token: str, body: bytes | None = None, idempotency_key: str = ""
+    ) -> NodeResponse:
         """Send a request to `target`, which is quoted and relative to /view/v1/. Raises `NoResponse`, `NoSlot`."""
         try:
             pools.enter(pools.CLUSTERS, target=self._pool_target, region=self._region, is_read=method == "GET")
@@ -68,7 +70,7 @@ class ViewClient:
             raise NoResponse(f"{self._address} was not called, because it has just timed out", was_sent=False) from None
         started = time.monotonic()
         try:
-            response = self._send(method, target, token, body)
+            response = self._send(method, target, token, body, idempotency_key)
         except NoResponse as error:
             self._record_failure(started, self._timeouts.read if error.was_sent else self._timeouts.connect)
             raise
@@ -82,8 +84,10 @@ class ViewClient:
         has_timed_out = time.monotonic() - started >= timeout_seconds * _TIMED_OUT_FRACTION
         pools.record_outcome(self._pool_target, has_timed_out=has_timed_out)
 
-    def _send(self, method: str, target: str, token: str, body: bytes | None) -> NodeResponse:
+    def _send(self, method: str, target: str, token: str, body: bytes | None, idempotency_key: str) -> NodeResponse:
         headers = {"Host": self._address, "Authorization": f"Bearer {token}", "Accept": "application/json"}
+        if idempotency_key:
+            headers["Idempotency-Key"] = idempotency_key
         if body is not None:
             headers["Content-Type"] = "application/json"
         # A connection of its own: one from a pool may be half closed, and then a repair's outcome would be unknown.

@@ -92,3 +92,8 @@ def test_expired_keys_are_deleted(api: Api, alice: Person, region: FakeRegion) -
     records.update(created_at=Now() - idempotency.KEEP_FOR - timedelta(minutes=1))
     assert idempotency.delete_expired() >= 1
     assert not records.exists()
+
+
+def test_the_spelling_of_a_number_does_not_matter() -> None:
+    whole, equal, other = (idempotency.fingerprint("PATCH", CLUSTERS, {"backups_kept": it}) for it in (3, 3.0, 3.5))
+    assert whole == equal != other
