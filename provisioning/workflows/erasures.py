@@ -10,10 +10,18 @@ from provisioning.workflows.contract import Json
 from tenants.actor import Actor
 from tenants.roles import Permission
 
+_EVALUATIONS_STAY = (
+    "The engine 1.7.0 does not erase the evaluations of decisions that clients have requested directly. Delete each "
+    "with POST /v2/decision-instances/KEY/deletion, or erase their business key with the engine 1.8.0 or later."
+)
+
 
 def add_backups(actor: Actor, cluster: ClusterDetail, response: Json) -> Json:
-    """Return a report, or a list of them, with the member `backups`."""
+    """Return a report, or a list of them, with the member `backups` and a note on what an earlier engine leaves."""
     reports = [it for it in response.get("items", [response]) if "log_clean_at" in it]
+    for report in reports:
+        if "evaluation_count" not in report:
+            report["notes"].append(_EVALUATIONS_STAY)
     if reports and Permission.CLUSTERS_READ in actor.permissions:
         backups = StoredBackups(actor, cluster.row)
         for report in reports:

@@ -26,9 +26,7 @@ CREATE TABLE IF NOT EXISTS maskings (id INTEGER PRIMARY KEY, secret TEXT, proces
 _COUNT: Final = """
 INSERT INTO maskings VALUES (NULL, ?, ?, ?, ?, 1, ?)
 ON CONFLICT (secret, process_id, element_id, part) DO UPDATE SET count = count + 1, last_at = excluded.last_at"""
-_TRIM: Final = (
-    f"DELETE FROM maskings WHERE id IN (SELECT id FROM maskings ORDER BY last_at DESC LIMIT -1 OFFSET {_MAX_ROWS})"
-)
+_TRIM: Final = "DELETE FROM maskings WHERE id IN (SELECT id FROM maskings ORDER BY last_at DESC LIMIT -1 OFFSET ?)"
 _LIST: Final = """
 SELECT process_id, element_id, part, count, last_at FROM maskings WHERE secret = ? AND last_at > ?
 ORDER BY last_at DESC"""
@@ -46,7 +44,7 @@ class Maskings:
         try:
             for secret, part in parts:
                 self._database.execute(_COUNT, (secret, process_id, element_id, part, now))
-                self._database.execute(_TRIM)
+                self._database.execute(_TRIM, (_MAX_ROWS,))
         except sqlite3.Error as error:
             # The call has been made, so a full disk must not cost its result.
             logger.warning("masking_not_recorded reason=%s", describe_failure(error))

@@ -8,7 +8,7 @@ from typing import Any, Final
 import msgspec
 
 # Beyond this, a short text such as 1e999999 would become a huge integer.
-_MAX_DIGITS: Final = 400
+_MAX_DIGITS: Final = 20
 
 
 def _read_fraction(text: str) -> object:
