@@ -37,7 +37,6 @@ _WARNINGS = {
     WarningCode.IGNORED_SETTING: "a known setting without effect, such as a public start form",
     WarningCode.MISSING_MODEL: "a form that is not deployed; in a preview, also a called process or a decision",
     WarningCode.MISSING_VALUE: "a value that the engine does not provide there, such as `camunda.vars` or a secret",
-    WarningCode.MISSING_MODEL: "only in a preview: a called process, decision or form that is not deployed",
     WarningCode.MOVED_DECISION: "only in a preview: a decision that replaces one of another DMN file",
     WarningCode.NOT_EXECUTABLE: "a process that is left out",
     WarningCode.NOT_PORTABLE: "an element that [breaks a rule of Camunda 8](../build/camunda.md#more-lenient-rules)",

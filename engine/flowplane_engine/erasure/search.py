@@ -205,7 +205,9 @@ def _list_values(inputs: str, rules: str, result: str, failure: str | None) -> s
     """Return all that may be a business key in the record of one decision, at any depth."""
     cells = [*json.loads(inputs), *(cell for _, _, outputs in json.loads(rules) for cell in outputs)]
     texts = [result, failure or "", *(value for _, _, value in cells)]
-    return {find_key(scalar, []) for text in texts for scalar in _SCALAR.findall(text)}
+    values = {find_key(scalar, []) for text in texts for scalar in _SCALAR.findall(text)}
+    # The message of a failure may repeat an input, with or without quotes.
+    return values.union(re.findall("'([^']*)'", failure), failure.split()) if failure else values
 
 
 def has_cases(database: sqlite3.Connection) -> bool:

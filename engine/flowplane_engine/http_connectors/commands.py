@@ -9,7 +9,7 @@ from urllib.parse import quote, urlencode
 from flowplane_engine.contract.protocol import Command
 from flowplane_engine.feel import decode_json, encode_json
 from flowplane_engine.http_connectors.content import FilePart, encode_multipart
-from flowplane_engine.http_connectors.errors import CallFailed
+from flowplane_engine.http_connectors.errors import RestCallFailed
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -47,23 +47,25 @@ class EngineCommands:
         return await self._request(Command(method, f"/v2/{path}", encode_json(body)))
 
     async def read_document(self, reference: Json) -> FilePart:
-        """Return a document. Raises `CallFailed`."""
+        """Return a document. Raises `RestCallFailed`."""
         query = urlencode({name: reference[name] for name in ("storeId", "contentHash") if reference.get(name)})
         path = f"/v2/documents/{quote(str(reference.get('documentId')), safe='')}?{query}"
         if not (reply := await self._request(Command("GET", path, b""))).is_success:
-            raise CallFailed(f"A document cannot be read: {reply.content['detail']}", HTTPStatus.INTERNAL_SERVER_ERROR)
+            raise RestCallFailed(
+                f"A document cannot be read: {reply.content['detail']}", HTTPStatus.INTERNAL_SERVER_ERROR
+            )
         metadata = reference["metadata"] if isinstance(reference.get("metadata"), dict) else {}
         return FilePart(str(metadata.get("fileName") or "file"), reply.body, str(metadata.get("contentType") or ""))
 
     async def store_document(self, file: FilePart, vault: Vault, **metadata: object) -> Any:
-        """Store a file without secrets, and return the reference to its document. Raises `CallFailed`."""
+        """Store a file without secrets, and return the reference to its document. Raises `RestCallFailed`."""
         name = vault.mask(file.name, "document")
         masked = FilePart(name, vault.mask_file(file.content), vault.mask(file.content_type, "document"))
         if masked.content != file.content:
             metadata["customProperties"] = {"isMasked": True}
         body, content_type = encode_multipart([("file", masked), ("metadata", metadata)])
         if not (reply := await self._request(Command("POST", "/v2/documents", body, content_type))).is_success:
-            raise CallFailed(
+            raise RestCallFailed(
                 f"A document cannot be stored: {reply.content['detail']}", HTTPStatus.INTERNAL_SERVER_ERROR
             )
         return reply.content

@@ -15,7 +15,7 @@ class Unusable(Exception):
     """The model, its data or a secret has to change. A retry would not help. The message has no secret."""
 
 
-class CallFailed(RemoteFailed):
+class RestCallFailed(RemoteFailed):
     """A call has failed. Models read `status` as the error's code, and `response` in its variables."""
 
     def __init__(

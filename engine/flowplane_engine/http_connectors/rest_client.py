@@ -16,7 +16,7 @@ from urllib.parse import urljoin
 from flowplane_engine.bpmn.http_settings import REST_AUTHENTICATIONS
 from flowplane_engine.http_connectors import content
 from flowplane_engine.http_connectors.content import to_text
-from flowplane_engine.http_connectors.errors import CallFailed, Unusable
+from flowplane_engine.http_connectors.errors import RestCallFailed, Unusable
 from flowplane_engine.http_connectors.rest_request import READING_METHODS, OutgoingRequest, read_target
 from flowplane_engine.outbound.errors import RemoteFailed
 from flowplane_engine.outbound.oauth import read_token
@@ -48,7 +48,7 @@ class _Token:
 
 
 class RestClient:
-    """Every request obeys the address rules. All coroutines raise `Unusable` and `CallFailed`."""
+    """Every request obeys the address rules. All coroutines raise `Unusable` and `RestCallFailed`."""
 
     def __init__(self, networks: Sequence[str]) -> None:
         self._sender = Sender(_RULES, networks, lookups=_LOOKUPS)
@@ -69,7 +69,7 @@ class RestClient:
             if not is_redirect or not (is_safe if choice is None else content.is_true(choice)):
                 return response
             request = _redirect(request, response)
-        raise CallFailed(f"The server redirects more than {_MAX_REDIRECTS} times.")
+        raise RestCallFailed(f"The server redirects more than {_MAX_REDIRECTS} times.")
 
     async def _send(self, request: OutgoingRequest) -> Response:
         timeouts = Timeouts(request.connect_seconds, request.read_seconds)
@@ -77,16 +77,18 @@ class RestClient:
             response = await self._sender.send(request.target, request.headers, request.body, request.method, timeouts)
         except RemoteFailed as error:
             # Models expect this code whenever no response arrives, also if the connection is refused or lost.
-            raise CallFailed(str(error), HTTPStatus.REQUEST_TIMEOUT) from None
+            raise RestCallFailed(str(error), HTTPStatus.REQUEST_TIMEOUT) from None
         body = response.body
         if response.headers.get(b"content-encoding", b"").lower() == b"gzip" and 0 < len(body) <= MAX_RESPONSE_BYTES:
             unpacker = zlib.decompressobj(zlib.MAX_WBITS | 16)
             with suppress(zlib.error):
                 body = unpacker.decompress(body, MAX_RESPONSE_BYTES + 1)
             if not unpacker.eof and len(body) <= MAX_RESPONSE_BYTES:
-                raise CallFailed("The server's response is not valid gzip.")
+                raise RestCallFailed("The server's response is not valid gzip.")
         if len(body) > MAX_RESPONSE_BYTES:
-            raise CallFailed(f"The server's response has more than {MAX_RESPONSE_BYTES >> 20} MB.", is_retryable=False)
+            raise RestCallFailed(
+                f"The server's response has more than {MAX_RESPONSE_BYTES >> 20} MB.", is_retryable=False
+            )
         return response._replace(body=body)
 
     async def _authenticate(self, request: OutgoingRequest, settings: Json, vault: Vault) -> _Token | None:
@@ -135,8 +137,8 @@ class RestClient:
                         replace(request, method="POST", target=target, headers=headers, body=body)
                     )
                     token.value, token.expires_at = _read_token(response)
-                except CallFailed as error:
-                    raise CallFailed(
+                except RestCallFailed as error:
+                    raise RestCallFailed(
                         f"The token endpoint gave no token. {error}",
                         error.status,
                         error.response,
@@ -147,11 +149,11 @@ class RestClient:
 
 def _read_token(response: Response) -> tuple[str, float]:
     if refusal := _RULES.describe_refusal(response.status):
-        raise CallFailed(refusal, response.status, response)
+        raise RestCallFailed(refusal, response.status, response)
     try:
         return read_token(content.decode_body(response.body, ""))
     except RemoteFailed as error:
-        raise CallFailed(str(error)) from None
+        raise RestCallFailed(str(error)) from None
 
 
 def _require(settings: Json, name: str) -> str:
@@ -170,13 +172,15 @@ def _redirect(request: OutgoingRequest, response: Response) -> OutgoingRequest:
     try:
         target = read_target(urljoin(before.origin + before.path, response.headers[b"location"].decode()))
     except (Unusable, ValueError):
-        raise CallFailed("The server redirects to a URL that is not valid.") from None
+        raise RestCallFailed("The server redirects to a URL that is not valid.") from None
     following = replace(request, target=target)
     becomes_read = request.method == "POST" or (response.status == HTTPStatus.SEE_OTHER and request.method != "HEAD")
     if becomes_read and response.status not in _REPEATING:
         following.method, following.body = "GET", b""
     if target.origin != before.origin:
         if following.body:
-            raise CallFailed("The server redirects the body to another host. Use the final URL.", is_retryable=False)
+            raise RestCallFailed(
+                "The server redirects the body to another host. Use the final URL.", is_retryable=False
+            )
         following.headers = {name: value for name, value in request.headers.items() if name in _PUBLIC_HEADERS}
     return following

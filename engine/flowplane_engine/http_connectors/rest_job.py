@@ -16,7 +16,7 @@ from flowplane_engine.feel import EvaluationError, decode_json, encode_json
 from flowplane_engine.feel.arithmetic import drop_scale
 from flowplane_engine.http_connectors import content
 from flowplane_engine.http_connectors.content import read_context, to_text
-from flowplane_engine.http_connectors.errors import CallFailed, Unusable
+from flowplane_engine.http_connectors.errors import RestCallFailed, Unusable
 from flowplane_engine.http_connectors.rest_request import READING_METHODS, make_request, read_method, read_target
 from flowplane_engine.http_connectors.vault import Vault
 
@@ -99,7 +99,7 @@ class RestJob:
             back_off_ms = self._check_headers()
             try:
                 response = await self._call(client, engine)
-            except (Unusable, CallFailed) as cause:
+            except (Unusable, RestCallFailed) as cause:
                 return self._report_failure(self._describe_failure(cause), {}, back_off_ms)
             if response["status"] >= HTTPStatus.BAD_REQUEST:
                 message = f"The server responded with {response['status']}."
@@ -116,7 +116,7 @@ class RestJob:
                 job.process_definition_id, job.element_id, self._vault.masked_parts, self._read_clock()
             )
 
-    def _describe_failure(self, cause: Unusable | CallFailed) -> _Failure:
+    def _describe_failure(self, cause: Unusable | RestCallFailed) -> _Failure:
         if isinstance(cause, Unusable):
             # With a code, a model would take its own fault for that of the server.
             return _Failure(str(cause), {"type": _ERROR_TYPE, "code": None, "message": str(cause)}, is_retryable=False)

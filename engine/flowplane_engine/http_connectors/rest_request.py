@@ -68,7 +68,7 @@ def read_method(inputs: Json) -> str:
 
 
 async def make_request(inputs: Json, engine: EngineCommands) -> OutgoingRequest:
-    """Return the request without its authentication. Raises `Unusable` and `CallFailed`."""
+    """Return the request without its authentication. Raises `Unusable` and `RestCallFailed`."""
     if (method := read_method(inputs)) not in _METHODS:
         raise Unusable(f"The method must be one of {', '.join(_METHODS)}.")
     if any(read_context(inputs.get("clientTls"), "clientTls").values()):

@@ -11,7 +11,10 @@ from flowplane_engine.replication.rows import Rows
 from flowplane_engine.view.dispatch import respond_later
 from flowplane_engine.view.startup import REPLICATED_TABLES
 from msgspec.structs import replace
-from tests.bpmn.build import boundary, end, message, process, service_task, start
+from tests.bpmn.build import boundary, end, message, process, service_task, signal, start
+from tests.cluster.client import wait_until
+from tests.node.process import NodeProcess
+from tests.view.client import ViewClient
 from tests.view.scenario import ViewScenario
 
 HOUR_MS = 3_600_000
@@ -139,3 +142,17 @@ def test_a_result_that_a_restore_may_have_undone_is_not_repeated(scenario):
     scenario.view.settings = replace(scenario.view.settings, timeline=1)
     scenario.post("signals", SIGNAL)
     assert len(scenario.commands) == 2
+
+
+@pytest.mark.product
+def test_a_node_remembers_a_key_after_a_restart(tmp_path):
+    def broadcast(name):
+        return client.request("POST", "signals", json={"name": name}, headers={"Idempotency-Key": "key"}).status_code
+
+    for _ in range(2):
+        with NodeProcess(tmp_path, "--view", "yes") as node, ViewClient(node.port, retries=True) as client:
+            client.deploy(process(start(event=signal("go")), service_task("pay")))
+            client.ask("processes")
+            assert [broadcast(it) for it in ("go", "stop")] == [200, 422]
+            assert len(wait_until(client.keys)) == 1
+            assert node.stop() == 0

@@ -5,8 +5,10 @@ from datetime import timedelta
 import pytest
 
 from embedded.http_client import wait_for
+from provisioning import selectors
 from provisioning.models import Cluster
 from provisioning.selectors.erased_backups import Remains, StoredBackups
+from provisioning.workflows.erasures import add_backups
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tests.conftest import set_role
@@ -146,3 +148,10 @@ def test_only_a_release_that_erases_again_restores_a_cluster_with_erasures(api, 
     assert form["release"].initial == f"stable/{expected}"
     set_role("flowplane_system")
     assert [it.release_id for it in Cluster.objects.filter(data_source=backup)] == [expected] * 2
+
+
+@pytest.mark.parametrize(("counts", "has_note"), [({}, True), ({"evaluation_count": 0}, False)])
+def test_the_report_of_an_earlier_engine_says_that_evaluations_stay(alice, cluster, counts, has_note):
+    report = {"state": "clean", "log_clean_at": database_now().isoformat(), "notes": [], **counts}
+    add_backups(alice.actor, selectors.cluster(alice.actor, cluster.pk), report)
+    assert ("decision-instances" in str(report["notes"])) is has_note

@@ -15,7 +15,7 @@ MODEL = decisions(
     decision("risk", table(["customer"], ["risk"], ["-", "1"])),
     decision("price", literal("risk * 2"), requires=["risk"]),
     decision("echo", literal("{of: customer}")),
-    decision("broken", literal("number(customer)")),
+    decision("broken", literal("date(customer)")),
 )
 
 
@@ -48,6 +48,7 @@ def list_remaining(scenario):
         ("4711", 4711.0, "price"),
         (ANN, ANN, "echo"),
         (ANN, ANN, "broken"),
+        ("Ann Lee", "Ann Lee", "broken"),
     ],
 )
 def test_an_evaluation_with_the_key_is_erased_as_a_whole(scenario, key, customer, decision_id):
