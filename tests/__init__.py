@@ -10,7 +10,7 @@ They use real components, except for these fakes and patches, each with its reas
 - another, with TLS and credentials, before OpenSearch (`opensearch/proxy.py`). Reason: its Maven artifacts lack the
   security plugin.
 - shifted timestamps (`due_at`, `start_after`, `rollout_deadline`, leases); `timezone.now` and `time.time` skewed by
-  an hour, a certificate's date. Reason: tests cannot wait.
+  an hour, a certificate's date, the month's end. Reason: tests cannot wait.
 - `executor.execute`, `services.record_reconciliation` wrapped. Reason: to crash around them, or inspect results.
 - lowered limits (simultaneous deletions, objects per batch); a fake engine that does not start or stop. Reason: tests
   lack a thousand clusters and a broken release.

@@ -4,6 +4,7 @@ from collections import Counter
 from dataclasses import replace
 from datetime import timedelta
 from importlib import import_module
+from types import SimpleNamespace
 
 import pytest
 from django.db import connection
@@ -22,7 +23,7 @@ from provisioning.backends.engine.store import NoBackupStore
 from provisioning.domain.spec import ObservedUsage
 from provisioning.former.requests import start_on_new_engine
 from provisioning.models import Cluster, Operation, Orphan, Release, Size
-from provisioning.reconciler import periodic
+from provisioning.reconciler import metering, periodic
 from provisioning.services import orphans, store_usage
 from tenants.db_time import database_now
 from tests.billing.histories import measure
@@ -228,14 +229,21 @@ def test_spans_do_not_overlap_after_the_clock_has_gone_back(alice, cluster):
 # --- instances ---
 
 
-def test_an_idle_engine_is_read_hourly_and_a_busy_one_more_often(region, cluster):
+@pytest.mark.parametrize(("minutes_left", "expected"), [(600, [0, 2, 2, 2, 3]), (40, [0, 2, 2, 3, 3])])
+def test_an_idle_engine_is_read_hourly_and_at_the_months_end_and_a_busy_one_more_often(
+    alice, region, monkeypatch, minutes_left, expected
+):
+    month = SimpleNamespace(until=database_now() + timedelta(minutes=minutes_left))
+    monkeypatch.setattr(metering, "Period", SimpleNamespace(at=lambda _now: month))
+    cluster = create_healthy(alice, cluster_request())
+
     def count_after(minutes, instances):
         start_instances(region, cluster, instances)
         pass_hours(minutes / 60)
         reconcile_now(cluster)
         return billed(cluster)
 
-    assert [count_after(*step) for step in ((1, 1), (5, 1), (6, 0), (50, 1), (11, 0))] == [0, 2, 2, 2, 3]
+    assert [count_after(*step) for step in ((1, 1), (5, 1), (6, 0), (50, 1), (11, 0))] == expected
 
 
 def test_a_restore_its_rollback_and_a_clone_bill_only_what_each_starts(alice, region, cluster):
