@@ -2,11 +2,14 @@
 
 from __future__ import annotations
 
+from functools import cache
 from typing import Any
 
 from django.urls import include, path
+from drf_spectacular.generators import SchemaGenerator
 from drf_spectacular.views import SpectacularJSONAPIView
 from rest_framework.request import Request
+from rest_framework.response import Response
 
 from billing.entitlements import count_free_organizations, plan_of
 from common import pools
@@ -15,13 +18,23 @@ from tenants.api.strict import StrictView
 from tenants.api.urls import routes
 
 
+@cache
+def _generate_document(generator_class: type[SchemaGenerator]) -> Any:
+    """Generating takes seconds of the CPU that all organizations share, and the result depends only on the code."""
+    return generator_class().get_schema(public=True)
+
+
 class OpenApiView(StrictView, SpectacularJSONAPIView):
     """The OpenAPI document."""
 
     def initial(self, request: Request, *args: Any, **kwargs: Any) -> None:
-        """Leave the threads of tokens and probes, because anybody can ask for this large, generated document."""
+        """Leave the threads of tokens and probes, because anybody can ask for this large document."""
         super().initial(request, *args, **kwargs)
         pools.enter(pools.DOWNLOADS)
+
+    def _get_schema_response(self, request: Request) -> Response:
+        headers = {"Content-Disposition": 'inline; filename="Flowplane.json"'}
+        return Response(_generate_document(self.generator_class), headers=headers)
 
 
 urlpatterns = [
