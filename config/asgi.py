@@ -7,6 +7,7 @@ adapter keeps its threads, but it also runs a request whose client disconnected 
 from __future__ import annotations
 
 import string
+import sys
 from collections.abc import Callable
 from contextlib import closing
 from io import BytesIO
@@ -25,6 +26,10 @@ from config.web.problems import CONTENT_TYPE, HttpProblem, to_json
 from config.web.sending import ResponseSender
 from config.web.view_paths import is_private
 
+# After each read from the database, a thread waits this long for one that computes. Python's default is 5 ms.
+_THREAD_SWITCH_SECONDS = 0.0005
+
+sys.setswitchinterval(_THREAD_SWITCH_SECONDS)
 _django = WSGIWrapper(wsgi.application, wsgi.MAX_BODY_BYTES)
 _dispatcher = RequestDispatcher()
 

@@ -6,15 +6,18 @@ import asyncio
 import hashlib
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from django.db import connections
 from hypercorn.typing import HTTPScope
 
 from common.pools.breaker import TimeoutBreaker
 from common.pools.current import running
+from common.pools.pacing import CpuPacer
 from common.pools.request import PooledRequest, RequestDeferred
 from common.pools.scheduler import SlotScheduler
 from common.pools.sizes import ACCOUNT_FORMS, AUTHENTICATED, COMPANY_SIGN_INS, GENERAL, MAX_THREADS, Pool, SlotLimit
+from config.web.pacing import run_paced
 
 # Only these threads keep their database connection between requests. The others are for peaks.
 CONNECTED_THREADS = 12
@@ -27,6 +30,7 @@ class RequestDispatcher:
     def __init__(self) -> None:
         self._scheduler = SlotScheduler()
         self._breaker = TimeoutBreaker()
+        self._pacer = CpuPacer()
         self._connected_threads = ThreadPoolExecutor(CONNECTED_THREADS, thread_name_prefix="request")
         self._free_connected_threads = asyncio.Semaphore(CONNECTED_THREADS)
         self._peak_threads = ThreadPoolExecutor(MAX_THREADS - CONNECTED_THREADS, thread_name_prefix="peak")
@@ -39,6 +43,7 @@ class RequestDispatcher:
 
     async def run(self, request: PooledRequest, scope: HTTPScope, respond: Callable[[], None]) -> None:
         """Call `respond` in a thread, and again whenever a pool has deferred it."""
+        respond = partial(run_paced, respond, request, self._pacer, is_read=scope["method"] == "GET")
         first_slot = frozenset({_first_pool_of(scope).total})
         token = _token_digest_of(scope)
         request.organization = self._organizations_by_token.get(token, "")
