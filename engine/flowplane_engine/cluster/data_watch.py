@@ -50,8 +50,8 @@ class DataWatch:
         self._stored_at = 0
         self._complete_until = 0
         with suppress(OSError, ValueError):
-            # Without the log server's files, only the older snapshots are left.
-            if folder.log.exists():
+            # A node without a log server keeps only older snapshots through a restart.
+            if folder.layout.has_log_server:
                 self._complete_until = int((folder.path / COMPLETE_FILE).read_bytes())
         self.lacks_log = False
         self.is_founder = bool(Conversion(folder.path).step) or self._continuation.is_prepared
@@ -71,6 +71,13 @@ class DataWatch:
             # The file needs no sync: an earlier time only overstates a loss.
             with suppress(OSError):
                 (self._folder.path / COMPLETE_FILE).write_bytes(b"%d" % time)
+
+    def note_missing_log(self) -> None:
+        """Record that the log server's files are gone. Only snapshots are left, and they are older."""
+        self.lacks_log = True
+        self._complete_until = 0
+        with suppress(OSError):
+            (self._folder.path / COMPLETE_FILE).unlink()
 
     def hears(self, node_id: int) -> bool:
         """Return whether that node's heartbeats arrive."""

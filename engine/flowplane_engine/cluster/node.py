@@ -90,7 +90,8 @@ class ClusterNode(Node):
         self._has_joined = asyncio.Event()
         if self._server is not None:
             # A converted node must see for itself that the others have no logs, and refuses to join them otherwise.
-            self._data.lacks_log = not self._server.has_files and not Conversion(folder.path).step
+            if not self._server.has_files and not Conversion(folder.path).step:
+                self._data.note_missing_log()
             others = {node_id: it for node_id, it in enumerate(cluster.log_servers) if node_id != layout.node_id}
             self._admission = Admission(self._server, others, identity, self._connection, self._data)
         self._missing_since = {it: read_wall_ms() for it in range(layout.replicas) if it != layout.node_id}

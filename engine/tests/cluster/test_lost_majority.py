@@ -159,3 +159,18 @@ def test_a_survivor_that_returns_after_the_others_have_continued_takes_their_sta
 
         assert "snapshot_copied" in cluster.nodes[3].errors
         assert cluster.count_instances() == 5
+
+
+def test_a_survivor_without_its_log_does_not_claim_to_be_complete(tmp_path):
+    with Cluster(tmp_path, partitions=1) as cluster:
+        survivor = cluster.nodes[2]
+        cluster.deploy()
+        cluster.wait_until_equal()
+        cluster.wait_until((survivor.folder / "complete-until").exists)
+        assert survivor.stop() == 0
+        take_disks(cluster, 0, 1)
+        shutil.rmtree(survivor.folder / "log/jetstream")
+        for node_id in cluster.nodes:
+            cluster.launch(node_id, *REQUIRES_DATA)
+
+        assert wait_for_refusal(cluster, next_node=2)["complete_until"] is None

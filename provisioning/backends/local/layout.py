@@ -59,6 +59,11 @@ class NodeFolder:
         return self.data_marker.exists()
 
     @property
+    def has_log_files(self) -> bool:
+        """Whether the node's log server has stored records. A node without them has only older snapshots."""
+        return any(self.data.glob("log/jetstream/*/streams/*/msgs/*.blk"))
+
+    @property
     def complete_until(self) -> Path:
         """A recent time at which the node had every record, in milliseconds. Releases before 1.8.0 lack this file."""
         return self.data / "complete-until"

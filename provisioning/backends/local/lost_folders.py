@@ -18,6 +18,8 @@ def find_lost_folders(cluster: ClusterFolder, replicas: int) -> DataLoss | None:
     survivors = [node for node in cluster.nodes() if node.has_data]
     record_times = []
     for node in survivors:
+        if not node.has_log_files:
+            continue
         with suppress(OSError, ValueError, OverflowError):
             record_times.append(datetime.fromtimestamp(int(tail(node.complete_until)) / 1000, UTC))
     return DataLoss(

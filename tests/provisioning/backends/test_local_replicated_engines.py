@@ -173,6 +173,19 @@ def test_after_two_nodes_lost_their_data_an_operator_continues_from_the_third(ha
     assert 2 not in {entry["node_id"] for entry in reloaded(row).exits}
 
 
+def test_a_survivor_without_its_log_is_not_said_to_be_complete(harness, cluster):
+    folder = harness.folder(cluster)
+    wait_until(folder.node(2).complete_until.exists)
+    suspend(harness, cluster)
+    for node in folder.nodes()[:2]:
+        shutil.rmtree(node.data)
+    assert harness.backend.observe(cluster).data_loss.complete_until is not None
+
+    shutil.rmtree(folder.node(2).data / "log/jetstream")
+
+    assert harness.backend.observe(cluster).data_loss.complete_until is None
+
+
 def test_a_backup_replaces_two_missing_folders_while_the_third_node_runs(harness, cluster, ledger):
     restored = restoring(cluster, back_up(harness, cluster, 1))
     for node in harness.folder(cluster).nodes()[1:]:
