@@ -39,7 +39,7 @@ def is_sampled(traceparent: str) -> bool:
 
 
 class Tracer:
-    """Derives ids from keys. Another cluster, or this one after a restore, uses the same keys for other things."""
+    """Derives ids from keys. Another cluster uses the same keys, and a restored instance runs again with its own."""
 
     def __init__(self, cluster: str, timeline: int, sampling: float) -> None:
         """`sampling` is the share of the instances without a caller's context that are sampled."""

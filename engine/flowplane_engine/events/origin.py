@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 
 def name_source(view: ViewSettings, export_id: str) -> str:
-    """After a restore, the engine uses keys again, and with them the ids of events."""
+    """A restored instance keeps its keys but may run differently, so its events need other ids."""
     return f"{_name_cluster(view, export_id + '/')}timelines/{view.timeline}"
 
 

@@ -50,7 +50,7 @@ def make_template(indices: str, cluster: str, *, sets_shards: bool = True) -> di
 
 
 def name_instance(timeline: int, members: Mapping[str, Any]) -> str:
-    """Return the id of the document of a record's instance. After a restore, the engine uses keys again."""
+    """Return the id of the document of a record's instance. Restores by earlier releases used keys again."""
     return f"{timeline}-{members['instance_key']}"
 
 
