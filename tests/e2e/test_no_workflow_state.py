@@ -24,7 +24,7 @@ from pyzeebe.proto import gateway_pb2_grpc
 import examples.order_fulfilment
 from embedded.http_client import wait_for
 from provisioning.backends.local.layout import RegionFolder
-from tests.e2e import monitor_requests
+from tests.e2e import losses, monitor_requests
 from tests.e2e.automation_requests import connect_without_secret, receive_events
 from tests.e2e.bills import download_bills
 from tests.e2e.canaries import (
@@ -38,7 +38,7 @@ from tests.e2e.canaries import (
     redis_keys,
     segments,
 )
-from tests.e2e.clusters import mark_time
+from tests.e2e.clusters import mark_time, running_cluster, with_size
 from tests.e2e.credential_steps import ask_engine
 from tests.e2e.decision_requests import try_decision
 from tests.e2e.engine import REST_CLIENT, retry_rpc
@@ -293,3 +293,23 @@ def test_workflow_data_is_stored_only_in_the_engine(stack: Stack, collector, tmp
 
     customer.wait_for_operation(customer.api("DELETE", f"/clusters/{cluster_id}?purge=true"))
     assert find_canaries({name: canaries[name] for name in CANARIES}, files(stack.home.region)) == []
+
+
+def test_reports_of_lost_data_hold_no_workflow_data(stack: Stack, collector) -> None:
+    canaries = {name: f"canary-{uuid4().hex}" for name in CANARIES[:8]}
+    customer = stack.customer()
+    stack.manage("owner", "shell", "-c", "from billing.models import Plan; Plan.objects.update(max_memory_mib=None)")
+    with monitor_redis(stack.home) as monitor, running_cluster(stack, customer, **with_size("resilient")) as cluster:
+        run_workflow(cluster.variables, stack.access_token(cluster.variables), canaries)
+        backup = cluster.back_up()
+        # An error about a damaged file might quote its content.
+        damage = "\n".join(canaries.values()) * 20
+        losses.restore_damaged_backup(cluster, backup, damage)
+        losses.continue_after_lost_majority(stack, cluster)
+        # The new log cannot rebuild what the history knows of the old one.
+        losses.damage_history(stack, cluster, damage)
+
+        assert find_canaries(canaries, files(cluster.folder.path))
+        assert find_canaries({"decision": "cluster.continued_after_loss"}, postgres_dump(stack))
+        stored = chain(postgres_dump(stack), postgres_files(stack.home), control_plane_files(stack.home))
+        assert find_canaries(canaries, chain(stored, monitor.chunks(), collector.chunks())) == []
