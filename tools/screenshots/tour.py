@@ -25,6 +25,7 @@ from embedded.http_client import wait_for
 from embedded.machine import Machine, prepare_machine, running
 from embedded.setup import CHECKOUT
 from tools.scratch import free_ports, temporary_home
+from tools.screenshots.other_roles import become_operator, open_sample_task
 from tools.screenshots.sample_monitors import DEFINITIONS, send_sample_events
 from tools.screenshots.sample_month import fill_month
 from tools.screenshots.sample_orders import CARRIER_ERROR, SampleShop
@@ -218,7 +219,7 @@ class ScreenshotWriter:
 
 
 def take_screenshots(public_url: str, folder: Path, machine: Machine | None = None) -> None:
-    """Take the documentation's screenshots on the installation at this URL. That of the usage needs its machine."""
+    """Take the documentation's screenshots at this URL. The usage and the operator site need the machine."""
     folder.mkdir(parents=True, exist_ok=True)
     writer = ScreenshotWriter(folder)
     with browser() as context:
@@ -245,8 +246,16 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
             ada.open("/usage")
             expect(ada.page.locator("#net")).to_be_visible()
             writer.capture(ada.page, "usage", DESKTOP)
+        ada.open(f"/clusters/{cluster_id}/view/attention")
+        writer.capture(ada.page, "problems", DESKTOP)
         ada.watch_shop(cluster_id, shop)
         writer.capture(ada.page, "monitors", (DESKTOP[0], 1200))
+        open_sample_task(ada, shop, cluster_id)
+        writer.capture(ada.page, "task", (DESKTOP[0], 700))
+        if machine is not None:
+            become_operator(ada, machine, PASSWORD)
+            ada.open(f"/operator/provisioning/cluster/{cluster_id}/change/")
+            writer.capture(ada.page, "operator", DESKTOP)
     if ada.errors:
         raise SetupError("The browser reported errors: " + "; ".join(ada.errors))
 
