@@ -16,7 +16,7 @@ from flowplane_client.assistant.shortening import encode_result
 from flowplane_client.assistant.tools import PREVIEW_SECONDS, ChangingTools
 from flowplane_client.cli import env_files
 from flowplane_client.cli.main import main
-from flowplane_client.cli.output import format_money
+from flowplane_client.cli.output import format_money, format_preview
 from flowplane_client.errors import InvalidRequest
 from flowplane_client.operations import OPERATIONS
 from provisioning.domain.envfile import FORMATS
@@ -101,6 +101,30 @@ def test_a_purge_does_not_choose_between_clusters_of_one_name(flowctl, server):
     result = flowctl("clusters delete orders --purge --yes")
     assert result.exit_code == 6
     assert "(deleted, created 2026-01-02T03:04:05Z)" in result.stderr
+
+
+def make_preview(changes):
+    empty = ("steps", "cost", "interrupts_engine", "waits_for", "warnings", "reversible", "way_back", "backups_deleted")
+    return dict.fromkeys(empty, ()) | {"changes": changes}
+
+
+def test_a_preview_uses_the_words_of_the_manual():
+    lines = list(format_preview(make_preview({"data_epoch": [0, 2], "data_source": [None, ID]})))
+    assert lines[:2] == ["  timeline: 0 -> 2", f"  restored backup: {ID}"]
+
+
+@pytest.mark.parametrize(("status", "printed"), [(200, "ours"), (403, "-")])
+def test_taking_a_backup_prints_its_id(flowctl, server, status, printed):
+    changes = {"backup": [None, 7]}
+    server.answers += [
+        (200, {"id": ID, "name": "orders", "stage": "dev", "spec_generation": 1}),
+        (200, make_preview(changes)),
+        (202, {"operation": {"kind": "back_up", "cluster_id": ID, "changes": changes}}),
+        (status, {"items": [{"id": "later", "number": 8}, {"id": "ours", "number": 7}]}),
+    ]
+    result = flowctl(f"backups create {ID} --no-wait")
+    assert result.exit_code == 0
+    assert result.stdout.split()[-2:] == ["backup_id:", printed]
 
 
 def test_a_folder_may_have_copies_and_files_of_one_name(flowctl, server, tmp_path, monkeypatch):

@@ -204,8 +204,9 @@ def use_backups(flowctl, folder):
     flowctl("clusters resize orders small-plus --dry-run")
     example = re.search(r"```python\n(.*?)```", (CHECKOUT / "docs/run/cli.md").read_text(), re.DOTALL)[1]
     subprocess.run([folder / "venv/bin/python", "-c", example], env=flowctl.env, check=True)
-    flowctl("backups create orders")
+    created = flowctl("backups create orders")
     newer, older, *_ = (each["id"] for each in flowctl("backups list orders --json"))
+    assert newer in created
     assert older in flowctl("backups list")
     flowctl(f"backups test {newer}")
     for line in (f"backups restore orders {newer}", f"backups delete {older}", "clusters suspend orders"):

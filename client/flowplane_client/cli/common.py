@@ -141,7 +141,23 @@ def print_operation(operation: Any) -> None:
     """Print the state in which a command leaves an operation."""
     is_scheduled = operation.get("is_settled") and operation["state"] == "running"
     shown = operation | {"state": "deletion scheduled"} if is_scheduled else operation
-    output.print_result(operation, output.format_fields(shown, "id cluster_id state"))
+    fields = "id cluster_id state"
+    if operation.get("kind") == "back_up" and not output.wants_json():
+        shown = shown | {"backup_id": _find_backup_id(operation)}
+        fields += " backup_id"
+    output.print_result(operation, output.format_fields(shown, fields))
+
+
+def _find_backup_id(operation: Any) -> str | None:
+    """Return the id that other commands need. The operation names only the backup's number."""
+    _, number = operation["changes"]["backup"]
+    try:
+        backups = get_client().iterate("list_cluster_backups", cluster_id=operation["cluster_id"])
+        return next((backup["id"] for backup in backups if backup["number"] == number), None)
+    except FlowplaneError as error:
+        # The backup was accepted, so the command must not report a failure.
+        output.tell(f"Warning: The backup's id could not be read. {error}")
+        return None
 
 
 def read_cluster(name_or_id: str) -> Any:

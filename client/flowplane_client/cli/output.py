@@ -13,6 +13,14 @@ from typing import Any
 import click
 
 _CONTROLS = re.compile(r"[\x00-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069\ud800-\udfff]")
+# The manual's words for the changes whose names in the API differ from them.
+_CHANGE_LABELS = {
+    "plan_type": "size",
+    "backup": "backup number",
+    "data_source": "restored backup",
+    "data_epoch": "timeline",
+    "access_epoch": "token version",
+}
 
 
 def escape(text: str) -> str:
@@ -106,7 +114,7 @@ def format_preview(preview: dict[str, Any]) -> Iterator[str]:
         yield f"Cluster: {cluster['name']} ({cluster['stage']}, {cluster['id']})"
     for name, (before, after) in preview["changes"].items():
         values = [after] if before in (None, "", {}) else [before, after]
-        yield f"  {'size' if name == 'plan_type' else name}: {' -> '.join(map(format_value, values))}"
+        yield f"  {_CHANGE_LABELS.get(name, name)}: {' -> '.join(map(format_value, values))}"
     if steps := [step["title"] for step in preview["steps"]]:
         yield f"Steps: {', '.join(steps)} (about {preview['expected_seconds']:.0f} s)"
     if cost := preview["cost"]:
