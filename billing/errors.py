@@ -10,7 +10,7 @@ class LimitReached(EntitlementExceeded):
 
 
 class InvoiceFinal(Conflict):
-    """The action needs a draft."""
+    """The action needs an invoice that is still a draft."""
 
     code = "invoice_final"
 
@@ -34,7 +34,7 @@ class PdfUnavailable(ControlPlaneError):
 
 
 class NumbersHeld(Conflict):
-    """Nothing is numbered until an operator has confirmed the last number."""
+    """No invoice or credit note gets a number until an operator has confirmed the last number."""
 
     code = "numbers_held"
 

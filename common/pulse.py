@@ -98,7 +98,7 @@ def main(arguments: list[str]) -> int:
     age = age_seconds(file)
     if age is not None and age <= limit:
         return 0
-    detail = "there is none" if age is None else f"the last one is {age:.0f} s old"
+    detail = "there is none" if age is None else f"the last heartbeat is {age:.0f} s old"
     sys.stderr.write(f"no heartbeat within {limit:.0f} s: {detail}\n")
     return 1
 

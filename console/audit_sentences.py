@@ -66,7 +66,7 @@ SENTENCES: dict[str, str] = {
     "cluster.move_requested": "Asked to move a cluster",
     "cluster.move_withdrawn": "Ended a failed move",
     "cluster.recover_requested": "Asked to recover a cluster",
-    "cluster.recover_withdrawn": "Ended a recovery before its switch",
+    "cluster.recover_withdrawn": "Ended a recovery before the cluster switched regions",
     "cluster.region_switched": "Switched a cluster to its new region",
     "cluster.resize_requested": "Asked to resize a cluster",
     "cluster.continue_requested": "Asked to continue a cluster without its lost data",

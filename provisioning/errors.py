@@ -124,20 +124,20 @@ class NoEndpointYet(Conflict):
 
 
 class SearchTooBroad(InvalidRequest):
-    """The view gave up on a search that took too long."""
+    """The history gave up on a search that took too long."""
 
     code = "search_too_broad"
     http_status = 422
 
 
 class ViewUnavailable(ControlPlaneError):
-    """A cluster's view cannot answer. Only its subclasses are raised."""
+    """A cluster's history cannot answer. Only its subclasses are raised."""
 
     code = "view_unavailable"
 
 
 class NoView(ViewUnavailable, Conflict):
-    """The cluster's engine has no view."""
+    """The cluster's engine has no history."""
 
     code = "no_view"
 
@@ -155,13 +155,13 @@ class EngineNotRunning(ViewUnavailable, Conflict):
 
 
 class ViewUnreachable(ViewUnavailable, Temporary):
-    """The view does not answer now. Nothing was changed."""
+    """The cluster's history is starting or temporarily unavailable. Nothing was changed."""
 
     code = "view_unreachable"
 
 
 class OutcomeUnknown(ViewUnavailable):
-    """The view got a request for a change and did not confirm it, so a blind retry could repeat the change."""
+    """The history got a request for a change and did not confirm it, so a blind retry could repeat the change."""
 
     code = "outcome_unknown"
     http_status = 504

@@ -178,7 +178,9 @@ class AccountForm(PartyForm):
         "adjustment. Invoices keep their currency.",
     )
     is_agreed = forms.BooleanField(
-        label="Agreed with the organization", required=False, help_text="Needed for a currency with other prices."
+        label="Agreed with the organization",
+        required=False,
+        help_text="Required if the new currency has different prices.",
     )
 
     def check(self) -> None:

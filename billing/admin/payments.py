@@ -22,7 +22,9 @@ from tenants.admin.display import link
 class ReversalForm(forms.Form):
     """Asks what is taken off the books, and why."""
 
-    amount = forms.CharField(required=False, help_text="Without a sign. Leave it empty for all that is left.")
+    amount = forms.CharField(
+        required=False, help_text="Enter the amount without a plus or minus. Leave it empty for all that is left."
+    )
     reason = forms.CharField(max_length=100, help_text="The organization sees it.")
 
 

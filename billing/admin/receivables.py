@@ -128,12 +128,12 @@ class ReceivableAdmin(OperatorAdmin):
 
     def record_transfer(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
         """Record money that has arrived, whatever the balance is."""
-        advice = "Enter what has arrived. What exceeds the balance is a refund that is due."
+        advice = "Enter the amount that you received. Any amount above the balance becomes due as a refund."
         return self._confirm_transfer(request, object_id, payments.record_transfer, "Record a bank transfer", advice)
 
     def record_transfer_back(self, request: HttpRequest, object_id: UUID) -> HttpResponse:
         """Record a refund that went through a bank."""
-        service, advice = payments.record_transfer_back, "Enter what you have sent back."
+        service, advice = payments.record_transfer_back, "Enter the amount that you refunded."
         return self._confirm_transfer(request, object_id, service, "Record a transfer back", advice)
 
     def _confirm_transfer(

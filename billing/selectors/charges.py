@@ -18,7 +18,7 @@ from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
 
 _ADVICE = {
-    ChargeStop.REOPENED: "Money went back, and an invoice is charged only once. Use “Pay now”.",
+    ChargeStop.REOPENED: "A payment was reversed or refunded, and an invoice is charged only once. Use “Pay now”.",
     ChargeStop.CHECKOUT_OPEN: "A member has begun to pay at Stripe. “Pay now” continues there.",
     ChargeStop.NO_CARD: "This organization has no card. Add one, or use “Pay now”.",
     ChargeStop.CARD_REFUSED: "The card was declined and is not tried again. Replace it.",

@@ -89,7 +89,7 @@ def record_answer(*, actor: Actor, suspended_names: Sequence[str], now: datetime
     budget = _lock_budget(actor)
     questions = list_open_questions(budget, now)
     if not questions:
-        raise Conflict("The budget has no open question. Somebody may have answered it already.")
+        raise Conflict("The budget is not asking which clusters to suspend. Somebody may have answered already.")
     BudgetThreshold.objects.filter(pk__in=[row.pk for row in questions]).update(answered_at=now)
     changes = {"clusters": (None, suspended_names or "none")}
     audit.record(actor, action="budget.question_answered", target=budget, changes=changes)

@@ -24,7 +24,7 @@ from tenants.actor import SYSTEM, Actor
 from tenants.models import Organization
 from tenants.scoping import scope
 
-ELSEWHERE = "The key belongs to another account or mode than this customer."
+ELSEWHERE = "The Stripe key belongs to another account or mode than this customer."
 
 
 @contextmanager

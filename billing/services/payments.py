@@ -109,7 +109,7 @@ def reverse_payment(*, actor: Actor, payment_id: UUID, amount: int | None, reaso
         raise Conflict("Flowplane follows this payment at Stripe. Refund it there, and the refund appears here.")
     if payment.reverses or payment.outcome == PaymentOutcome.PENDING:
         if amount not in (None, abs(payment.amount)):
-            raise InvalidRequest("This can only be cancelled whole. Leave the amount empty.", field="amount")
+            raise InvalidRequest("This entry can only be reversed in full. Leave the amount empty.", field="amount")
         payment.outcome, payment.failure_code = PaymentOutcome.FAILED, "canceled"
     else:
         payment = _build_reversal(payment, amount, reason)

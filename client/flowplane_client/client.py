@@ -117,7 +117,9 @@ class Client:
                 if "Retry-After" not in response.headers:
                     return _require_success(state)
             if (left := deadline - time.monotonic()) <= 0:
-                raise errors.WaitEnded(f"The change goes on after {timeout:g} s: see {path}.", {"location": path})
+                raise errors.WaitEnded(
+                    f"The change is still in progress after {timeout:g} s: see {path}.", {"location": path}
+                )
             time.sleep(min(left, read_retry_after(response) or 1))
 
     def find_cluster_id(self, name_or_id: str, *, prefers_live: bool = True) -> str:

@@ -34,7 +34,7 @@ def replacing(path: Path) -> Iterator[TextIO]:
     """Yield a file with the mode 0600, which replaces `path` in one step if the block succeeds."""
     path = path.resolve()
     if path.exists() and not path.is_file():
-        raise InvalidRequest(f"{path} is no regular file.")
+        raise InvalidRequest(f"{path} is not a regular file.")
     try:
         descriptor, name = tempfile.mkstemp(dir=path.parent, prefix=f".{path.name}.")
     except OSError as error:

@@ -101,7 +101,7 @@ class Transport:
     ) -> requests.Response:
         """Return a successful response. A change that may have arrived is only sent again if it `has_key`."""
         if not path.startswith("/"):
-            raise InvalidRequest(f"“{path}” is no path at {self.url}.")
+            raise InvalidRequest(f"“{path}” is not a path at {self.url}.")
         if not re.fullmatch(r"[!-~]*", token):
             raise InvalidRequest("The token contains white space or a special character. Copy it again.")
         options |= {"auth": _Bearer(token), "verify": self.ca_bundle or True, "allow_redirects": False}

@@ -67,10 +67,10 @@ _ON_WRITES = {
     "422": "The idempotency key was used for another request.",
 }
 _OF_THE_VIEW = {
-    "409": "The cluster has no view, its engine does not run, or no instance matches.",
+    "409": "The cluster has no history, its engine does not run, or no instance matches.",
     "422": "The search takes too long, or its answer is too large.",
 }
-_ON_REPAIRS = {"504": "The view did not confirm the request, and may have carried it out."}
+_ON_REPAIRS = {"504": "The history did not confirm the request, and may have carried it out."}
 _RETRYABLE = {
     "429": "Your organization has sent too many requests; see Retry-After.",
     "503": "Not available right now; see Retry-After.",

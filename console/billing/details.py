@@ -46,7 +46,11 @@ def billing_details(request: HttpRequest, actor: Actor) -> HttpResponse:
     if form.is_valid():
         change = partial(change_details, actor=actor, details=form.cleaned_data)
         if call_service(form, change) is not None:
-            messages.success(request, "Saved. Final invoices keep their details. A held draft takes these in a minute.")
+            messages.success(
+                request,
+                "Saved. Final invoices keep their details. "
+                "A draft invoice that waits for these details gets them in a minute.",
+            )
             return redirect("console:billing_details")
     # This only removes the mark "optional". Other details can be saved before the address is known.
     for name in ("street", "city", "country"):

@@ -28,7 +28,8 @@ class ArchiveForm(ChoiceForm):
     archive_days = forms.TypedChoiceField(
         label="Keep the log for",
         coerce=int,
-        help_text="Fewer days delete the older times permanently. Off deletes the whole archive. Both need an admin. "
+        help_text="Keeping fewer days permanently deletes the older part of the log archive. "
+        "“Off” deletes the whole archive. Both need an admin. "
         "Backups are kept.",
     )
 
@@ -48,7 +49,8 @@ class TimeForm(forms.Form):
     at = forms.CharField(
         max_length=100,
         widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
-        help_text="Also “yesterday 14:00” or “20 minutes ago”. For another zone, add “+01:00” or “Europe/Berlin”.",
+        help_text="You can also enter “yesterday 14:00” or “20 minutes ago”. "
+        "For another zone, add “+01:00” or “Europe/Berlin”.",
         error_messages={"required": "Enter a date and a time of day."},
     )
 

@@ -26,7 +26,7 @@ class ClusterSettingsForm(forms.Form):
         help_text="A protected cluster cannot be deleted until an admin turns protection off.",
     )
     asks_before_recovery = forms.BooleanField(
-        label="Ask before recovering it from a lost region",
+        label="Ask before recovering this cluster from a lost region",
         required=False,
         help_text="A recovery loses the latest work. Without point-in-time recovery, you are always asked.",
     )

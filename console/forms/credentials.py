@@ -52,9 +52,10 @@ class ScopedCredentialForm(ClusterScopesForm, CredentialForm):
     def __init__(self, *args: Any, **kwargs: Any) -> None:
         super().__init__(*args, initial={"scopes": WORKER_SCOPES}, **kwargs)
         self.fields["scopes"].required = False
-        self.fields[
-            "scopes"
-        ].help_text = "The first six are a worker’s. They suit most applications, and apply if you select none."
+        self.fields["scopes"].help_text = (
+            "The first six scopes are those that a worker needs. "
+            "They suit most applications, and apply if you select none."
+        )
 
     def clean_scopes(self) -> list[str]:
         """An empty list would make the credential unrestricted."""
@@ -67,7 +68,8 @@ class ApiCredentialForm(AccessLimitsForm, CredentialForm):
     scopes = forms.MultipleChoiceField(
         label="Scopes",
         widget=forms.CheckboxSelectMultiple,
-        help_text="With “Manage cluster credentials”, it can create credentials that deploy and delete models, start "
+        help_text="With “Manage cluster credentials”, "
+        "this credential can create credentials that deploy and delete models, start "
         "instances, and read the variables of jobs and tasks. It needs no other scope for that.",
         error_messages={"required": "Select at least one scope."},
     )

@@ -33,22 +33,23 @@ class ProviderForm(NewMemberLimitsForm):
 
     name = name_field(help_text="Anybody who enters an address at your domains sees “Sign in with” and this name.")
     metadata = _lines("Paste the provider’s XML. It replaces the next three fields.")
-    issuer = forms.CharField(help_text="A change ends the provider’s sessions.")
+    issuer = forms.CharField(help_text="Changing this signs out everybody who signed in through the provider.")
     sign_in_url = forms.CharField(label="Sign-in address", required=False)
-    certificates = _lines("In PEM format. Add the next one before the provider starts to use it.")
+    certificates = _lines("In PEM format. Add the next certificate before the provider starts to use it.")
     client_id = forms.CharField(label="Client ID")
     client_secret = forms.CharField(widget=forms.PasswordInput({"autocomplete": "new-password"}))
     scopes = forms.CharField(
         required=False,
         initial="profile",
-        help_text="Beside openid and email. Names need “profile”. Okta needs “groups” for groups.",
+        help_text="Scopes to request in addition to openid and email. "
+        "Names need “profile”. Okta needs “groups” for groups.",
     )
     trusts_addresses = forms.BooleanField(
         label="Trust addresses that the provider does not call verified",
         required=False,
         help_text="For Okta and Microsoft Entra ID. Only if users and guests cannot choose their own address.",
     )
-    required_claims = _lines("One on each line, such as: groups = flowplane-users. A new one ends all sessions.")
+    required_claims = _lines("One on each line, such as: groups = flowplane-users. Adding a claim ends all sessions.")
     default_role = forms.ChoiceField(
         label="Role at the first sign-in",
         required=False,
@@ -57,9 +58,10 @@ class ProviderForm(NewMemberLimitsForm):
     groups_claim = forms.CharField(initial="groups")
     group_mappings = _lines("One on each line: the claim’s value = a group’s name. Each sign-in updates these groups.")
     is_required = forms.BooleanField(
-        label="Require it for everybody except the owner",
+        label="Require this provider for everybody except the owner",
         required=False,
-        help_text="Try it first. Members outside your domains lose access, and command lines must log in again.",
+        help_text="Test the sign-in first. Members outside your domains lose access, "
+        "and command lines must log in again.",
     )
 
     def __init__(
@@ -72,7 +74,7 @@ class ProviderForm(NewMemberLimitsForm):
         self.fields["issuer"].required = protocol == "oidc"
         if provider:
             secret = self.fields["client_secret"]
-            secret.required, secret.help_text = False, "Leave it empty to keep the stored one."
+            secret.required, secret.help_text = False, "Leave it empty to keep the stored secret."
             mappings = (f"{it['value']} = {groups.get(it['group_id'])}" for it in provider.group_mappings)
             self.initial = {name: getattr(provider, name, "") for name in names} | {
                 **self.initial,

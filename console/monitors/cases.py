@@ -39,7 +39,7 @@ def case_list(page: ViewPage, monitor_id: str) -> HttpResponse:
 def case(page: ViewPage, monitor_id: str) -> HttpResponse:
     """Show a case's steps. Its key may be any text, so it is in the query."""
     if not (key := page.request.GET.get("key")):
-        raise InvalidRequest("The address has no business key. Choose a case from the monitor’s list.")
+        raise InvalidRequest("The URL has no business key. Choose a case from the monitor’s list.")
     monitor, steps = page.query("monitors", monitor_id), page.query("monitors", monitor_id, "steps", key=key)
     context = {"monitor": monitor, "case": steps["case"], "timeline": draw_waits(steps["items"])}
     return page.render_list("monitors/case", context, steps)

@@ -35,24 +35,26 @@ class MonitorForm(forms.Form):
     name = forms.CharField(
         max_length=max_length("MonitorDefinition", "name"), error_messages={"required": "Enter a name."}
     )
-    id = _code("ID", "For addresses and programs. By default it is made from the name.", "")
+    id = _code("ID", "Identifies the monitor in URLs and in the API. By default it is made from the name.", "")
     event_types = _choices("Types")
-    type_patterns = _code("Types by pattern", "Separated by commas. A * is any text.", "shop.*")
+    type_patterns = _code("Types by pattern", "Separated by commas. A * matches any text.", "shop.*")
     event_sources = _choices("Only from these sources")
-    source_patterns = _code("Sources by pattern", "Without a source, events from all of them count.", "/shop/*")
+    source_patterns = _code("Sources by pattern", "Leave it empty to include events from every source.", "/shop/*")
     event_key = _code("Business key of an event", "An attribute, or a path such as data.order.id.", "subject")
     includes_own_events = forms.BooleanField(
         label="Include the events that this cluster has exported",
         required=False,
-        help_text="They repeat the steps of its processes.",
+        help_text="Exported events repeat the steps of this cluster’s processes.",
     )
     processes = _choices("Deployed processes", "The processes that they call belong to the same case.")
     variable_key = _code(
-        "Business key of an instance", "Needed with a process: a variable, or a path in one.", "order.id"
+        "Business key of an instance",
+        "Required if you select a process. Enter a variable, or a path such as order.id.",
+        "order.id",
     )
     end_activities = _choices(
         "A case is complete after",
-        "Without a choice, the monitor takes the ends of its processes, and guesses those among outside events.",
+        "If you select none, the monitor uses the ends of its processes, and guesses which outside events end a case.",
     )
 
     def __init__(self, data: Any, monitor: Json, seen: Mapping[str, Iterable[tuple[str, str]]]) -> None:

@@ -62,5 +62,5 @@ def arrears(actor: Actor) -> Iterator[Notification]:
     if (notice := load_arrears_notice(actor.organization)) and not notice.lacks_details:
         url = organization_url(actor, "billing_payment") if Permission.BILLING_READ in actor.permissions else ""
         mark, verb = ("stops", "cannot") if notice.is_restricted else ("waits", "will not be able to")
-        detail = f"This organization {verb} create clusters until it is paid. Existing clusters keep working."
+        detail = f"This organization {verb} create clusters until the invoice is paid. Existing clusters keep working."
         yield Notification(f"arrears/{notice.restricted_from}/{mark}", "An invoice is overdue", mark, url, detail)

@@ -28,7 +28,9 @@ class PolicyForm(forms.Form):
 class MemberNameForm(forms.Form):
     """A member's name in this organization."""
 
-    name = forms.CharField(label="Name", required=False, help_text="Shown beside the address, in this organization.")
+    name = forms.CharField(
+        label="Name", required=False, help_text="Shown beside the e-mail address, in this organization."
+    )
 
 
 @require_http_methods(["GET", "POST"])

@@ -84,7 +84,7 @@ def costs(request: HttpRequest, actor: Actor) -> HttpResponse:
     try:
         wanted = [UUID(text) for text in request.GET.getlist("of")]
     except ValueError as error:
-        raise InvalidRequest("The address has a cluster ID that is not valid.") from error
+        raise InvalidRequest("The URL has a cluster ID that is not valid.") from error
     found = cluster_costs(actor)
     return render(request, "console/parts/cluster_costs.html", {"costs": {key: found.get(key) for key in wanted}})
 

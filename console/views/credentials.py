@@ -122,7 +122,9 @@ def credential(request: HttpRequest, actor: Actor, credential_id: UUID, cluster_
         scopes_form = ClusterScopesForm(data, offered={*held, *list_grantable(actor)}, initial={"scopes": held})
         save = partial(access.update_credential, actor=actor, cluster_id=cluster_id, credential_id=credential_id)
         if scopes_form.is_valid() and call_service(scopes_form, partial(save, **scopes_form.cleaned_data)) is not None:
-            messages.success(request, "Scopes saved. They apply to new tokens. Removing one ends the old tokens.")
+            messages.success(
+                request, "Scopes saved. They apply to new tokens. Removing a scope revokes the existing tokens."
+            )
             return redirect(f"{scope.url}/{credential_id}")
     form = ExpiryForm(None if is_about_scopes else request.POST or None, initial={"expires_on": last_day})
     if form.is_valid():

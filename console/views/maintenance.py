@@ -24,7 +24,7 @@ from tenants.roles import Permission
 _PAGE = "console:cluster_maintenance"
 _APPLY = {
     "title": "Apply maintenance now",
-    "explanation": "It starts at once, outside the window.",
+    "explanation": "The maintenance starts at once, outside the window.",
     "button": "Apply now",
 }
 
@@ -39,7 +39,9 @@ class MaintenanceWindowForm(forms.Form):
         error_messages={"required": "Choose at least one day."},
     )
     starts = forms.CharField(label="From", max_length=20)
-    ends = forms.CharField(label="Until", max_length=20, help_text="At least an hour later, perhaps on the next day.")
+    ends = forms.CharField(
+        label="Until", max_length=20, help_text="At least an hour after the start. The end may be on the next day."
+    )
     time_zone = forms.CharField(max_length=64, help_text="Such as Europe/Berlin. Daylight saving is followed.")
     is_volunteer = forms.BooleanField(
         label="Get new releases first", required=False, help_text="The cluster is upgraded in the first wave."

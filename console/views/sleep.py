@@ -34,12 +34,12 @@ class SleepCalendarForm(forms.Form):
         error_messages={"required": "Choose at least one day."},
     )
     starts = forms.CharField(label="From", max_length=20, initial="08:00")
-    ends = forms.CharField(label="Until", max_length=20, initial="19:00", help_text="It may be on the next day.")
+    ends = forms.CharField(label="Until", max_length=20, initial="19:00", help_text="The end may be on the next day.")
     time_zone = forms.CharField(max_length=64, help_text="Such as Europe/Berlin. Daylight saving is followed.")
     is_confirmed = forms.BooleanField(
         label="I confirm that this cluster may sleep",
         required=False,
-        help_text="It is protected or not for development, and its clients cannot reach it while it sleeps.",
+        help_text="This cluster is protected or not for development, and its clients cannot reach it while it sleeps.",
     )
 
     def to_hours(self) -> WeeklyHours:

@@ -56,7 +56,9 @@ class OrganizationWebhookChangeForm(OrganizationWebhookForm):
 
     url = forms.CharField(label="New URL", required=False, help_text="Leave empty to keep the current one.")
     removes_headers = forms.BooleanField(label="Remove the stored headers", required=False)
-    is_paused = forms.BooleanField(label="Paused", required=False, help_text="Messages wait while it is paused.")
+    is_paused = forms.BooleanField(
+        label="Paused", required=False, help_text="Messages wait while the webhook is paused."
+    )
 
 
 @require_http_methods(["GET", "POST"])

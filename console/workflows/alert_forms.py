@@ -31,14 +31,14 @@ class AlertChannelForm(SettingForm):
     name = forms.CharField(
         max_length=max_length("NewWebhook", "name"),
         required=False,
-        help_text="Each message has it, to tell clusters apart.",
+        help_text="Each alert includes this name, so that you can tell clusters apart.",
     )
     reasons = forms.MultipleChoiceField(
         label="Only for",
         choices=list(REASONS.items()),
         required=False,
         widget=forms.CheckboxSelectMultiple,
-        help_text="Without a choice, the channel gets all of these.",
+        help_text="If you select none, the channel gets all of these.",
     )
     processes = forms.CharField(
         label="Only in these processes or monitors", required=False, help_text="IDs, separated by commas."

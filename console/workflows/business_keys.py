@@ -26,7 +26,8 @@ class BusinessKeyForm(forms.Form):
     variable = forms.CharField(
         required=False,
         max_length=max_length("BusinessKeyChoice", "variable"),
-        help_text="A name, or a path such as order.id. Leave it empty to use the business id of the start.",
+        help_text="A name, or a path such as order.id. "
+        "Leave it empty to use the business id that the instance was started with.",
         widget=forms.TextInput(
             {"class": "mono", "autocomplete": "off", "spellcheck": "false", "list": "variable-names"}
         ),

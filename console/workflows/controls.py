@@ -56,9 +56,11 @@ class LimitsForm(forms.Form):
     instance_megabytes = _make_limit(
         "instance_megabytes",
         "Memory of one instance, in MB",
-        "With all that it has called. A larger one gets an incident at its next step.",
+        "This includes the instances that it has called. A larger instance gets an incident at its next step.",
     )
-    chain_steps = _make_limit("chain_steps", "Steps without a wait", "An instance that does more gets an incident.")
+    chain_steps = _make_limit(
+        "chain_steps", "Steps without a wait", "An instance that takes more steps without waiting gets an incident."
+    )
     message_megabytes = _make_limit(
         "message_megabytes",
         "Buffered messages, in MB",
@@ -134,7 +136,7 @@ def remove(page: ViewPage, noun: str) -> HttpResponse:
 def _read_name(page: ViewPage) -> str:
     names = page.request.GET.getlist("name")
     if len(names) != 1 or not names[0] or len(page.request.GET) != 1:
-        raise InvalidRequest("The address must have one name, and nothing else. Check the link that led you here.")
+        raise InvalidRequest("The URL must have exactly one parameter, “name”. Check the link that led you here.")
     return names[0]
 
 

@@ -130,7 +130,7 @@ class SearchForm(ExportForm):
         "an incident after 90. It deletes them sooner beyond four times the cluster’s disk size."
     )
 
-    url = _url("Of OpenSearch or Elasticsearch: HTTPS, with a public address.")
+    url = _url("The public HTTPS address of your OpenSearch or Elasticsearch.")
     username = forms.CharField(
         label="User name",
         max_length=max_length("SearchDestination", "username"),
@@ -150,18 +150,22 @@ class SearchForm(ExportForm):
         required=False,
         widget=forms.PasswordInput(_SECRET),
     )
-    aws_access_key_id = _aws("aws_access_key_id", "Access key ID", "Its policy must allow es:ESHttp* on the domain.")
+    aws_access_key_id = _aws(
+        "aws_access_key_id", "Access key ID", "The key’s policy must allow es:ESHttp* on the domain."
+    )
     aws_secret_access_key = _aws("aws_secret_access_key", "Secret access key", is_secret=True)
     aws_session_token = _aws("aws_session_token", "Session token", "Only for a temporary key.", is_secret=True)
-    aws_region = _aws("aws_region", "AWS region", "By default the one in the URL.")
+    aws_region = _aws("aws_region", "AWS region", "By default the region in the URL.")
     ca_certificate = _certificate()
     index_prefix = forms.CharField(
         max_length=max_length("SearchDestination", "index_prefix"),
-        help_text="Each cluster needs its own. An index is named PREFIX.YEAR-MONTH-DAY.",
+        help_text="Each cluster needs its own prefix. An index is named PREFIX.YEAR-MONTH-DAY.",
         error_messages={"required": "Enter a prefix."},
     )
     includes_variables = forms.BooleanField(
-        label="Include variables", required=False, help_text="Everyone who can read these indices then sees them."
+        label="Include variables",
+        required=False,
+        help_text="Everyone who can read these indices then sees the variables.",
     )
 
     @classmethod
@@ -195,14 +199,16 @@ class _EventsForm(ExportForm):
         choices=list(EVENT_TYPES.items()),
         required=False,
         widget=forms.CheckboxSelectMultiple,
-        help_text="Without a choice, the export sends all of these.",
+        help_text="If you select none, the export sends all of these.",
     )
     processes = forms.CharField(label="Only in these processes", required=False, help_text="IDs, separated by commas.")
     includes_history = forms.BooleanField(
         label="Begin with the history", required=False, help_text="Otherwise the export sends what happens from now on."
     )
     includes_variables = forms.BooleanField(
-        label="Include variables", required=False, help_text="Everyone who can read these events then sees them."
+        label="Include variables",
+        required=False,
+        help_text="Everyone who can read these events then sees the variables.",
     )
 
     def __init__(self, *arguments: Any, **options: Any) -> None:
@@ -304,7 +310,7 @@ class TracesForm(ExportForm):
     service_name = forms.CharField(
         max_length=max_length("TracesDestination", "service_name"),
         required=False,
-        help_text="Without one, it is flowplane-engine.",
+        help_text="The default is flowplane-engine.",
     )
     sampling = forms.CharField(
         label="Sampling in %",

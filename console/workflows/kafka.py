@@ -67,7 +67,7 @@ class KafkaForm(SettingForm):
         label="Use TLS",
         required=False,
         initial=True,
-        help_text="Only a network that an operator has allowed can be reached without it.",
+        help_text="Only a network that an operator has allowed can be reached without TLS.",
     )
     ca_certificate = forms.CharField(
         label="CA certificate",
@@ -96,7 +96,7 @@ class KafkaForm(SettingForm):
     aws_access_key_id = _optional("aws_access_key_id", "Access key ID", "MSK’s public port for IAM is 9198.")
     aws_secret_access_key = _optional("aws_secret_access_key", "Secret access key", widget=_SECRET)
     aws_session_token = _optional("aws_session_token", "Session token", "Only for a temporary key.", _SECRET)
-    aws_region = _optional("aws_region", "AWS region", "By default the one in the servers’ names.")
+    aws_region = _optional("aws_region", "AWS region", "By default the region in the servers’ names.")
     client_certificate = _optional("client_certificate", "Client certificate", "In PEM, with its chain.", _PEM)
     client_key = _optional("client_key", "Client key", "In PEM, unless the certificate’s text includes it.", _PEM)
     client_key_password = _optional("client_key_password", "Key password", "Only for an encrypted key.", _SECRET)

@@ -95,7 +95,7 @@ def start_documents(page: ViewPage) -> HttpResponse:
 
 def _upload(page: ViewPage, operation: str, key: object = "") -> HttpResponse:
     if (file := page.request.FILES.get("file")) is None:
-        raise InvalidRequest("No file has arrived. It needs a name, and may have 10 MB.")
+        raise InvalidRequest("No file has arrived. Choose a file that has a name and is at most 10 MB.")
     content = b64encode(file.read()).decode()
     body = {"file_name": file.name, "content_type": file.content_type or "", "content_base64": content}
     return JsonResponse(page.change(operation, key, body=body))

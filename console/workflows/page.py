@@ -159,7 +159,7 @@ def view_page(permission: Permission = Permission.WORKFLOWS_READ) -> Callable[[_
 def read_key(text: str) -> int:
     """Return a key from a query string. Raises `InvalidRequest`."""
     if not re.fullmatch("[0-9]{1,18}", text):
-        raise InvalidRequest("The address has a key that is not a number. Check the link that led you here.")
+        raise InvalidRequest("The URL has a key that is not a number. Check the link that led you here.")
     return int(text)
 
 

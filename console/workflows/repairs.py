@@ -137,7 +137,7 @@ def _read_filter(page: ViewPage) -> InstanceFilterForm:
     if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
         raise InvalidRequest(wanted.problem or "Only open instances can be changed. Choose another filter.")
     if len(query.getlist("instance")) > 1:
-        raise InvalidRequest("The address has more than one instance. Select them in the list of instances.")
+        raise InvalidRequest("The URL names more than one instance. Select them in the list of instances.")
     if "selected" in query and "key" not in query and "incident" not in query:
         raise InvalidRequest("No row is selected. Go back, and select at least one.")
     return wanted

@@ -17,7 +17,11 @@ def sample(page: ViewPage) -> HttpResponse:
     """Say what the sample has, or add it."""
     if page.request.method != "POST":
         return page.render("sample", {"sample": page.query("sample")})
-    lack = "" if page.change("add_sample")["monitor_id"] else " Its monitor could not be added beside yours."
+    lack = (
+        ""
+        if page.change("add_sample")["monitor_id"]
+        else " The sample’s monitor could not be added beside your existing monitors."
+    )
     messages.success(page.request, f"The sample shop is running. Its problems are there on purpose.{lack}")
     return redirect("console:cluster", page.cluster.row.pk)
 

@@ -58,10 +58,10 @@ class MessagesForm(EventsForm):
     """A source of messages."""
 
     start = _start("latest")
-    name = _text("Message name", "Without one, a message is named after its CloudEvent’s type.")
+    name = _text("Message name", "If you leave it empty, a message is named after its CloudEvent’s type.")
     correlation_key = _text(
         "Correlation key",
-        "Where a record has it: subject, key, or a path such as data.order.id. "
+        "Where a record has its correlation key: subject, key, or a path such as data.order.id. "
         "A message without one can only start an instance.",
     )
     time_to_live_seconds = forms.TypedChoiceField(

@@ -70,11 +70,13 @@ def _split(text: str) -> Iterator[tuple[str, str]]:
     while end < len(text) - 1:
         if (entry := _ENTRY.match(text, end)) is None:
             line = text[end:].strip().partition("\n")[0]
-            _refuse(f'Write “{line[:60]}” as name = value. Members go into braces: order = {{"id": 7}}.')
+            _refuse(f'Write “{line[:60]}” as name = value. An object’s fields go into braces: order = {{"id": 7}}.')
         name, start = entry[1], entry.end()
         # As in YAML. Its members would become variables of their own.
         if text[start] == "\n" and _measure_indent(text, start) > _measure_indent(text, end):
-            _refuse(f'Begin the value of “{name[:60]}” on its line. Members go into braces: order = {{"id": 7}}.')
+            _refuse(
+                f'Begin the value of “{name[:60]}” on its line. An object’s fields go into braces: order = {{"id": 7}}.'
+            )
         end = _find_end(text, start) if text[start] in "[{" else text.index("\n", start)
         yield json.loads(_read_json(name, "A name")) if re.match(_QUOTED, name) else name, text[start:end].strip()
 

@@ -37,7 +37,8 @@ class NoticeForm(ChangeForm):
         required=False,
         widget=forms.CheckboxSelectMultiple,
         show_hidden_initial=True,
-        help_text="It concerns the organizations with a cluster there. None: all organizations.",
+        help_text="The notice concerns the organizations with a cluster in these regions. "
+        "Select none for all organizations.",
     )
 
     class Meta:

@@ -32,7 +32,11 @@ class RegionForm(AvailabilityForm):
     availability_field = "is_open"
 
     class Meta:
-        help_texts: ClassVar = {"unverified_releases": "Remove a release to offer it here without a verified image."}
+        help_texts: ClassVar = {
+            "unverified_releases": (
+                "Remove a release from this list to offer it in this region without a verified image."
+            )
+        }
 
     def clean(self) -> None:
         """Check the slug, domain, labels and backend."""

@@ -124,7 +124,7 @@ class SubscriptionForm(ChangeForm):
     is_agreed = BooleanField(
         label="Agreed with the organization",
         required=False,
-        help_text="Needed for a dearer plan or a shorter trial, because they apply without notice.",
+        help_text="Required for a more expensive plan or a shorter trial, because they apply without notice.",
     )
 
     def clean(self) -> None:

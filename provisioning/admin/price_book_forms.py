@@ -41,7 +41,7 @@ class PriceBookForm(ChangeForm):
         """Keep the notice for a whole plan from being waived."""
         super().clean()
         if self.value_of("is_agreed") and not self.value_of("organization"):
-            self.refuse("is_agreed", "Only a book for one organization can be agreed.")
+            self.refuse("is_agreed", "Only a price book for a single organization can be marked as agreed.")
 
 
 class PriceForm(ChangeForm):

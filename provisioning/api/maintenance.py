@@ -30,7 +30,7 @@ class MaintenanceWindowChange(StrictSerializer):
 
     weekdays = serializers.ListField(child=one_of(WEEKDAYS)(), help_text="The days on which the window begins.")
     starts = serializers.CharField(help_text="Such as 02:00.")
-    ends = serializers.CharField(help_text="At least an hour later, perhaps on the next day.")
+    ends = serializers.CharField(help_text="At least an hour after the start. The end may be on the next day.")
     time_zone = serializers.CharField(help_text="An IANA name, such as Europe/Berlin.")
     is_volunteer = serializers.BooleanField(default=False, help_text="Whether it gets new releases in the first wave.")
 

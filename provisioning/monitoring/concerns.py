@@ -287,9 +287,11 @@ CONCERNS = {
         "Store cleanup failing", Cluster, lambda rows: rows.exclude(cleanup_error=""), lambda row: row.cleanup_error
     ),
     "second_site": Concern("Second site behind", Cluster, stores.select_lagging, lambda row: row.store_problem),
-    "store": Concern("Store keys or copies failing", Cluster, stores.select_failing, lambda row: row.store_problem),
+    "store": Concern(
+        "Backup store keys or copies failing", Cluster, stores.select_failing, lambda row: row.store_problem
+    ),
     "overdue": Concern(
-        "Waiting for a worker",
+        "Waiting for a control plane worker",
         Cluster,
         lambda rows: rows.filter(due_at__lt=Now() - timedelta(seconds=installation.MAX_OVERDUE_RECONCILE_SECONDS)),
         is_urgent=True,

@@ -93,7 +93,9 @@ def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
     move = moving.find_move(inputs)
     if inputs.row.worker_crashes >= MAX_WORKER_CRASHES:
         if move and move.switched_at is None:  # a quarantine could leave it sealed
-            return moving.give_up(move, ReconcileResult(None, None, error_message="Flowplane’s worker keeps crashing."))
+            return moving.give_up(
+                move, ReconcileResult(None, None, error_message="Flowplane’s control plane worker keeps crashing.")
+            )
         return results.quarantined(inputs)
     if move is None:
         return former.undo_if_restarted(_observe_and_act(inputs, reconcile_id))

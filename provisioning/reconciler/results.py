@@ -72,7 +72,8 @@ def quarantined(inputs: read.ReconcileInput) -> ReconcileResult:
     # Without an operation, a user has nothing to retry. Retry automatically, but rarely.
     is_permanent = inputs.open_operation_id is not None or inputs.stall is not None
     error = ClusterQuarantined(
-        f"This cluster is quarantined: the worker that reconciled it crashed {MAX_WORKER_CRASHES} times in a row. "
+        "This cluster is quarantined: "
+        f"the control plane worker that reconciled it crashed {MAX_WORKER_CRASHES} times in a row. "
         + ("It will not be retried automatically. " if is_permanent else "It will be retried in an hour. ")
         + "An operator must investigate."
     )
@@ -155,7 +156,8 @@ def _failed_resize(
     if isinstance(error, ResizeFailed) and inputs.row.is_converting and not inputs.row.is_gaining_replicas:
         # The node's exit would only blame a setting.
         cause = with_note(
-            "The engine did not serve on one node again. It refuses that once its nodes have joined.",
+            "The engine did not serve on one node again. "
+            "A cluster cannot go back to one node once its nodes have joined.",
             without_notes(cause),
         )
     return ReconcileResult(

@@ -74,9 +74,11 @@ def detail_of(row: PendingMaintenance, now: datetime) -> MaintenanceDetail:
     if row.state != MaintenanceState.WAITING:
         return MaintenanceDetail(row)
     if row.deadline is None or (start := planned_start(row, now)) is None:
-        return MaintenanceDetail(row, waits_for="It gets a date when the release has run well on other clusters.")
+        return MaintenanceDetail(
+            row, waits_for="This maintenance gets a date when the release has run well on other clusters."
+        )
     later = rules.postponed_start(window_of(row.cluster).hours, planned=start, deadline=row.deadline)
     is_stopped = row.kind == MaintenanceKind.UPGRADE and row.cluster.lifecycle != Lifecycle.RUNNING
     return MaintenanceDetail(
-        row, start, later, "It waits while the cluster is suspended." if is_stopped else row.refusal
+        row, start, later, "This maintenance waits while the cluster is suspended." if is_stopped else row.refusal
     )

@@ -307,4 +307,4 @@ def _operation_detail(
 def _waits_for(row: Operation, current: StepDetail | None) -> str:
     if current is not None:
         return current.waits_for
-    return (row.error_message or "Waiting for a worker.") if row.state in OPEN_STATES else ""
+    return (row.error_message or "Waiting for Flowplane to process this operation.") if row.state in OPEN_STATES else ""

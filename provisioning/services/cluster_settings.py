@@ -95,7 +95,7 @@ def _require_right_to_delete(actor: Actor, row: Cluster, changes: Changes) -> No
         try:
             actor.require(Permission.CLUSTERS_DELETE)
         except NotPermitted as error:
-            message = f"{effect} That needs the right to delete. {error.message}"
+            message = f"{effect} That needs the right to delete clusters. {error.message}"
             raise NotPermitted(message, field=field, **error.details) from None
         if row.is_suspended_by_operator and field in ("archive_days", "backups_kept"):
             raise SuspendedByOperator(

@@ -46,7 +46,7 @@ _UNDO_TEXTS: dict[OperationKind, str] = {
     OperationKind.REVOKE_ACCESS: "Revoked tokens stay invalid.",
     OperationKind.RESTART: "There is nothing to undo: data and settings stay as they are.",
     OperationKind.RESIZE: (
-        "Resize the cluster to its previous size. Its data is kept. A resize that fails goes back by itself."
+        "Resize the cluster to its previous size. Its data is kept. A resize that fails is rolled back automatically."
     ),
     OperationKind.BACK_UP: "Cancel the backup, or delete it later. The engine and its data are not affected.",
     OperationKind.RESTORE_BACKUP: (

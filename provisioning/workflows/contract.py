@@ -76,7 +76,7 @@ def find_read_route(path: str) -> ViewRoute:
     for route in ROUTES.values():
         if route.method == "GET" and route.pattern.fullmatch(path):
             return route
-    raise NotFound("A cluster’s view has no such route.")
+    raise NotFound("A cluster’s history has no such route.")
 
 
 def members_of(request: str) -> dict[str, Json]:

@@ -22,7 +22,9 @@ from tenants.services.operator_tokens import MAX_DAYS, create_token
 class OperatorTokenForm(forms.Form):
     """A new token."""
 
-    name = forms.CharField(max_length=MAX_NAME_LENGTH, help_text="Audit trails show it beside your address.")
+    name = forms.CharField(
+        max_length=MAX_NAME_LENGTH, help_text="Audit trails show this name beside your e-mail address."
+    )
     roles = RolesField(help_text="Only roles that you have. Without any, the token can only read.")
     days = forms.IntegerField(label="Days until it expires", min_value=1, max_value=MAX_DAYS, initial=30)
 

@@ -178,7 +178,7 @@ class UserAdmin(OperatorAdmin):
         """Offer the roles as checkboxes."""
         if db_field.name == "operator_roles":
             return RolesField(
-                help_text="They apply only to an operator. Without any, the operator is a viewer.",
+                help_text="Roles apply only to an operator. Without any, the operator is a viewer.",
                 show_hidden_initial=True,
             )
         return super().formfield_for_dbfield(db_field, request, **kwargs)

@@ -117,7 +117,7 @@ class StrictView(APIView):
             return change()
         expected = etags.read_revisions(self.request.headers.get("If-Match"))
         if expected and self._lock_revision() not in expected:
-            raise StaleGeneration("This has changed since you read it. Read it again and repeat your change.")
+            raise StaleGeneration("This object has changed since you read it. Read it again and repeat your change.")
         response = change()
         has_changed = response.status_code == status.HTTP_200_OK and not self.query.get("dry_run")
         if has_changed and isinstance(response, Response):

@@ -36,7 +36,9 @@ def require_usable(request: Request, login: Login) -> None:
     if not login.subject_digest and (unmet := gate.unmet_requirement(HttpRequest(), membership)):
         raise InvalidToken(f"{unmet.message} Log in again.")
     if _ACCOUNT_REQUESTS.fullmatch(f"{request.method} {request.path_info}"):
-        raise NotPermitted("A login opens one organization, and not your account. Use the console.")
+        raise NotPermitted(
+            "A command-line login gives access to one organization, but not to your account. Use the console."
+        )
 
 
 def narrow(member: Actor, login: Login, token_scopes: Collection[str]) -> Actor:

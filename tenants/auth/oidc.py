@@ -101,7 +101,9 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
         """Replace allauth's general error page with one that says what happened."""
         state = extra_context.get("state")
         if state is None:
-            explanation = "It took more than ten minutes, was already used, or began in another browser. Try again."
+            explanation = (
+                "The sign-in took more than ten minutes, was already used, or began in another browser. Try again."
+            )
             page = refusal_page(request, "This sign-in has expired", explanation, status=HTTPStatus.BAD_REQUEST)
         elif error == AuthError.CANCELLED:
             explanation = (

@@ -31,7 +31,7 @@ def discover(issuer: str) -> dict[str, Any]:
     except outbound.OutboundFailed as error:
         raise InvalidRequest(f"The discovery document cannot be read. {error.message}", field="issuer") from error
     if (named := str(document.get("issuer"))).rstrip("/") != issuer:
-        raise InvalidRequest(f"The provider calls itself {named[:200]!r}. Enter that issuer.", field="issuer")
+        raise InvalidRequest(f"The provider reports its issuer as {named[:200]!r}. Enter that issuer.", field="issuer")
     methods = str(document.get("token_endpoint_auth_methods_supported"))
     endpoints: dict[str, Any] = {"posts_secret": "client_secret_post" in methods}
     for name in ("authorization", "token", "userinfo"):

@@ -92,7 +92,8 @@ def _account_of(address: str, sign_up_refusal: str, actor_for: ActorFor) -> User
         accounts.record_account_change(actor=actor_for(user), user=user, action="account.created", changes=changes)
     if user.email.lower() != address:
         raise SignInRefused(
-            f"{address} is a further address of an account. Sign in to that account, and make it primary or remove it."
+            f"{address} is a secondary address of an account. "
+            "Sign in to that account, and make it primary or remove it."
         )
     return user
 

@@ -40,7 +40,7 @@ _UNUSABLE = "This code is wrong, has expired or was already used. Check it, or l
 
 
 class AuthorizationPending(InvalidRequest):
-    """Nobody has answered yet."""
+    """Nobody has confirmed or denied the device's login yet."""
 
     code = "authorization_pending"
 
@@ -52,7 +52,7 @@ class SlowDown(AuthorizationPending):
 
 
 class AccessDenied(InvalidRequest):
-    """The member has refused the device."""
+    """The member has denied the device's login."""
 
     code = "access_denied"
 

@@ -217,7 +217,9 @@ def _account_for(directory: Directory, row: ScimUser) -> User:
     if user := find_owner(address=address):
         is_known = user.pk == row.user_id or _members(directory.actor).filter(user=user).exists()
         if not is_known and user.email.lower() != address:
-            raise Conflict(f"{address} is a further address of an account. Invite it, or have it made the primary one.")
+            raise Conflict(
+                f"{address} is a secondary address of an account. Invite it, or have it made the primary one."
+            )
         if user.closes_at:
             raise Conflict(f"The account of {address} is being closed. Try again afterwards.")
         return user

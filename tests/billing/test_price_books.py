@@ -96,7 +96,7 @@ def test_a_bad_draft_is_refused_with_a_sentence(site):
         ([{"meter": "storage"}], {}, "Only running time has a price by size."),
         ([{}, {"price": "2"}], {}, "duplicate"),
         ([{}], {"currency": "EUX"}, "three letters"),
-        ([], {"is_agreed": "on"}, "Only a book for one organization can be agreed."),
+        ([], {"is_agreed": "on"}, "Only a price book for a single organization can be marked as agreed."),
         ([], {"discount_percent": 101}, "at most 100 percent"),
         ([], {"valid_until_0": "2999-01-01", "valid_until_1": "00:00"}, "Only a book for one organization can end."),
     ):

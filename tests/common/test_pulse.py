@@ -50,7 +50,7 @@ def test_probe_rejects_an_old_heartbeat(tmp_path: Path) -> None:
     (tmp_path / "pulse").write_text(str(time.monotonic() - 3600), encoding="ascii")
     result = probe(tmp_path / "pulse", 60)
     assert result.returncode == 1
-    assert re.search(r"no heartbeat within 60 s: the last one is 36\d\d s old", result.stderr)
+    assert re.search(r"no heartbeat within 60 s: the last heartbeat is 36\d\d s old", result.stderr)
 
 
 @pytest.mark.parametrize("content", [None, "", "soon"])

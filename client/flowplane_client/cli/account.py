@@ -32,9 +32,13 @@ def _find_name(config: Config, new: Context) -> str:
 
 @click.command()
 @click.argument("url", required=False)
-@click.option("--ca-bundle", type=click.Path(dir_okay=False), help="A private certificate authority. Keep the file.")
+@click.option(
+    "--ca-bundle",
+    type=click.Path(dir_okay=False),
+    help="A PEM file with a private certificate authority. Later commands read the file again.",
+)
 @click.option("--scope", multiple=True, help="Ask only for this scope, such as clusters:read.")
-@click.option("--no-browser", is_flag=True, help="Only print the address.")
+@click.option("--no-browser", is_flag=True, help="Only print the login page's address, without opening a browser.")
 def login(url: str | None, ca_bundle: str | None, scope: tuple[str, ...], no_browser: bool) -> None:
     """Log in with a browser, which may be on another machine.
 

@@ -26,7 +26,7 @@ def clusters() -> None:
 @clusters.command("list")
 @click.option("--stage", type=_STAGE, help="Only this stage.")
 @click.option("--region", help="Only this region.")
-@click.option("--tag", multiple=True, metavar="KEY[=VALUE]", help="Only with this tag.")
+@click.option("--tag", multiple=True, metavar="KEY[=VALUE]", help="Only list the clusters with this tag.")
 def list_clusters(**filters: Any) -> None:
     """List the clusters."""
     columns = "name status=phase stage region size=plan_type release id"
@@ -48,11 +48,11 @@ def get(cluster: str) -> None:
 
 @clusters.command()
 @click.argument("name")
-@click.option("--stage", type=_STAGE, default="dev", show_default=True, help="What it is for.")
+@click.option("--stage", type=_STAGE, default="dev", show_default=True, help="The cluster's purpose.")
 @click.option("--size", "plan_type", default="small", show_default=True, help="See `flowctl api get_catalogue`.")
 @click.option("--channel", default="stable", show_default=True, help="The line of releases to follow.")
 @click.option("--release", help="Default: the channel's.")
-@click.option("--region", help="Default: the least utilized one.")
+@click.option("--region", help="Default: the least utilized region.")
 @click.option("--from-backup", type=click.UUID, help="Start with this backup's data.")
 @_archive_days
 @_protected
@@ -68,7 +68,7 @@ def create(tag: tuple[str, ...], from_backup: object, **fields: Any) -> None:
 @cluster_argument
 @click.option("--name", help="The new name.")
 @click.option("--stage", type=_STAGE, help="The new stage.")
-@click.option("--backup-every-hours", type=int, help="0 for manual backups only.")
+@click.option("--backup-every-hours", type=int, help="Hours between backups; 0 for manual backups only.")
 @click.option("--backups-kept", type=int, help="How many scheduled backups to keep.")
 @_archive_days
 @_protected

@@ -19,8 +19,12 @@ WORKER_SCOPES = "instances:read instances:write jobs:work messages:publish model
 @click.command()
 @cluster_argument
 @click.option("--new-credential", "name", metavar="NAME", help="Create a credential, and include its secret.")
-@click.option("--scope", multiple=True, help="Its scopes. Default: a worker's. Engines before 1.7.0 need `all`.")
-@click.option("--expires", "expires_at", metavar="DATE", help="When that credential expires.")
+@click.option(
+    "--scope",
+    multiple=True,
+    help="The credential's scopes. Default: those of a worker. Engines before 1.7.0 need `all`.",
+)
+@click.option("--expires", "expires_at", metavar="DATE", help="When the new credential expires.")
 @click.option("--format", "kind", type=click.Choice(FORMATS), default="shell", show_default=True)
 @click.option("--file", type=click.Path(dir_okay=False, path_type=Path), help="Write a file that only you can read.")
 @yes_option
@@ -55,6 +59,10 @@ def _fetch(cluster_id: str, kind: str, credential: dict[str, Any]) -> str:
     created = client.create_cluster_credential(cluster_id=cluster_id, body=credential)
     if not created.get("env_files"):
         client.revoke_cluster_credential(cluster_id=cluster_id, credential_id=created["id"])
-        cause = "The cluster has no address yet" if created.get("client_secret") else "The secret was lost on its way"
+        cause = (
+            "The cluster has no address yet"
+            if created.get("client_secret")
+            else "The response with the secret was lost"
+        )
         raise Unavailable(f"{cause}, so the new credential was revoked. Try again.")
     return str(created["env_files"][kind])

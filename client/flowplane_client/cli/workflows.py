@@ -89,7 +89,7 @@ def problems(cluster: str) -> None:
 
 @click.command()
 @cluster_argument
-@click.option("--problem", "stall", metavar="ID", help="Only this one of `flowctl problems`.")
+@click.option("--problem", "stall", metavar="ID", help="Only the problem with this id from `flowctl problems`.")
 @click.option("--process", metavar="ID", help="Only this process.")
 @click.option("--instance", multiple=True, metavar="KEY", help="Only this instance.")
 @click.option("--message", help="Only incidents whose message contains this.")

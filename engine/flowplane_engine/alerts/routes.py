@@ -294,7 +294,9 @@ def replay_delivery(request: _Request) -> schemas.Delivery:
     if webhook and webhook.keeps_incidents and earlier["state"] != "pending":
         is_open = earlier["alert_id"] in request.view.alerts.evaluator.list_open().values()
         if earlier["type"] in (TEST, "alert.opened") and not is_open:
-            detail = "This would open an incident that nothing resolves, because it is over. Send a test instead."
+            detail = (
+                "This would open an incident that nothing resolves, because the alert has closed. Send a test instead."
+            )
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     with transaction(request.database):
         delivery = request.view.alerts.deliveries.replay(request.key)

@@ -123,7 +123,7 @@ async def _update_view(node: _IdleNode, versions: DataVersions, settings: Settin
             if not has_gap and not stored.needs_copy:
                 return
             has_gap = stored.needs_copy
-    message = "The view keeps failing before it has read the single node's log. The data is still the single node's."
+    message = "The history keeps failing before it has read the single node's log. The data is still the single node's."
     raise CannotRun(Problem.DATA_DAMAGED, message)
 
 
@@ -134,7 +134,9 @@ async def _run_view(child: ViewChild, last_event: int) -> Stored | None:
         while not running.done():
             stored = child.stored
             if stored.state == "no_space" or stored.lacks_events:
-                raise CannotRun(Problem.DISK_FULL, "The view has no room for the single node's log. Enlarge the disk.")
+                raise CannotRun(
+                    Problem.DISK_FULL, "The history has no room for the single node's log. Enlarge the disk."
+                )
             has_all = stored.state == "current" and not child.unviewed_records and stored.event_position >= last_event
             if has_all or stored.needs_copy:
                 return stored

@@ -63,7 +63,7 @@ class EventIntake:
             Unavailable: with `needs_view`, if the active view has not stored them in time.
         """
         if self._requests >= MAX_WAITING_REQUESTS or self._bytes + len(call.body) > MAX_WAITING_BYTES:
-            return _describe(refuse_flood(), "Nothing was stored. Send these again in a second.")
+            return _describe(refuse_flood(), "Nothing was stored. Send these events again in a second.")
         try:
             batches = split_events(read_request(call, now), now)
         except Refused as refusal:

@@ -76,9 +76,11 @@ class ViewHost:
         try:
             return await self._answer(call)
         except _NO_RESPONSE:
-            advice = "Try again soon." if call.method == "GET" else "Check later whether it got this request."
+            advice = (
+                "Try again soon." if call.method == "GET" else "Check later whether the history received this request."
+            )
             advice = SEND_AGAIN if call.brings_events else advice
-            detail = f"The history does not answer now. The engine is not affected. {advice}"
+            detail = f"The history is starting or temporarily unavailable. The engine is not affected. {advice}"
             raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
 
     def runs_connectors(self) -> bool:

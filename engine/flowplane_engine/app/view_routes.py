@@ -23,7 +23,10 @@ if TYPE_CHECKING:
     from flowplane_engine.rpc.http import HttpHead, HttpService, Responder
 
 _RETRY_SOON: Final = (("retry-after", "1"),)
-_EARLIER_VIEW: Final = "The view's release cannot check If-Match. Nothing was changed. Try again after the upgrade."
+_EARLIER_VIEW: Final = (
+    "The history runs an earlier release, which cannot check If-Match. "
+    "Nothing was changed. Try again after the upgrade."
+)
 
 
 class ViewRoutes:

@@ -88,7 +88,7 @@ class Request:
         values: Json = {}
         for name, given in self.parameters.items():
             if name not in known:
-                others = f", only: {', '.join(known)}" if known else ". This request takes none in its address"
+                others = f", only: {', '.join(known)}" if known else ". This request takes no query parameters"
                 raise Refused(f"There is no parameter {name[:100]!r} here{others}.")
             texts, is_list = [text.strip() for text in given if text.strip()], known[name].default_factory is list
             if len(texts) > 1 and not is_list:

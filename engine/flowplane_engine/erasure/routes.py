@@ -100,7 +100,7 @@ def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.Erasur
     if sum(map(bool, (business_key, body.instances, body.documents))) != 1:
         raise Refused("Give either a business key, or the keys of instances, or the ids of documents.")
     if not follower.is_complete or follower.progress.now - follower.as_of >= _MAX_LAG_MS:
-        detail = "The history does not show the present, so it cannot erase. Nothing was changed. Try again soon."
+        detail = "The history is not up to date, so it cannot erase data. Nothing was changed. Try again soon."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
     erasure, roots, shared = _draft(request, business_key, body.instances, body.documents)
     counts = msgspec.convert(erasure.counts, schemas.ErasedCounts)

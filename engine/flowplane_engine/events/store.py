@@ -93,7 +93,7 @@ class EventStore:
         if not self._is_of_later_release:
             return []
         summary, advice = "The file events.db is from a later release", "Upgrade the cluster again."
-        explanation = "It is kept, but new events wait in the log, and monitors and Kafka sources rest."
+        explanation = "It is kept, but new events wait in the log, and monitors and Kafka sources do not run."
         return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, self._opened_at, "events")]
 
     def note_gap(self, history: sqlite3.Connection, until: int, *, is_certain: bool = False) -> bool:

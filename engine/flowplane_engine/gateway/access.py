@@ -95,7 +95,7 @@ class TokenVerifier:
         if grant.opens_all:
             return None
         if Scope.CREDENTIAL not in grant.scopes:
-            raise _refusal("The access token opens only the view of this engine.")
+            raise _refusal("The access token opens only the history of this engine.")
         return grant.scopes
 
     def read_scopes(self, header: str) -> frozenset[str]:

@@ -17,7 +17,7 @@ DELETE_HISTORY_FIELD: Final = 3
 _RESOURCE_KEY_FIELD: Final = 1
 _BATCH_FIELD: Final = 2
 _BATCH_TYPES: Final = {"DELETE_PROCESS_INSTANCE": 4, "DELETE_DECISION_INSTANCE": 9}
-_NO_HISTORY: Final = "This engine runs without a view, and nothing was done. Leave deleteHistory out."
+_NO_HISTORY: Final = "This engine runs without a history, and nothing was done. Leave deleteHistory out."
 
 
 class DeletionCalls:

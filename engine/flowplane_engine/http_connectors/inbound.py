@@ -149,7 +149,7 @@ class InboundHooks:
             raise (
                 refusals[0]
                 if refusals
-                else Refused("This webhook takes another method.", HTTPStatus.METHOD_NOT_ALLOWED)
+                else Refused("This webhook does not accept this HTTP method.", HTTPStatus.METHOD_NOT_ALLOWED)
             )
         return calls
 
@@ -257,7 +257,7 @@ def _describe_result(call: HookCall, correlation: Json) -> InboundResponse:
         return _make_response({"body": body}, call.vault)
     except (Refused, Unusable, EvaluationError) as error:
         # After an error, the caller would send the request again.
-        return InboundResponse(HTTPStatus.OK, encode_json({"detail": f"The request was taken. {error}"}))
+        return InboundResponse(HTTPStatus.OK, encode_json({"detail": f"The request was accepted. {error}"}))
 
 
 def _make_response(value: Any, vault: Vault) -> InboundResponse:

@@ -65,7 +65,7 @@ def _describe_hook(request: _Request, hook: InboundHook, owner: str, secrets: se
     if missing := sorted(hook.secret_names - secrets):
         problem = problem or f"The secret {missing[0]} is missing."
     if owner != hook.process_id:
-        problem = f"The process {owner} has had this address for longer. Choose another one."
+        problem = f"The process {owner} already uses this webhook address. Choose another address."
     is_signed = settings.get("shouldValidateHmac") == "enabled"
     return {
         "path": f"/inbound/{quote(hook.context, safe='/{}')}" if request.may(Scope.WRITE) else None,

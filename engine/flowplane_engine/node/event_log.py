@@ -141,7 +141,10 @@ class EventLog:
 
     def _check_room(self) -> None:
         if self._node.capacity.disk.spare_bytes < SPARE_BYTES_FOR_EVENTS:
-            detail = "The cluster's disk is too full for events, and the engine comes first. Wait, or enlarge the disk."
+            detail = (
+                "The cluster's disk is too full for events, "
+                "and the remaining space is kept for instances. Wait, or enlarge the disk."
+            )
             raise Refused(detail, HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
         if self.head and self.head.size > self._max_bytes:
             raise refuse_flood()

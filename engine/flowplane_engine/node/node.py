@@ -281,7 +281,9 @@ class Node(ABC):
             message = f"The data in {path} is damaged: {error}. Nothing was deleted. {advice}"
             raise CannotRun(Problem.DATA_DAMAGED, message) from error
         except MemoryError:
-            message = f"The data in {path} does not fit into this node's memory. It is intact: give the node more."
+            message = (
+                f"The data in {path} does not fit into this node's memory. It is intact: give the node more memory."
+            )
             raise CannotRun(Problem.OUT_OF_MEMORY, message) from None
         except UnknownRecord as error:
             message = f"The log in {path} has records of a later release, or damaged ones: {error}."

@@ -135,13 +135,16 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("listen", "HOST:PORT", "where clients connect (%(default)s)", type=_parse_host, default="127.0.0.1:26500")
     add("advertise", "HOST:PORT", "the address reported to clients, if it differs", type=_parse_host)
     add("share-port", "yes|no", "several nodes on this machine listen on one port", type=_parse_yes, default="no")
-    add("partitions", "NUMBER", "can be raised, but not lowered (%(default)s)", type=_parse_partitions, default="1")
-    add("message-partitions", "NUMBER", "the first --partitions, if that was raised since", type=_parse_partitions)
-    add("node-id", "NUMBER", "this node in its cluster; may end a name (%(default)s)", type=_parse_node_id, default="0")
+    partitions_help = "the number of partitions; can be raised, but not lowered (%(default)s)"
+    add("partitions", "NUMBER", partitions_help, type=_parse_partitions, default="1")
+    original_help = "the original value of --partitions, if you have raised it since"
+    add("message-partitions", "NUMBER", original_help, type=_parse_partitions)
+    node_id_help = "this node's number in its cluster, or a name that ends in -NUMBER (%(default)s)"
+    add("node-id", "NUMBER", node_id_help, type=_parse_node_id, default="0")
     secret = f"the nodes share {PREFIX}CLUSTER_SECRET"
     add("log-servers", "HOST:PORT,...", f"the log servers of nodes 0, 1, 2; {secret}", type=_parse_hosts)
     add("log-routes", "HOST:PORT,...", "where these log servers reach each other", type=_parse_hosts)
-    add("log-server-program", "FILE", "your own nats-server (the installed one)", default="")
+    add("log-server-program", "FILE", "your own nats-server (default: the installed one)", default="")
     add("management", "ADDRESS", "unix:PATH or HOST:PORT (unix:FOLDER/management.sock)", type=_parse_address)
     add("tls-certificate", "FILE", "the certificate, with its chain; read again when it is replaced", type=Path)
     add("tls-key", "FILE", "the certificate's private key", type=Path)
@@ -155,9 +158,14 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         type=_parse_megabytes,
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
-    add("memory-limit", "MEGABYTES", "near this, new work is rejected (no limit)", type=_parse_megabytes)
-    add("memory-size", "MEGABYTES", "all of the node's processes stay within this (no limit)", type=_parse_megabytes)
-    add("view", "yes|no", "keep a searchable view of instances (%(default)s)", type=_parse_yes, default="yes")
+    add("memory-limit", "MEGABYTES", "near this memory use, new work is rejected (no limit)", type=_parse_megabytes)
+    add(
+        "memory-size",
+        "MEGABYTES",
+        "all of the node's processes stay within this much memory (no limit)",
+        type=_parse_megabytes,
+    )
+    add("view", "yes|no", "keep a searchable history of instances (%(default)s)", type=_parse_yes, default="yes")
     add(
         "view-disk",
         "MEGABYTES",
@@ -165,36 +173,43 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         type=_parse_megabytes,
         default="1024",
     )
-    add("alert-delay", "SECONDS", "a stall opens an alert after this (%(default)s)", type=_parse_delay, default="60")
-    add("console-url", "URL", "this cluster's page in the console, below which alerts link (none)", type=_parse_url)
+    delay_help = "how long a problem must last before it opens an alert (%(default)s)"
+    add("alert-delay", "SECONDS", delay_help, type=_parse_delay, default="60")
+    add(
+        "console-url", "URL", "this cluster's page in the console, used for the links in alerts (none)", type=_parse_url
+    )
     add(
         "webhook-networks",
         "CIDR,...",
         "private networks for webhooks, exports, sources and connectors (none; loopback with --test)",
         type=_parse_networks,
     )
-    add("outbound-proxy", "URL", "an HTTP proxy for their TLS connections; only the variable may have USER:PASSWORD@")
-    add("outbound-proxy-exceptions", "DOMAIN|CIDR,...", "what they reach without the proxy")
+    proxy_help = "an HTTP proxy for outbound TLS connections; only the environment variable may have USER:PASSWORD@"
+    add("outbound-proxy", "URL", proxy_help)
+    add("outbound-proxy-exceptions", "DOMAIN|CIDR,...", "hosts and networks that are reached without the proxy")
     add(
         "outbound-proxy-hosts", "HOST,...", "trusted names that the proxy looks up; otherwise it gets checked addresses"
     )
-    secrets = f"{PREFIX}SECRET_NAME gives them a secret"
-    add("connectors", "yes|no", f"new data runs HTTP connectors (yes, but no with --test); {secrets}", type=_parse_yes)
+    secrets = f"{PREFIX}SECRET_NAME gives the connectors a secret"
+    switch_help = f"whether HTTP connectors are on in a new data folder (yes, but no with --test); {secrets}"
+    add("connectors", "yes|no", switch_help, type=_parse_yes)
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY, or AWS's own variables"
     add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
-    add("backup-bucket", "NAME", f"the bucket in that store; {PREFIX}SEALING_KEYS seals the settings there")
+    add("backup-bucket", "NAME", f"the bucket in the backup store; {PREFIX}SEALING_KEYS seals the settings there")
     add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
     add("backup-addressing", "path|host", "where requests name the bucket (%(default)s)", default="path")
     add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=_parse_prefix)
     add("archive-interval", "SECONDS", "how often the log is archived (never)", type=_parse_number, default="0")
-    add("restore-from", "PREFIX/NUMBER|PREFIX@TIME", "what the --data-epoch timeline starts from", type=_parse_backup)
+    source_help = "the backup or point in time that the --data-epoch timeline starts from"
+    add("restore-from", "PREFIX/NUMBER|PREFIX@TIME", source_help, type=_parse_backup)
     add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=_parse_number)
     add("prefetch", "NUMBER", "download this backup, then await the sealed --restore-from", type=_parse_count)
     add("sealed-for", "NUMBER", "start sealed for a move, unless that seal was lifted", type=_parse_count, default="0")
     add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=_parse_count)
-    add("owner-url", "URL", "where else to ask for that number", type=_parse_url)
+    add("owner-url", "URL", "where else to ask for the number in PREFIX/owner", type=_parse_url)
     add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=_parse_yes, default="no")
-    add("from-single-node", "yes|no", "node 0 makes a single node's data the cluster's", type=_parse_yes, default="no")
+    conversion_help = "convert the single node's data on node 0 into the cluster's data"
+    add("from-single-node", "yes|no", conversion_help, type=_parse_yes, default="no")
     parser.add_argument(
         "--salvage", action="store_true", help="discard everything after the damage in a damaged log, and exit"
     )
@@ -215,7 +230,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         # Each purge makes its own folder, and this one cannot be opened.
         args.data, args.disk_reserve = Path(os.devnull), 0
     if args.data is None:
-        parser.error(f"the folder for its data is missing: give --data or {PREFIX}DATA")
+        parser.error(f"the folder for the node's data is missing: give --data or {PREFIX}DATA")
     if (args.tls_certificate is None) != (args.tls_key is None):
         parser.error("--tls-certificate and --tls-key must be used together")
     if (args.token_keys is None) != (not args.audience):

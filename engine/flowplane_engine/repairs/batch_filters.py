@@ -36,7 +36,10 @@ def _check_group(resource: Searchable, group: dict[str, Any]) -> None:
         if name not in (*resource.all_filters, "$or") and condition is not None:
             raise Refused(f"There is no filter {name[:100]!r}. Nothing was changed.")
     if not (given := resource.drop_unset(group)):
-        raise Refused("The filter or one of its alternatives is empty. Nothing was changed. To mean all, give a state.")
+        raise Refused(
+            "The filter or one of its alternatives is empty. "
+            "Nothing was changed. To select all instances, give a state."
+        )
     for name, condition in given.items():
         if name == "variables":
             parts = [it["value"] for it in condition]

@@ -123,7 +123,7 @@ def _check_lag(state: ViewState, body: schemas.NewRepair) -> None:
         if state is ViewState.BEHIND and wanted in (lasting, msgspec.structs.replace(lasting, state="active")):
             return
         advice = "You can cancel instances by their keys, or all of a process, and pause that process."
-    detail = f"The history does not show the present, so no batch operation can start. Nothing was changed. {advice}"
+    detail = f"The history is not up to date, so no batch operation can start. Nothing was changed. {advice}"
     raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
 
 
@@ -140,7 +140,9 @@ def _narrow(request: RepairRequest, body: schemas.NewRepair) -> AnyAction:
 def _select(request: RepairRequest, wanted: schemas.InstanceFilter) -> list[int]:
     # Ignoring these would repair more instances than the caller means.
     if wanted.limit or wanted.cursor or wanted.order:
-        raise Refused("A repair's filter takes no limit, cursor or order. Give the keys of the instances instead.")
+        raise Refused(
+            "A batch operation's filter takes no limit, cursor or order. Give the keys of the instances instead."
+        )
     given = msgspec.json.decode(request.body.removeprefix(codecs.BOM_UTF8))["filter"]
     if not given or any(value in (None, []) or not str(value).strip() for value in given.values()):
         detail = 'The filter or one of its members is empty. For every running instance, give {"state": "active"}.'

@@ -284,7 +284,7 @@ class RepairRunner:
         if not problem:
             self._mark(repair, instance, "succeeded")
         elif age > _PATIENCE_MS and (repair, instance) in self._accepted and isinstance(action, Cancel | Move | Modify):
-            self._mark(repair, instance, "succeeded", "What it has cancelled still waits for listeners.")
+            self._mark(repair, instance, "succeeded", "The cancelled elements still wait for their listeners.")
         elif abs(age) > _PATIENCE_MS:
             self._accepted.discard((repair, instance))
             self._database.execute(

@@ -99,7 +99,10 @@ class Replicator:
             return []
         summary = "Replicated settings cannot be opened"
         explanation = f"Another key has sealed {count_of(count, 'document')}. These settings are kept, but not in use."
-        advice = "Ask an operator to add the earlier sealing key. A new setting replaces all of its kind, so wait."
+        advice = (
+            "Ask an operator to add the earlier sealing key. Until then, "
+            "do not create a setting, because it would replace all stored settings of its kind."
+        )
         return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, count, self._started_at, "replica")]
 
     async def run(self) -> None:

@@ -61,7 +61,7 @@ class _LinkBody(Body):
 async def _upload(request: RestRequest) -> HttpResponse:
     file, *others = read_files(request, "file", "metadata")
     if others:
-        raise invalid_argument("This takes one file. Send several to /v2/documents/batch.")
+        raise invalid_argument("This route takes one file. Send several to /v2/documents/batch.")
     given = request.parameters.get("documentId", "")
     # Clients and forms would change the others on their way into a path.
     if len(given) > _MAX_ID_LENGTH or not given.isprintable() or given != given.strip() or given in (".", ".."):

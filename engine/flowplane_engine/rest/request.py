@@ -20,7 +20,9 @@ if TYPE_CHECKING:
 
 _Body = TypeVar("_Body", bound=Body)
 AskView: TypeAlias = Callable[[ClientRequest], Awaitable[Response]]
-_EARLIER_VIEW: Final = "The view still runs an earlier release, which cannot answer this. Try again after the upgrade."
+_EARLIER_VIEW: Final = (
+    "The history still runs an earlier release, which cannot answer this. Try again after the upgrade."
+)
 
 
 @dataclass(frozen=True, slots=True)

@@ -79,7 +79,9 @@ class EntryFile(Generic[_Entry]):
             advice = "Ask an operator to check the file in each node's data folder, and to restart the node."
         elif count:
             summary = f"{count:,} {'entry' if count == 1 else 'entries'} of {name} cannot be read"
-            explanation = "Such an entry is damaged, or from a later release. It is kept, but not used. Others work."
+            explanation = (
+                "Such an entry is damaged, or from a later release. It is kept, but not used. The other entries work."
+            )
             advice = "After a downgrade, upgrade again. Otherwise ask an operator to correct the file."
         else:
             return []

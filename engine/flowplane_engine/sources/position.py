@@ -75,7 +75,9 @@ class Position:
             self.tally = msgspec.json.decode(found[0], type=Tally) if found else Tally()
         except (msgspec.MsgspecError, UnicodeError):
             database.execute("REPLACE INTO source_tallies VALUES (? || '.damaged', ?)", (source_id, found[0]))
-            explanation = "They were set aside, and begin at zero. The source still has its offsets."
+            explanation = (
+                "The damaged counts were set aside, and counting restarts at zero. The source still has its offsets."
+            )
             self.tally = Tally(has_begun=True, loss=Loss(now, "A Kafka source's counts cannot be read", explanation))
 
     @contextmanager

@@ -56,5 +56,9 @@ class Holds:
             if database.execute("SELECT 1 FROM definitions WHERE process_id = ?", (process_id,)).fetchone():
                 place = find_place(database, process_id, process_id)
                 tokens = Tokens("elements", "key", "started_at", f"step IN {place.step_list} AND ended_at IS NULL", ())
-                texts = "The process is paused", "Its jobs, timers and loops wait.", "Resume it when it may go on."
+                texts = (
+                    "The process is paused",
+                    "Its jobs, timers and loops wait.",
+                    "Resume the process when its instances should continue.",
+                )
                 yield Stall(Reason.PAUSED_PROCESS, *texts, tokens.summarize(database)[0], since, "", place, tokens)

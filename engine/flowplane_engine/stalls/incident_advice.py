@@ -13,7 +13,7 @@ _INCIDENT_ADVICE: Final = {
     "process_not_found": "Deploy the called process, and retry.",
     "decision_not_found": "Deploy the decision, and retry.",
     "limit": "Make the instance or its variables smaller and retry, or cancel it.",
-    "internal": "Retry. If the incident comes back, report it to the platform team.",
+    "internal": "Retry. If the incident comes back, report it to an operator.",
 }
 # By the kind of incident and the engine's own words. The first that fits counts.
 _BY_MESSAGE: Final = (
@@ -35,7 +35,11 @@ _BY_MESSAGE: Final = (
         "Correct the expression in the model, migrate to the new version, and retry.",
     ),
     *(
-        (kind, "is left of the deployment", "Deploy both together, migrate to the new version, and retry.")
+        (
+            kind,
+            "is left of the deployment",
+            "Deploy the process together with the model that it calls, migrate to the new version, and retry.",
+        )
         for kind in ("process_not_found", "decision_not_found")
     ),
     (
@@ -48,7 +52,11 @@ _BY_MESSAGE: Final = (
         "^The cluster has no secret ",
         "Add the secret under Manage, Integrations, Connectors and secrets, and retry.",
     ),
-    ("no_retries", "^The instance's data repeats the placeholder", "Remove it from the variables, and retry."),
+    (
+        "no_retries",
+        "^The instance's data repeats the placeholder",
+        "Remove the secret's placeholder from the variables, and retry.",
+    ),
     (
         "no_matching_flow",
         "which no token can reach",

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 def find_missing_nodes(progress: Progress) -> list[Stall]:
     """Return a stall for each."""
-    explanation = "It sends no heartbeats. The other nodes do its work while they are a majority."
+    explanation = "The node sends no heartbeats. The other nodes do its work while they are a majority."
     advice = "Check the cluster's conditions. If the node does not come back by itself, ask an operator."
     return [
         Stall(Reason.NODE_DOWN, f"Node {node_id} is down", explanation, advice, 0, since, str(node_id))

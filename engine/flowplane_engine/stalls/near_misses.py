@@ -62,7 +62,7 @@ def _compare_keys(database: sqlite3.Connection, name: str, sent: list[str], wait
         advice = "Keys have to be exactly equal, also in case. Correct the sender, and publish these messages again."
         return summary, f"Some keys nearly match: {listed}.", advice
     (count,) = database.execute(f"SELECT count(*) {_WAITING}", (name,)).fetchone()
-    facts = f"This name has {count_of(count, 'subscription')}, with keys such as {_quote(waiting[0])}."
+    facts = f"The message name has {count_of(count, 'subscription')}, with keys such as {_quote(waiting[0])}."
     return summary, facts, "Check that the sender and the model use the same id as the key, and check the time to live."
 
 

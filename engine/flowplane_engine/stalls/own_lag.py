@@ -29,7 +29,10 @@ def find_own_lag(follower: Follower) -> list[Stall]:
         explanation = "The engine writes its log faster than the history reads it. If that goes on, starts slow down."
         advice = "If a process is running away, pause it or cancel its instances. Otherwise give the cluster more CPU."
         if stopped := sorted(set(progress.stopped.values()))[:_NAMED]:
-            explanation += f" It has stopped instances at a limit, of: {', '.join(f'“{it[:100]}”' for it in stopped)}."
+            explanation += (
+                " The engine has stopped instances at a limit, in these processes: "
+                f"{', '.join(f'“{it[:100]}”' for it in stopped)}."
+            )
     else:
         summary = f"The history is {describe_duration(progress.now - since)} behind"
         explanation = "The node that keeps the history cannot read the log."

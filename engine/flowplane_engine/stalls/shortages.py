@@ -24,7 +24,7 @@ _SHORTAGES: Final = {
     MESSAGE_QUOTA: (
         "messages",
         "The quota for messages is nearly used up",
-        "Those that nobody waits for are rejected.",
+        "Messages that nobody waits for are rejected.",
     ),
 }
 

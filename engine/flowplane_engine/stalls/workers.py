@@ -70,7 +70,7 @@ def find_missing_workers(
                 explanation += " The cluster's own connectors are switched off."
                 advice = "Switch them on at the page Connectors, or start your own worker for this type."
             elif is_connector:
-                explanation += " It belongs to a connector that is not built in."
+                explanation += " The job type belongs to a connector that is not built in."
                 advice = "This connector needs a worker: start a connector runtime, or your own worker for its type."
             elif similar := find_similar_name(job_type, (it for (it,) in idle)):
                 explanation += f" A connected worker asks for the similar type “{similar[:100]}”."

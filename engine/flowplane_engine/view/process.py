@@ -228,7 +228,7 @@ class ViewProcess:
                 async with asyncio.timeout(seconds):
                     await view.follower.catch_up()
             except TimeoutError:
-                detail = f"The view lacks the latest commands (its state is {view.follower.state}). Try again soon."
+                detail = f"The history lacks the latest commands (its state is {view.follower.state}). Try again soon."
                 return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail, title="UNAVAILABLE")
         elif view.follower.state not in (ViewState.BEHIND, ViewState.NO_SPACE):
             with suppress(TimeoutError):
@@ -236,7 +236,7 @@ class ViewProcess:
         if request.target.lstrip("/").startswith(("connectors", "secrets")):
             await view.connectors.refresh()
         if time.monotonic() > request.deadline:
-            return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The view was too slow.")
+            return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail="The history was too slow.")
         response = await self._respond(view, request)
         if request.method == "GET":
             return response
@@ -258,7 +258,7 @@ class ViewProcess:
                     problem = _UNCONFIRMED
                 response = await respond_later(view, request)
                 if response.status < HTTPStatus.BAD_REQUEST:
-                    problem = f"{_NOT_STORED} It is in effect, but a restart may undo it. Check it later."
+                    problem = f"{_NOT_STORED} The change is in effect, but a restart may undo it. Check it later."
                     await self._replicator.confirm()
                     if is_command:
                         await self._show_result(request)

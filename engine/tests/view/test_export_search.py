@@ -215,7 +215,7 @@ def test_another_cluster_cannot_use_the_same_prefix(scenario):
     ("change", "response", "sentence"),
     [
         ({"password": "wrong"}, None, "does not accept the credentials"),
-        ({"username": "", "password": "", **AWS_KEY, "aws_region": "us-east-1"}, None, "region is another"),
+        ({"username": "", "password": "", **AWS_KEY, "aws_region": "us-east-1"}, None, "region is wrong"),
         ({"ca_certificate": ""}, None, "certificate is not trusted"),
         ({}, (200, b"<html>"), "not that of OpenSearch"),
         ({}, (200, b'{"items": []}'), "not that of OpenSearch"),

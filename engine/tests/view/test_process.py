@@ -122,9 +122,11 @@ def test_a_token_for_the_view_has_its_scopes_and_opens_nothing_else(tmp_path):
         assert_refused(client.request("GET", "overview", token=issuer.token(aud=["other/view"])), 401, "another engine")
         wait_until(lambda: client.request("GET", "overview", token=reader).status_code == 200)
         assert_refused(client.request("POST", "rebuild", token=reader), 403, "workflows:write")
-        assert_refused(client.http.get("topology", headers={"authorization": f"Bearer {reader}"}), 401, "only the view")
+        assert_refused(
+            client.http.get("topology", headers={"authorization": f"Bearer {reader}"}), 401, "only the history"
+        )
         search = client.http.post("variables/search", headers={"authorization": f"Bearer {reader}"})
-        assert_refused(search, 401, "only the view")
+        assert_refused(search, 401, "only the history")
         assert_refused(client.request("GET", "v2/1", token=reader), 404, "The view has no")
         assert client.request("POST", "rebuild", token=issuer.token()).status_code == 200
         assert_refused(post(client, event(1)), 401, "needs an access token")

@@ -107,7 +107,7 @@ def test_a_repair_that_got_no_answer_is_not_carried_out_later(node, client, name
     suspend(view)
     response = client.request("POST", "repairs", json={"action": {"type": "cancel"}, "instances": [key]})
     view.resume()
-    assert_refused(response, 503, "does not answer")
+    assert_refused(response, 503, "temporarily unavailable")
     assert repair(client, key, type="set_variables", variables={"n": 1}) == ("succeeded", None)
 
 

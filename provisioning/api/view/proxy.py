@@ -149,7 +149,11 @@ def _document(route: ViewRoute) -> dict[str, Any]:
         name = "New" + route.response.removeprefix("Created")
         body = PolymorphicProxySerializer(name, {**make_kinds(route)}, resource_type_field_name="kind")
     needs = " and ".join(f"`{permission}`" for permission in list_permissions(route))
-    sentences = f"Needs {needs}.", route.description, "" if route.needs_view else "It works however far the view lags."
+    sentences = (
+        f"Needs {needs}.",
+        route.description,
+        "" if route.needs_view else "It works however far the history lags.",
+    )
     return {
         "operation_id": route.id,
         "summary": route.summary,

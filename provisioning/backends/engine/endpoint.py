@@ -13,7 +13,9 @@ from urllib3.exceptions import HTTPError
 from provisioning import trust
 
 _CHECK_SECONDS = 2.0
-UNREACHABLE = "The engine runs, but its address accepts no connections. An operator must check the way to it."
+UNREACHABLE = (
+    "The engine runs, but its address accepts no connections. An operator must check the network path to the engine."
+)
 
 
 def connect(address: str, *, authority: str, seconds: float) -> HTTPSConnection:

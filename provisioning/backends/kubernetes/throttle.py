@@ -95,4 +95,4 @@ class Throttle:
     def _blocked_error(self, seconds: float) -> Temporary:
         if self._failures >= FAILURES_TO_OPEN:
             return RegionUnreachable("The region is not responding.", retry_after_seconds=seconds, internal="breaker")
-        return Temporary("The region requested a pause.", retry_after_seconds=seconds)
+        return Temporary("The region's API server asked Flowplane to slow down.", retry_after_seconds=seconds)

@@ -137,5 +137,7 @@ def _acquire(descriptor: int, path: Path, deadline: float) -> None:
             fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
             return
         if time.monotonic() >= deadline:
-            raise RegionUnreachable("Another worker is busy with this engine.", internal=f"{path} is locked")
+            raise RegionUnreachable(
+                "Another control plane worker is busy with this engine.", internal=f"{path} is locked"
+            )
         time.sleep(LOCK_POLL_SECONDS)

@@ -119,7 +119,7 @@ def _try_start(seen: PendingMaintenance, now: datetime) -> bool:
         if is_unavailable(error):
             raise
         logger.exception("maintenance failed to start", extra={"cluster_id": row.cluster_id})
-        refusal = "Flowplane could not start it, and tries again."
+        refusal = "Flowplane could not start this maintenance, and tries again."
     else:
         return True
     all_waiting().filter(pk=row.pk).update(refusal=refusal, due_at=planned_start(row, now + RETRY_DELAY))

@@ -83,7 +83,8 @@ class OperatorAction:
 def _restart(run: ActionRun, row: Cluster) -> None:
     if row.size.replication_factor > 1 and not read.last_observed(row).available:
         run.notes.append(
-            "This waits until all partitions are served. To stop all nodes, suspend the cluster and lift that."
+            "This waits until all partitions are served. To stop all nodes, "
+            "suspend the cluster and then lift the suspension."
         )
     run.change(clusters.restart_cluster, row)
 
@@ -201,7 +202,8 @@ ACTIONS = (
         _resize,
         title="Resize cluster",
         sentence="asked to resize the cluster",
-        description="The organization’s limits apply, and it pays for the new size. A resize that fails goes back.",
+        description="The organization’s limits apply, and it pays for the new size. "
+        "A resize that fails is rolled back.",
         is_relevant=lambda row: row.lifecycle != Lifecycle.DELETED,
         roles=(OperatorRole.FLEET,),
         arguments=(ActionArgument("plan_type", "Size", lambda _actor, row: [size.pk for size in read.sizes_for(row)]),),
@@ -299,7 +301,7 @@ ACTIONS = (
         title="Stop draining",
         released_action="operator.region.draining_ended",
         sentence="stopped draining the region",
-        description="It is open or closed as it was before.",
+        description="The region accepts new clusters again if it did before.",
         is_relevant=lambda row: row.draining_since,
         roles=(OperatorRole.FLEET,),
     ),
@@ -320,7 +322,7 @@ ACTIONS = (
         lost_regions.declare_back,
         title="Put back into service",
         sentence="declared the return of the region",
-        description="It is no longer lost, and is open or closed as it was before.",
+        description="The region is no longer lost, and accepts new clusters again if it did before.",
         is_relevant=lambda row: row.lost_since,
         roles=(OperatorRole.FLEET,),
     ),
@@ -330,7 +332,8 @@ ACTIONS = (
         revocations.revoke_one,
         title="Revoke credential",
         sentence="revoked the credential",
-        description=f"This is permanent. A cluster’s credential also concerns its engine. {_NEW_TOKENS}",
+        description="This is permanent. "
+        f"Revoking a cluster credential also affects the cluster’s engine. {_NEW_TOKENS}",
         is_relevant=lambda row: not row.revoked_at or row.audience_id,
     ),
 )

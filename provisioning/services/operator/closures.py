@@ -81,7 +81,7 @@ def close_account(run: ActionRun, user: User) -> None:
         "memberships, invitations and queued mail. Its address can sign up again.",
         "Audit trails keep its events under a pseudonym. Invoices stay unchanged.",
         "Invoices that were mailed to its address then go to the owner and the members with the billing role.",
-        "Clusters keep its address in their own records of the repairs and erasures that it requested.",
+        "Clusters keep its address in their own records of the batch operations and erasures that it requested.",
     ]
 
 

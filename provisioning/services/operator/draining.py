@@ -73,7 +73,9 @@ def stop_draining(run: ActionRun, region: Region) -> None:
     if region.draining_since is None:
         raise Conflict("This region is not draining.")
     Region.objects.filter(pk=region.pk).update(draining_since=None, drain_deadline=None, drain_reason="")
-    run.notes.append(f"Pending moves ({_cancel_moves(region):,}) are cancelled. Clusters that have moved stay away.")
+    run.notes.append(
+        f"Pending moves ({_cancel_moves(region):,}) are cancelled. Clusters that have moved stay in their new regions."
+    )
 
 
 def _cancel_moves(region: Region) -> int:

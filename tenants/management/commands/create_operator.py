@@ -30,7 +30,7 @@ class Command(BaseCommand):
         """Add the address and the sources of the password. An argument would show it in the process list."""
         address = parser.add_mutually_exclusive_group(required=True)
         address.add_argument("address", nargs="?", help="the operator's e-mail address")
-        address.add_argument("--email", help="the same, as an option")
+        address.add_argument("--email", help="the e-mail address, given as an option")
         source = parser.add_mutually_exclusive_group()
         source.add_argument("--password-stdin", action="store_true", help="read the password from standard input")
         source.add_argument("--password-file", type=Path, metavar="FILE", help="read the password from this file")

@@ -125,7 +125,9 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
     except outbound.OutboundFailed as error:
         attempt.error = error.message
     except InvalidToken:
-        attempt.error = "No master key opens this webhook. Ask an operator, or create the webhook again."
+        attempt.error = (
+            "No master key can decrypt this webhook’s settings. Ask an operator, or create the webhook again."
+        )
     finally:
         attempt.is_slow = time.monotonic() - started > SLOW_SECONDS
         finished.put(attempt)

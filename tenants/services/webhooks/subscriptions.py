@@ -186,7 +186,10 @@ def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str,
         fields["events"] = _clean_events(actor, fields["events"])
         if is_pagerduty and not {ENDS.get(it, it) for it in fields["events"]} <= {*ENDS.values()} & {*fields["events"]}:
             problems = ", ".join(ENDS.values())
-            raise InvalidRequest(f"PagerDuty takes problems that end, and resolves them: {problems}.", field="events")
+            raise InvalidRequest(
+                f"PagerDuty can receive only the events of problems that are later resolved: {problems}.",
+                field="events",
+            )
     url, headers = fields.pop("url", None), fields.pop("headers", None)
     if url is not None or headers is not None:
         changes |= _assign_access(webhook, url, headers)

@@ -74,7 +74,7 @@ def test_retry_after_is_respected(tmp_path: Path) -> None:
         api = client_of(kubeconfig(tmp_path, server.port))
         with pytest.raises(Temporary) as first:
             api.get(CONFIG_MAP, "a", "x")
-        with pytest.raises(Temporary, match="requested a pause") as second:
+        with pytest.raises(Temporary, match="to slow down") as second:
             api.get(CONFIG_MAP, "a", "x")
 
         assert first.value.retry_after_seconds == 7

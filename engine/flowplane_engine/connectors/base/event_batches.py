@@ -67,7 +67,7 @@ class EventBatches(Destination[Transition]):
         if half := len(batch) // 2:
             return [batch[:half], batch[half:]]
         if batch[0].is_shortened:
-            raise RemoteFailed("The destination takes no event, however short. Raise its limit on size.")
+            raise RemoteFailed("The destination rejects even the shortest event as too large. Raise its size limit.")
         return [[shorten(self._source, batch[0].transition)]]
 
 

@@ -28,7 +28,7 @@ _ADVICE: Final[dict[int, str]] = {
 }
 # Amazon responds with 403 to a wrong key too.
 _WRONG_AWS_KEY: Final = re.compile("(?i)signature|security token|should be scoped")
-_AWS_ADVICE: Final = " The AWS key is wrong or has expired, or the region is another."
+_AWS_ADVICE: Final = " The AWS key is wrong or has expired, or the region is wrong."
 # The server's own sentences may quote a record, so only the name of an error is passed on.
 _ERROR_TYPE: Final = re.compile("[a-z_]{1,60}_exception")
 

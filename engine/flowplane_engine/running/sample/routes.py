@@ -86,7 +86,7 @@ async def remove_sample(request: _Request) -> None:
             view.erasures.delete(ended[:_MAX_DELETED], view.settings.own_sources)
         view.stalls.forget()
         if _list_instances(request):
-            detail = "The sample's models are deleted, but not all of its history. Remove it again in a minute."
+            detail = "The sample's models are deleted, but not all of its history. Remove the sample again in a minute."
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
 
 

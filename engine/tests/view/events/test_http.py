@@ -171,7 +171,7 @@ def test_events_stop_before_the_view_or_the_engine_lack_space(tmp_path):
             client.deploy(ONE_TASK)
             send(client, event(1))
             disk.fill(free_megabytes=42)
-            assert_refused(post(client, event(2)), 507, "the engine comes first")
+            assert_refused(post(client, event(2)), 507, "space is kept for instances")
             keys = [client.start()]
             assert (client.keys(), ids(client)) == (keys, ["1"])
             disk.free()

@@ -61,7 +61,7 @@ def test_a_topic_that_takes_nothing_loses_nothing(scenario, kafka):
     export = create(scenario, kafka, kafka.create_topic(1, {"max.message.bytes": "100"}))
     scenario.export(export)
     scenario.finish()
-    with pytest.raises(RemoteFailed, match="Raise its limit"):
+    with pytest.raises(RemoteFailed, match="Raise its size limit"):
         scenario.export(export)
     assert scenario.describe(export)["pending_count"] == 8
 

@@ -80,7 +80,9 @@ def _skip_wave(upgrade: FleetUpgrade, _reason: str) -> FleetResult:
     upgrade.waits_for, upgrade.waiting_since = "", None
     if upgrade.next_wave is None:
         upgrade.state = FleetState.COMPLETED
-        return FleetResult(upgrade, ["The skipped clusters get the release when they can. Failures still stop it."])
+        return FleetResult(
+            upgrade, ["The skipped clusters get the release when they can. Failures still stop the fleet upgrade."]
+        )
     upgrade.wave = upgrade.next_wave
     return FleetResult(upgrade)
 
@@ -134,7 +136,7 @@ CONTROLS = (
         _pause,
         "Pause",
         "Paused a fleet upgrade",
-        "Upgrades in progress finish, and no other starts. A failure still stops it.",
+        "Upgrades in progress finish, and no other starts. A failure still stops the fleet upgrade.",
         lambda row: row.state == FleetState.ACTIVE,
     ),
     FleetControl(
@@ -150,7 +152,8 @@ CONTROLS = (
         _exclude,
         "Exclude and resume",
         "Resumed a fleet upgrade without some clusters",
-        "It goes on without the clusters that have failed or whose state is not known. They keep their release.",
+        "The fleet upgrade goes on without the clusters that have failed or whose state is not known. "
+        "They keep their release.",
         lambda row: row.state == FleetState.STOPPED or (row.state == FleetState.ACTIVE and row.lacks_observations),
     ),
     FleetControl(
@@ -158,7 +161,8 @@ CONTROLS = (
         _skip_wave,
         "Skip wave",
         "Began a fleet upgrade’s next wave early",
-        "The next wave begins without this one’s proof. This one’s clusters are still upgraded and observed.",
+        "The next wave begins before this wave has shown that the release works. "
+        "This wave’s clusters are still upgraded and observed.",
         lambda row: (
             row.state == FleetState.ACTIVE and not row.lacks_observations and bool(row.next_wave or row.waits_for)
         ),

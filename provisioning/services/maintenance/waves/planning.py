@@ -33,7 +33,10 @@ from tenants.roles import OperatorRole, Role
 
 # Long enough for the notice, and for waves of clusters with weekly windows.
 SUPPORT_LEAD = timedelta(days=45)
-URGENT_HELP = "For a fix: no notice, no windows, no postponing. Rehearsal, waves and the automatic stop stay."
+URGENT_HELP = (
+    "Teams get no notice and cannot postpone, and maintenance windows are ignored. "
+    "Rehearsal, waves and the automatic stop still apply."
+)
 # Name -> minimum, maximum and help. The site's form and the API's body are made of these.
 NUMBERS = {
     "notice_days": (0, 60, f"From the teams’ first mail to the first upgrade. Default: {NOTICE.days}."),
@@ -121,7 +124,9 @@ def _start(actor: Actor, upgrade: FleetUpgrade, is_dry_run: bool) -> FleetResult
     titles = {assigned[it.id]: f"Production in {it.region}" for it in candidates} | dict(enumerate(waves.TITLES))
     describe_waves(upgrade, members, titles)
     if not any(it.is_volunteer and it.is_serving for it in candidates):
-        notes.append("No healthy cluster volunteers, so one of the lowest stage goes first.")
+        notes.append(
+            "No healthy cluster has “Get new releases first” selected, so a cluster of the lowest stage goes first."
+        )
     if final := sorted({it.release for it in candidates} - set(release.downgrades_to)):
         notes.append(f"A completed upgrade from {', '.join(final)} cannot be rolled back.")
     notes.append(f"Organizations that get a mail: {len({it.organization for it in candidates})}.")

@@ -138,7 +138,7 @@ def test_server_error_during_a_start_is_temporary(
             region.backend.start(desired, desired.node_ids, fencing_token=region.next_token())
         if headers:
             sent = len(region.proxy.requests)
-            with pytest.raises(Temporary, match="requested a pause"):
+            with pytest.raises(Temporary, match="to slow down"):
                 region.backend.observe(desired)
             assert len(region.proxy.requests) == sent
             assert refused.value.retry_after_seconds == 9
