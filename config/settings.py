@@ -122,6 +122,7 @@ MIDDLEWARE = [
     "tenants.auth.activity.SessionActivityMiddleware",
     "config.web.confinement.ConfinementMiddleware",
     "tenants.auth.second_factor.SecondFactorMiddleware",
+    "tenants.typed_numbers.NumberLocaleMiddleware",
     "console.csp.ContentSecurityPolicyMiddleware",
     "config.web.problems.ProblemMiddleware",
 ]

@@ -11,9 +11,10 @@ from django.forms import ModelForm
 from django.http import HttpRequest
 
 from billing.models import Adjustment
-from billing.pricing.money import format_money, parse_money
+from billing.pricing.money import format_money
 from billing.selectors.adjustments import find_month_to_adjust
 from billing.services.corrections import add_adjustment, check_adjustment
+from billing.typed_money import read_money
 from common.errors import InvalidRequest
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.impact import Impact, on_one
@@ -37,7 +38,7 @@ class AdjustmentForm(forms.ModelForm):  # type: ignore[type-arg]
         values = self.cleaned_data
         _, currency = find_month_to_adjust(values["organization"].pk, now=database_now())
         try:
-            self.instance.amount = values["sign"] * parse_money(values["typed_amount"], currency)
+            self.instance.amount = values["sign"] * read_money(values["typed_amount"], currency)
             check_adjustment(amount=self.instance.amount, reason=values["reason"])
         except InvalidRequest as error:
             self.add_error("reason" if error.details.get("field") == "reason" else "typed_amount", error.message)

@@ -15,6 +15,7 @@ from billing.selectors.holds import query_rates
 from tenants.admin.base import ChangeForm, OperatorAdmin
 from tenants.admin.impact import Impact
 from tenants.models import Organization
+from tenants.typed_numbers import is_misread, refuse_misread_fraction
 
 
 class RateField(forms.DecimalField):
@@ -24,11 +25,15 @@ class RateField(forms.DecimalField):
     default_error_messages = {"invalid": "Enter a number such as 1.1355, without separators of thousands."}
 
     def prepare_value(self, value: Any) -> Any:
-        """Return a stored rate without trailing zeros."""
-        return f"{value.normalize():f}" if isinstance(value, Decimal) else value
+        """Return a stored rate without trailing zeros, unless it would look like thousands."""
+        if not isinstance(value, Decimal):
+            return value
+        text = f"{value.normalize():f}"
+        return f"{text}0" if is_misread(text, as_fraction=True) else text
 
     def to_python(self, value: Any) -> Any:
         """Parse the rate."""
+        refuse_misread_fraction(str(value))
         return super().to_python("".join(value.split()).replace(",", ".") if isinstance(value, str) else value)
 
 

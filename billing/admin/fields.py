@@ -7,8 +7,9 @@ from typing import Any
 
 from django import forms
 
-from billing.pricing.money import AMOUNT_LIMIT, format_money, is_currency, parse_money, to_decimal
+from billing.pricing.money import AMOUNT_LIMIT, format_money, is_currency
 from billing.pricing.periods import Period
+from billing.typed_money import read_money, write_money
 from common.errors import InvalidRequest
 
 
@@ -35,7 +36,7 @@ class AmountField(forms.Field):
         """Return a stored amount in major units, and typed text as it is."""
         if not isinstance(value, int):
             return value
-        return to_decimal(value, self.currency) if is_currency(self.currency) else ""
+        return write_money(value, self.currency) if is_currency(self.currency) else ""
 
     def to_python(self, value: Any) -> int | None:
         """Return the amount in minor units."""
@@ -44,7 +45,7 @@ class AmountField(forms.Field):
         if not is_currency(self.currency):
             raise forms.ValidationError("An amount needs a currency.")
         try:
-            amount = parse_money(text, self.currency)
+            amount = read_money(text, self.currency)
         except InvalidRequest as error:
             raise forms.ValidationError(error.message) from error
         if amount >= self.limit:

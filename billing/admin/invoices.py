@@ -23,18 +23,20 @@ from billing.models.invoices import MAX_REASON_LENGTH
 from billing.pricing.descriptions import describe_quantity
 from billing.pricing.exchange import choose_tax_currency
 from billing.pricing.holds import HoldReason
-from billing.pricing.money import format_money, parse_money
+from billing.pricing.money import format_money
 from billing.selectors.holds import IS_HELD
 from billing.services import corrections
+from billing.typed_money import read_money
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import link, list_of, page_of
 from tenants.db_time import database_now
+from tenants.typed_numbers import WholeNumberField
 
 
 class ExtensionForm(forms.Form):
     """Asks how much longer a review takes."""
 
-    days = forms.IntegerField(label="Further days", initial=7)
+    days = WholeNumberField(label="Further days", initial=7)
 
 
 class CreditNoteForm(forms.Form):
@@ -231,7 +233,7 @@ class InvoiceAdmin(OperatorAdmin):
         invoice = get_object_or_404(Invoice, pk=object_id)
 
         def issue(amount: str, reason: str) -> None:
-            net = parse_money(amount, invoice.currency) if amount else None
+            net = read_money(amount, invoice.currency) if amount else None
             _bind(corrections.issue_credit_note, request, object_id)(net=net, reason=reason)
 
         return self.confirm(

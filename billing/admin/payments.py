@@ -12,9 +12,10 @@ from django.urls import URLPattern, path, reverse
 
 from billing.enums import PaymentOutcome
 from billing.models import Payer, Payment
-from billing.pricing.money import format_money, parse_money
+from billing.pricing.money import format_money
 from billing.selectors.charges import is_followed
 from billing.services import payments
+from billing.typed_money import read_money
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link
 
@@ -70,7 +71,7 @@ class PaymentAdmin(_AtProviderAdmin):
         row = get_object_or_404(self.get_queryset(request), pk=object_id)
 
         def record(amount: str, reason: str) -> None:
-            minor_units = parse_money(amount, row.invoice.currency) if amount else None
+            minor_units = read_money(amount, row.invoice.currency) if amount else None
             payments.reverse_payment(actor=operator_of(request), payment_id=row.pk, amount=minor_units, reason=reason)
 
         return self.confirm(

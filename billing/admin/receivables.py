@@ -18,10 +18,11 @@ from django.utils.html import format_html_join
 
 from billing.enums import InvoiceKind
 from billing.models import Payment, Receivable
-from billing.pricing.money import format_money, parse_money
+from billing.pricing.money import format_money
 from billing.selectors.balances import query_balances
 from billing.selectors.charges import is_card_refund_due
 from billing.services import arrears, payments
+from billing.typed_money import read_money
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link, list_of
 from tenants.db_time import database_now
@@ -143,7 +144,7 @@ class ReceivableAdmin(OperatorAdmin):
         currency = row.invoice.currency
 
         def record(amount: str, reference: str) -> None:
-            minor_units = parse_money(amount, currency)
+            minor_units = read_money(amount, currency)
             service(actor=operator_of(request), invoice_id=row.pk, amount=minor_units, reference=reference)
 
         owed = format_money(abs(row.balance), currency)

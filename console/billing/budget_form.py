@@ -8,10 +8,11 @@ from django import forms
 
 from billing.enums import BudgetAction, BudgetBasis
 from billing.pricing.hours import parse_time_of_day
-from billing.pricing.money import parse_money, to_decimal
 from billing.pricing.thresholds import BudgetRules, Threshold, describe_action
 from billing.services.budgets import MAX_PERCENT, MAX_THRESHOLDS
+from billing.typed_money import read_money, write_money
 from common.errors import InvalidRequest
+from tenants.typed_numbers import WholeNumberField
 
 _PARTS = ("percent", "basis", "action")
 _FIRST_THRESHOLDS = (
@@ -21,7 +22,7 @@ _FIRST_THRESHOLDS = (
 )
 
 
-class _PercentField(forms.IntegerField):
+class _PercentField(WholeNumberField):
     widget = forms.TextInput(attrs={"inputmode": "numeric", "size": 4})
 
     def to_python(self, value: Any) -> int | None:
@@ -54,7 +55,7 @@ class BudgetForm(forms.Form):
     def clean_amount(self) -> int:
         """Return the minor units."""
         try:
-            return parse_money(self.cleaned_data["amount"], self._currency, may_be_price=False)
+            return read_money(self.cleaned_data["amount"], self._currency, may_be_price=False)
         except InvalidRequest as error:
             raise forms.ValidationError(error.message) from error
 
@@ -90,7 +91,7 @@ class BudgetForm(forms.Form):
 
 def _describe(rules: BudgetRules) -> dict[str, Any]:
     return {
-        "amount": f"{to_decimal(rules.amount, rules.currency):,}",
+        "amount": write_money(rules.amount, rules.currency, is_grouped=True),
         "night_starts": f"{rules.night_starts:%H:%M}",
         "night_ends": f"{rules.night_ends:%H:%M}",
         "time_zone": rules.time_zone,

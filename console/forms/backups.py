@@ -16,6 +16,7 @@ from console.labels import (
 )
 from console.times import UnreadableTime, parse_time, zone_named
 from provisioning import policy
+from tenants.typed_numbers import WholeNumberField
 
 _HOURS = (0, 1, 6, 12, 24, 168)
 _DAYS = (0, 1, 7, 30)
@@ -73,10 +74,9 @@ class ScheduleForm(ConfirmForm):
     """A cluster's backup frequency, backup retention and restore test frequency."""
 
     backup_every_hours = forms.TypedChoiceField(label="Backup frequency", coerce=int)
-    backups_kept = forms.IntegerField(
+    backups_kept = WholeNumberField(
         label="Backups to keep",
         help_text="Older scheduled backups are deleted, so keeping fewer needs an admin. Manual backups stay.",
-        widget=forms.NumberInput(attrs={"inputmode": "numeric"}),
     )
     drill_every_days = forms.TypedChoiceField(
         label="Restore test frequency",

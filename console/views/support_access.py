@@ -14,12 +14,13 @@ from console.views.common import call_and_redirect, call_service, organization_p
 from tenants.actor import Actor
 from tenants.roles import Permission
 from tenants.services.support_access import MAX_HOURS, grant_access, revoke_access
+from tenants.typed_numbers import WholeNumberField
 
 
 class SupportAccessForm(forms.Form):
     """For how long operators may read, and what."""
 
-    hours = forms.IntegerField(label="Hours from now", min_value=1, max_value=MAX_HOURS, initial=24)
+    hours = WholeNumberField(label="Hours from now", min_value=1, max_value=MAX_HOURS, initial=24)
     with_variables = forms.BooleanField(label="Include variables and the data of events", required=False)
 
 

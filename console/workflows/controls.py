@@ -18,6 +18,7 @@ from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.words import count_of
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
+from tenants.typed_numbers import WholeNumberField
 
 _SHORTAGES = {
     "memory_low": "Memory is nearly full, so new work is rejected.",
@@ -29,20 +30,17 @@ _SHORTAGES = {
 }
 
 
-class CountField(forms.IntegerField):
-    """Reads 2,000,000 and 2.000.000 alike. Django would read 2.000 as 2."""
+class CountField(WholeNumberField):
+    """A whole number, which its unit may follow."""
 
     def __init__(self, member: Json, unit: str, **options: Any) -> None:
         """`member` is from the view's contract. `unit` is a pattern for what may follow the number."""
-        widget = forms.TextInput(attrs={"inputmode": "numeric", "autocomplete": "off"})
-        super().__init__(min_value=member["minimum"], max_value=member["maximum"], widget=widget, **options)
+        super().__init__(min_value=member["minimum"], max_value=member["maximum"], **options)
         self._unit = unit
 
     def to_python(self, value: Any) -> int | None:
         text = re.sub(f"({self._unit})$", "", str(value or "").strip().lower()).strip()
-        return super().to_python(
-            re.sub(r"\D", "", text) if re.fullmatch(r"[1-9]\d{0,2}([\s.,'’_]\d{3})+", text) else text
-        )
+        return super().to_python(text)
 
 
 def _make_limit(name: str, label: str, help_text: str) -> CountField:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from datetime import UTC, datetime, timedelta, tzinfo
 from typing import Any
 
@@ -12,6 +13,7 @@ from console.times import UnreadableTime, format_time, parse_time
 from console.workflows.page import Json
 from console.workflows.words import count_of, describe_condition
 from provisioning.workflows.filters import read_conditions
+from tenants.typed_numbers import describe_misread_fraction
 
 _STATES = {
     "active": "Open",
@@ -94,6 +96,9 @@ class InstanceFilterForm(forms.Form):
                 return f"The filter “{name}” is given more than once."
             if not self._allows_empty and not all(value.strip() for value in values):
                 return f"The filter “{name}” is empty. Give it a value, or leave it out."
+        for condition in self.variables:
+            if problem := describe_misread_fraction(re.split("[<>=]", condition)[-1]):
+                return problem
         if self.is_valid() and len(self.times) > 1 and self.times["started_after"] >= self.times["started_before"]:
             return "The time range must end after it begins."
         return " ".join(f"The filter “{name}” is not valid. Choose it again." for name in self.errors)

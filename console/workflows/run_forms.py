@@ -12,6 +12,7 @@ from common.errors import Conflict, ControlPlaneError
 from console.workflows.page import Json, ViewPage
 from console.workflows.typed_variables import CODE_INPUT, VariablesField
 from provisioning.workflows.contract import max_length, members_of
+from tenants.typed_numbers import WholeNumberField
 
 _LIFETIMES = {0: "Not at all", 60: "1 minute", 3600: "1 hour", 86400: "1 day", 7 * 86400: "7 days"}
 
@@ -111,7 +112,7 @@ class JobFailureForm(RunForm):
     """Fails a job."""
 
     message = _make_text("StepFailure", "message", label="Error message", required=False)
-    retries = forms.IntegerField(
+    retries = WholeNumberField(
         label="Attempts left",
         initial=0,
         min_value=0,

@@ -20,6 +20,7 @@ from provisioning.workflows.contract import max_length, members_of
 from tenants import selectors as tenancy
 from tenants.actor import Actor
 from tenants.roles import TASK_ROLES, Permission
+from tenants.typed_numbers import WholeNumberField
 
 
 class _TaskList(NamedTuple):
@@ -59,7 +60,7 @@ class TaskScheduleForm(forms.Form):
         show_hidden_initial=True,
         widget=forms.DateTimeInput({"type": "datetime-local"}, "%Y-%m-%dT%H:%M"),
     )
-    priority = forms.IntegerField(
+    priority = WholeNumberField(
         min_value=0,
         max_value=_MAX_PRIORITY,
         show_hidden_initial=True,

@@ -9,6 +9,8 @@ from typing import Any, NoReturn
 
 from django import forms
 
+from tenants.typed_numbers import is_misread, refuse_misread_fraction
+
 CODE_INPUT = {"class": "mono", "autocomplete": "off", "autocapitalize": "off", "spellcheck": "false"}
 _HINT = 'One on each line, such as amount = 42.5, city = Bonn or zip = "10115", or a JSON object.'
 _QUOTED = r"""(?:(?<!\\)"(?:[^"\\\n]|\\.)*+"|'[^'\n]*'|[“„][^“„”\n]*[“”]|‘[^‘’\n]*’)"""
@@ -58,6 +60,8 @@ def write_variables(document: str) -> str:
     # On a line, 1e5 is a text, like other ids.
     if any(value[0] in "-0123456789" and not _NUMBER.fullmatch(value) for _, value in pairs):
         return document
+    if any(is_misread(value, as_fraction=True) for _, value in pairs):
+        return document
     return "".join(f"{name} = {value}\n" for name, value in pairs)
 
 
@@ -101,6 +105,7 @@ def _read_value(name: str, text: str) -> str:
     if text[0] in "[{\"'“„‘":
         return _read_json(text, f"The value of “{name}”")
     if _NUMBER.fullmatch(text):
+        refuse_misread_fraction(text)
         return text
     if _LOCAL_NUMBER.fullmatch(text):
         _refuse(f"Write the number in “{name}” like 1234.5, or put a text in quotes.")

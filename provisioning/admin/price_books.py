@@ -26,7 +26,7 @@ from billing.services import price_books
 from common.errors import ControlPlaneError
 from provisioning.admin.price_book_forms import PriceBookForm, PriceForm, PriceFormSet
 from provisioning.domain.placement import format_minute
-from tenants.admin.base import OperatorAdmin, TabularInline, operator_of
+from tenants.admin.base import WHOLE_NUMBER_OVERRIDES, OperatorAdmin, TabularInline, operator_of
 from tenants.admin.display import page_of, yes_or_no
 from tenants.admin.impact import Impact
 from tenants.db_time import database_now
@@ -42,6 +42,7 @@ class PriceInline(TabularInline):
     model = Price
     form = PriceForm
     formset = PriceFormSet
+    formfield_overrides = WHOLE_NUMBER_OVERRIDES
     fields = ("meter", "size", "above", "price", "per")
     ordering = ("meter", "size", "above")
     extra = 0

@@ -27,6 +27,7 @@ from tenants.admin.display import badge, link, list_of, page_of
 from tenants.admin.forms import ReasonForm
 from tenants.admin.impact import CONFIRMATION_FIELD
 from tenants.auth.operators import may_write, operator_of, require_writer
+from tenants.typed_numbers import WholeNumberField
 
 _PAGES = "provisioning_fleetupgrade"
 _TONES: dict[str, str] = {FleetState.STOPPED: "bad", FleetState.PAUSED: "warning", FleetState.COMPLETED: "good"}
@@ -48,7 +49,7 @@ class FleetUpgradeForm(ReasonForm):
         fields["release"].choices = [(it.pk, it.pk) for it in releases if it.is_offered]
         fields["from_release"].choices = [("", "Any earlier release"), *((it.pk, it.pk) for it in releases[1:])]
         for name, (low, high, text) in NUMBERS.items():
-            fields[name] = forms.IntegerField(min_value=low, max_value=high, required=False, help_text=text)
+            fields[name] = WholeNumberField(min_value=low, max_value=high, required=False, help_text=text)
 
 
 def describe_upgrade(row: FleetUpgrade) -> dict[str, Any]:

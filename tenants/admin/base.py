@@ -9,7 +9,17 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from django.contrib import admin, messages
 from django.contrib.admin.utils import unquote
 from django.contrib.postgres.fields import ArrayField
-from django.db.models import PROTECT, DateField, DateTimeField, Field, ManyToOneRel, Model, QuerySet
+from django.db.models import (
+    PROTECT,
+    BigIntegerField,
+    DateField,
+    DateTimeField,
+    Field,
+    IntegerField,
+    ManyToOneRel,
+    Model,
+    QuerySet,
+)
 from django.forms import DateInput, Form, ModelForm, SplitDateTimeWidget
 from django.http import HttpRequest, HttpResponse
 from django.shortcuts import redirect
@@ -24,12 +34,18 @@ from tenants.admin.lists import LookaheadPaginator
 from tenants.auth.operators import may_write, require_writer
 from tenants.auth.operators import operator_of as operator_of
 from tenants.repeats import SUBMISSION_FIELD
+from tenants.typed_numbers import WholeNumberField
 
 if TYPE_CHECKING:
     ModelAdmin = admin.ModelAdmin[Any]
     TabularInline = admin.TabularInline[Any, Any]
 else:  # these classes are generic only in the type stubs
     ModelAdmin, TabularInline = admin.ModelAdmin, admin.TabularInline
+
+WHOLE_NUMBER_OVERRIDES: dict[Any, Any] = {
+    kind: {"form_class": WholeNumberField, "widget": WholeNumberField.widget}
+    for kind in (IntegerField, BigIntegerField)
+}
 
 
 class _Unconfirmed(Exception):
@@ -54,6 +70,7 @@ class OperatorAdmin(ModelAdmin):
 
     delete_confirmation_template = "admin/confirm_deletion.html"
     formfield_overrides: ClassVar = {
+        **WHOLE_NUMBER_OVERRIDES,
         ArrayField: {"form_class": CommaListField},
         # The browser's own pickers replace Django's scripts.
         DateField: {"widget": DateInput({"type": "date"})},

@@ -17,6 +17,7 @@ from tenants.admin.forms import RolesField
 from tenants.models import OperatorToken
 from tenants.naming import MAX_NAME_LENGTH
 from tenants.services.operator_tokens import MAX_DAYS, create_token
+from tenants.typed_numbers import WholeNumberField
 
 
 class OperatorTokenForm(forms.Form):
@@ -26,7 +27,7 @@ class OperatorTokenForm(forms.Form):
         max_length=MAX_NAME_LENGTH, help_text="Audit trails show this name beside your e-mail address."
     )
     roles = RolesField(help_text="Only roles that you have. Without any, the token can only read.")
-    days = forms.IntegerField(label="Days until it expires", min_value=1, max_value=MAX_DAYS, initial=30)
+    days = WholeNumberField(label="Days until it expires", min_value=1, max_value=MAX_DAYS, initial=30)
 
 
 @admin.register(OperatorToken)
