@@ -1,6 +1,6 @@
 // Shows a form with form-js, in a frame without origin, cookies or storage. forms.js is its only way to the console.
 (() => {
-  const { Datetime, DocumentPreview, FilePicker, Form, Html, IFrame, Numberfield } = FormViewer;
+  const { DocumentPreview, FilePicker, Form, Html, IFrame } = FormViewer;
   const PICTURE = /^image\/(png|jpeg|gif|webp|avif)$/i;
   const container = document.getElementById("form");
   const tell = (type, content, ports) => parent.postMessage({ type, ...content }, new URL(location.href).origin, ports);
@@ -26,19 +26,7 @@
   URL.createObjectURL = (blob) => addresses.get(blob) ?? addresses.set(blob, createAddress(blob)).get(blob);
   URL.revokeObjectURL = () => {};
 
-  const toNumber = Numberfield.config.sanitizeValue;
-  Numberfield.config.sanitizeValue = (given) => (
-    typeof given.value === "string" && formValues.isInexact(given.value) ? given.value : toNumber(given)
-  );
-
-  const visited = new Set();
   const replacements = new Map([
-    // Unasked, it would drop a stored time's seconds and change its zone.
-    [Datetime, (props) => {
-      const node = Datetime({ ...props, onChange: (it) => visited.has(props.domId) && props.onChange(it) });
-      node.props.onFocusCapture = node.props.onPointerDownCapture = () => visited.add(props.domId);
-      return node;
-    }],
     // It would clear the references of files that are stored already.
     [FilePicker, (props) => {
       if (typeof props.value === "string") return FilePicker(props);
@@ -85,14 +73,29 @@
     validator.validateFieldInstance = (it, value) => (written.has(fields.get(it.id)?.key) ? validate(it, value) : []);
   };
 
+  const refuseUnreadable = (inputs) => {
+    const validator = form.get("validator");
+    const validate = validator.validateFieldInstance.bind(validator);
+    validator.validateFieldInstance = (it, value) => {
+      const problems = inputs.listProblems(it, value);
+      return problems.length ? problems : validate(it, value);
+    };
+    const submit = form.submit.bind(form);
+    form.submit = () => inputs.finishTyping().then(submit);
+  };
+
   const show = async ({ schema: text, variables, draft, isReadOnly }) => {
     const schema = JSON.parse(text);
     const stored = formValues.markRows(schema, formValues.parse(variables));
     const properties = { readOnly: isReadOnly, ariaLabel: "Fields" };
     form = new Form({ container, properties, debounce: false, additionalModules: [{ documentEndpointBuilder }] });
-    for (const [{ config }, it] of replacements) form.get("formFields").register(config.type, Object.assign(it, { config }));
+    const inputs = createFormInputs(form);
+    for (const [{ config }, it] of [...replacements, ...inputs.replacements]) {
+      form.get("formFields").register(config.type, Object.assign(it, { config }));
+    }
     await form.importSchema(schema, stored);
     dropUnmeetableRules();
+    refuseUnreadable(inputs);
     const first = form._getState().initialData;
     if (draft) form._setState({ data: formValues.applyChanges(schema, structuredClone(first), draft) });
     form.on("changed", ({ data: now, errors }) => {
@@ -121,7 +124,7 @@
     if (data.type === "theme") document.documentElement.dataset.theme = data.theme;
     try {
       if (data.type === "show") await show(data);
-      if (data.type === "submit") form.submit();
+      if (data.type === "submit") await form.submit();
     } catch (error) {
       tell("failed", { reason: error.message });
     }

@@ -4,6 +4,9 @@ window.formValues = (() => {
   const ROW = "$row";
   const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
   const DECIMAL = /^\s*(?:\+|(-))?0*(\d*)\.?(\d*)(e[+-]?\d+)?\s*$/i;
+  // This invisible character marks a number field's text that is no number. As data, the text moves with its row.
+  const UNREADABLE = "\u2063";
+  const isUnreadable = (it) => typeof it === "string" && it.startsWith(UNREADABLE);
   const isObject = (it) => it !== null && typeof it === "object" && !Array.isArray(it);
   const read = (data, path) => path.reduce((it, name) => (Object.hasOwn(Object(it), name) ? it[name] : undefined), data);
   const write = (data, path, value) => {
@@ -36,8 +39,9 @@ window.formValues = (() => {
     return `{${Object.entries(value).map(([name, it]) => `${JSON.stringify(name)}:${stringify(it)}`)}}`;
   };
 
-  // An option or an expression may have copied a long number, or a row with its mark.
+  // An option or an expression may have copied a long number, a hidden field's unreadable one, or a row with its mark.
   const restoreCopies = (value) => {
+    if (isUnreadable(value)) return null;
     if (Array.isArray(value)) return value.map(restoreCopies);
     if (!isObject(value)) return sources.get(value) ?? value;
     const members = Object.entries(value).filter(([name]) => name !== ROW);
@@ -100,5 +104,5 @@ window.formValues = (() => {
   };
 
   const toSubmission = (schema, states) => stringify(listChanges(schema, states, toVariable));
-  return { applyChanges, isInexact, listChanges, markRows, parse, toSubmission };
+  return { UNREADABLE, applyChanges, isInexact, isUnreadable, listChanges, markRows, parse, toSubmission };
 })();
