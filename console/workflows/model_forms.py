@@ -23,6 +23,7 @@ from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import ControlPlaneError, InvalidRequest
 from console.workflows.page import ViewPage, view_page
+from provisioning.domain.releases import Feature
 from tenants.roles import Permission
 
 # Without allow-forms, a form's own button would not even cause an event. Safari's 'self' matches nothing in a sandbox.
@@ -65,6 +66,12 @@ def answers_script(view: Callable[..., HttpResponse]) -> Callable[..., HttpRespo
         return JsonResponse({"next": response.url}) if isinstance(response, HttpResponseRedirect) else response
 
     return wrapper
+
+
+def ask_for_validation(page: ViewPage) -> dict[str, bool]:
+    """Return the member that makes the cluster check a form's rules. Whoever may set any variable may skip the form."""
+    is_skipped = not page.request.POST.get("form_data") and Permission.WORKFLOWS_WRITE in page.actor.permissions
+    return {"validate_form": True} if page.can_use(Feature.FORM_RULES) and not is_skipped else {}
 
 
 def refuse_script(page: ViewPage, form: BaseForm) -> None:

@@ -64,6 +64,12 @@ class ViewPage:
         is_supported = supports(self.cluster.situation.release, Feature.MANUAL_STEPS)
         return is_supported and Permission.WORKFLOWS_WRITE in self.actor.permissions
 
+    def can_use(self, feature: Feature) -> bool:
+        """Return whether every node has a feature. During an upgrade, some may still run the previous release."""
+        rollout = self.cluster.situation.rollout
+        previous = rollout.previous_release if rollout and not rollout.is_committed else ""
+        return all(supports(it, feature) for it in (self.cluster.situation.release, previous) if it)
+
     def query(self, *path: object, **parameters: Any) -> Json:
         """Return the view's answer. Empty parameters are left out."""
         target = "/".join(quote(str(part), safe="") for part in path)

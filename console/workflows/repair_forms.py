@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from typing import Any, ClassVar
+from urllib.parse import parse_qsl
 
 from django import forms
 from django.http import QueryDict
@@ -11,10 +12,12 @@ from django.http import QueryDict
 from console.workflows.page import Json
 from console.workflows.values import InexactNumber, parse_value
 from provisioning.workflows.contract import members_of
+from tenants.typed_numbers import WholeNumberField, refuse_misread_fraction
 
 _CODE = {"class": "mono", "autocomplete": "off", "spellcheck": "false"}
 _NAME = {**_CODE, "list": "variable-names"}
 _VALUE_HINT = 'JSON, such as 42, true, "Bonn" or {"city": "Bonn"}.'
+_EXPRESSION_HINT = "To compute it for each instance, enter = and a FEEL expression, such as =number(amount)."
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,14 +63,46 @@ class RepairForm(forms.Form):
 
     def show_preview(self, preview: Json) -> None:
         """Note the instances that the page shows, also in a form that was refused."""
-        shown = {"shown_count": preview["instance_count"], "preview_id": preview.get("preview_id")}
-        self.initial = {**self.initial, **shown}
-        if isinstance(self.data, QueryDict) and self.is_bound:
-            self.data = {**self.data.dict(), **shown}
+        self.remember(shown_count=preview["instance_count"], preview_id=preview.get("preview_id"))
+
+    def remember(self, **values: object) -> None:
+        """Give fields the values that the next request is to bring."""
+        self.initial = {**self.initial, **values}
+        if self.is_bound:
+            self.data = {**(self.data.dict() if isinstance(self.data, QueryDict) else self.data), **values}
 
 
-class _VariableForm(RepairForm):
+class VariableForm(RepairForm):
+    """A repair that can set a variable. Its hidden fields say which change and which old values the page has shown."""
+
+    shown_name = forms.CharField(widget=forms.HiddenInput, required=False)
+    shown_change = forms.CharField(widget=forms.HiddenInput, required=False)
+    shown_versions = forms.CharField(widget=forms.HiddenInput, required=False)
+    _takes_expressions = False
+
+    def offer_expressions(self) -> None:
+        """Take a value that begins with = as an expression."""
+        self._takes_expressions = True
+        self.fields["value"].help_text = f"{_VALUE_HINT} {_EXPRESSION_HINT}"
+
+    def to_members(self) -> Json:
+        """See `RepairForm`."""
+        return {name: value for name, value in super().to_members().items() if name not in VariableForm.base_fields}
+
+    def clean_shown_versions(self) -> Json:
+        """Return the version of each shown instance's old values, by the instance's key."""
+        return dict(parse_qsl(self.cleaned_data["shown_versions"]))
+
+    def clean_value(self) -> str:
+        """Refuse a number that the person may mean otherwise, and an expression that the engine cannot evaluate."""
+        text: str = self.cleaned_data["value"]
+        refuse_misread_fraction(text)
+        if text.startswith("=") and not self._takes_expressions:
+            raise forms.ValidationError("An expression needs the engine 1.8.0. Upgrade the cluster, or enter JSON.")
+        return text
+
     def clean(self) -> dict[str, Any]:
+        """Turn the name and the value into `variables` or `expressions`."""
         values = self.cleaned_data
         name, text = values.pop("name", ""), values.pop("value", "")
         if self.errors or not (name or text):
@@ -75,6 +110,8 @@ class _VariableForm(RepairForm):
         if not name:
             self.add_error("name", "Enter the variable’s name.")
             return values
+        if text.startswith("="):
+            return values | {"expressions": {name: text}}
         try:
             values["variables"] = {name: parse_value(text)}
         except InexactNumber:
@@ -84,7 +121,7 @@ class _VariableForm(RepairForm):
         return values
 
 
-class RetryForm(_VariableForm):
+class RetryForm(VariableForm):
     """Resolves incidents."""
 
     title = "Retry {}"
@@ -93,7 +130,7 @@ class RetryForm(_VariableForm):
     element = forms.CharField(widget=forms.HiddenInput, required=False)
     name = forms.CharField(label="Variable", required=False, widget=forms.TextInput(_NAME))
     value = forms.CharField(required=False, help_text=_VALUE_HINT, widget=forms.Textarea({**_CODE, "rows": 2}))
-    retries = forms.IntegerField(
+    retries = WholeNumberField(
         label="Attempts",
         required=False,
         min_value=1,
@@ -102,7 +139,7 @@ class RetryForm(_VariableForm):
     )
 
 
-class SetVariableForm(_VariableForm):
+class SetVariableForm(VariableForm):
     """Adds or changes a variable."""
 
     title = "Set a variable of {}"

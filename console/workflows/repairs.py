@@ -16,8 +16,10 @@ from console.views.common import status_of
 from console.workflows.business_keys import find_other_spelling, list_names
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
 from console.workflows.page import Json, ViewPage, read_key, view_page
-from console.workflows.repair_forms import FORMS, RepairChoices, RepairForm
+from console.workflows.repair_forms import FORMS, RepairChoices, RepairForm, VariableForm
+from console.workflows.variable_review import VariableReview
 from console.workflows.words import STATES, count_of
+from provisioning.domain.releases import Feature
 from provisioning.errors import OutcomeUnknown
 from tenants.roles import Permission
 
@@ -67,17 +69,25 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     now = timezone.now()
     form = _make_form(page, action, instance, wanted, now)
     whose = {"instance": instance["key"]} if instance else {"process": wanted.query.get("process")}
-    for name in form.cleaned_data.get("variables", ()) if form.is_valid() else ():
+    entered = form.cleaned_data if form.is_valid() else {}
+    for name in entered.get("variables") or entered.get("expressions") or ():
         form.doubt_name(name, find_other_spelling(name, list_names(page, like=name, **whose)))
     is_valid = form.is_valid()
     counted_at = (form.cleaned_data.get("counted_at") if form.is_bound else None) or now
     selection = {"instances": [instance["key"]]} if instance else _select(page, wanted, action, counted_at)
-    if is_valid and (started := _start(page, action, form, selection)) is not None:
+    review = VariableReview(page, form, action, selection) if isinstance(form, VariableForm) else None
+    if review and instance and not form.is_bound:
+        review.fill_in_value()
+    is_confirmed = is_valid and (review is None or review.confirm())
+    if is_confirmed and (started := _start(page, action, form, selection)) is not None:
         # The retry of a caller has its outcomes in the called instances, which the batch operation's page lists.
         if instance and not (action == "retry" and instance.get("called_incident_count")):
             return redirect(page.url("instance", instance["key"], repair=started))
         return redirect(page.url("repair", started))
-    preview = {"instance_count": int(instance["state"] == "active")} if instance else _preview(page, action, selection)
+    if instance:
+        preview = {"instance_count": int(instance["state"] == "active")}
+    else:
+        preview = review.preview if review and review.preview else _preview(page, action, selection)
     count = preview["instance_count"]
     form.show_preview(preview)
     unselected = wanted.query | {"key": None, "incident": None}
@@ -88,6 +98,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "count": count,
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
         "preview": preview,
+        "review": review,
         "variable_names": [it for it in list_names(page, **whose) if "." not in it] if "name" in form.fields else [],
         "conditions": wanted.describe()
         if "filter" in selection
@@ -102,11 +113,13 @@ def _make_form(
     page: ViewPage, action: str, instance: Json | None, wanted: InstanceFilterForm, now: datetime
 ) -> RepairForm:
     initial = {name: page.request.GET.get(name, "") for name in ("element", "name", "scope_key", "definition_key")}
-    initial |= {"counted_at": now.isoformat(), "source": initial["element"], "value": _read_value(page, instance)}
+    initial |= {"counted_at": now.isoformat(), "source": initial["element"]}
     if not (instance or "stall" in wanted.query):
         # A filter's element may be a subprocess, whose incidents are at the elements inside it.
         initial["element"] = ""
     form = FORMS[action](page.request.POST if page.request.method == "POST" else None, initial=initial)
+    if isinstance(form, VariableForm) and page.can_use(Feature.CHECKED_VARIABLES):
+        form.offer_expressions()
     if form.needs_process:
         form.offer(_list_choices(page, instance, wanted.query))
     return form
@@ -164,16 +177,6 @@ def _find_stall(page: ViewPage, stall_id: str | None) -> Json | None:
         return None
     found = (it for it in page.query("stalls")["items"] if it["id"] == stall_id)
     return next(found, {"summary": "a problem that has ended"})
-
-
-def _read_value(page: ViewPage, instance: Json | None) -> str:
-    """Return the present value of the variable that the address names, so that no address holds a value."""
-    query = page.request.GET
-    if not (instance and instance["variables"] and query.get("scope_key")):
-        return ""
-    found = page.query("instances", instance["key"], "variables", cursor=query.get("variables"))["items"]
-    named = (it for it in found if (it["name"], it["scope_key"]) == (query.get("name"), query["scope_key"]))
-    return next((it["value"] for it in named if not it["is_cut_off"]), "")
 
 
 def _list_choices(page: ViewPage, instance: Json | None, wanted: Json) -> RepairChoices:

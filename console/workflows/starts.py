@@ -9,7 +9,7 @@ from django.views.decorators.http import require_http_methods
 
 from common.errors import Conflict, ControlPlaneError, NotFound
 from console.views.common import status_of
-from console.workflows.model_forms import answers_script, refuse_script
+from console.workflows.model_forms import answers_script, ask_for_validation, refuse_script
 from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.publishing import show_receivers
 from console.workflows.run_forms import InstanceStartForm, MessageStartForm, RunForm, StepResultForm
@@ -83,7 +83,7 @@ def _send(page: ViewPage, form: RunForm, context: Json) -> HttpResponse | None:
         form.add_error(None, "Nothing was started.")
     elif event["kind"] not in _SENDERS:
         skipped = "" if event["kind"] == "none" else event["element_id"]
-        if started := form.send("start_instance", definition_key=key, start_event=skipped):
+        if started := form.send("start_instance", definition_key=key, start_event=skipped, **ask_for_validation(page)):
             messages.success(page.request, "The instance was started.")
             return redirect(page.url("instance", started["instance_key"]))
     elif sent := form.send(_SENDERS[event["kind"]][1], name=event["name"]):

@@ -12,7 +12,7 @@ from django.shortcuts import redirect
 from django.views.decorators.http import require_http_methods
 
 from console.views.common import call_service, status_of
-from console.workflows.model_forms import answers_script, refuse_script
+from console.workflows.model_forms import answers_script, ask_for_validation, refuse_script
 from console.workflows.page import ViewPage, view_page
 from console.workflows.typed_variables import VariablesField
 from console.workflows.values import present_value
@@ -32,10 +32,8 @@ class TaskResultForm(forms.Form):
 def task(page: ViewPage, key: int) -> HttpResponse:
     """Show a task, and complete it."""
     form = TaskResultForm(page.request.POST if page.request.method == "POST" else None)
-    if (
-        form.is_valid()
-        and call_service(form, lambda: page.change("complete_task", key, body=form.cleaned_data)) is not None
-    ):
+    body = form.cleaned_data | ask_for_validation(page) if form.is_valid() else None
+    if body and call_service(form, lambda: page.change("complete_task", key, body=body)) is not None:
         messages.success(page.request, "Task completed.")
         return redirect(page.url("tasks"))
     refuse_script(page, form)

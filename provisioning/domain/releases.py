@@ -45,6 +45,8 @@ class Feature(Enum):
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
     SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
+    FORM_RULES = auto()  # it checks a submission against its form's rules
+    CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
 
 
 @dataclass(frozen=True, slots=True)
@@ -115,6 +117,8 @@ TABLE = (
             Feature.LOSS_DETECTION,
             Feature.SETTING_SECRETS,
             Feature.IDEMPOTENCY_KEYS,
+            Feature.FORM_RULES,
+            Feature.CHECKED_VARIABLES,
         ),
     ),
     ReleaseEntry("8.0.0", EngineKind.FORMER),

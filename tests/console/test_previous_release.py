@@ -83,3 +83,18 @@ def test_an_instance_can_be_repaired(browser, alice, root, engine):
     for action in ("retry?process=orders", f"set_variables?instance={key}", f"cancel?instance={key}"):
         response = user.post(f"{root}/view/repairs/new/{action}", {"name": "total", "value": "6"}, follow=True)
         assert (response.status_code, len(response.redirect_chain)) == (200, 1), action
+
+
+def test_a_bulk_change_shows_the_old_values_of_the_history(browser, alice, root, engine):
+    engine.deploy("amounts")
+    for amount in (70.25, 80.75):
+        key = engine.start("amounts", amount=amount)
+    user = browser(alice)
+    url = f"{root}/view/repairs/new/set_variables?process=amounts"
+    assert "needs the engine 1.8.0" in user.post(url, {"name": "amount", "value": "=1"}).text
+    single = user.get(f"{root}/view/repairs/new/set_variables?instance={key}&scope_key={key}&name=amount")
+    assert single.context["form"]["value"].value() == "80.75"
+    shown = user.post(url, {"name": "amount", "value": "1"})
+    assert ">70.25<" in shown.text
+    fields = {it.name: it.value() or "" for it in shown.context["form"]}
+    assert user.post(url, fields | {"replaces_all": "on"}).status_code == 302

@@ -17,6 +17,7 @@ from tests.views import view_engine
 __all__ = ["view_engine"]
 
 pytestmark = [pytest.mark.product, pytest.mark.engine]
+NOTED = {"order": {"note": "checked"}}
 SCRIPT = {"Form-Script": "1"}
 
 
@@ -62,7 +63,7 @@ def test_each_kind_of_form_is_shown_before_and_after_completion(
     }.items():
         task = open_task(form, is_native=is_native, deployments=versions if link in form else [()])
         assert shown in unescape(text_of(ann, task))
-        assert ann.post(task).status_code == 302
+        assert ann.post(task, {"form_data": json.dumps(NOTED)} if form == EMBEDDED else {}).status_code == 302
         with django_assert_max_num_queries(20):
             done = unescape(text_of(ann, task))
         assert (shown in done, "Complete task" in done) == (True, False)
@@ -95,7 +96,7 @@ def test_a_worker_reads_and_writes_only_what_the_form_has(browser, api, alice, w
 
 def test_a_worker_reaches_only_the_files_of_the_task(browser, api, alice, worker, view, open_task, view_engine):
     scan, other = (view_engine.command("documents", files={"file": ("ä.html", it, "text/html")}) for it in ("<b>", "2"))
-    ann, task = browser(worker), open_task(scans=[scan], contract=other)
+    ann, task = browser(worker), open_task(scans=[scan], contract=other, **NOTED)
     files, stranger = f"{task}/documents", browser(make_person(alice.organization, role=Role.TASK_WORKER))
 
     def upload(session, address, content=b""):
@@ -121,3 +122,25 @@ def test_a_worker_reaches_only_the_files_of_the_task(browser, api, alice, worker
     assert ann.post(task, {"form_data": json.dumps({"receipt": references})}).status_code == 302
     assert [ann.get(files, {"id": it["documentId"]}).content for it in references] == [largest, b""]
     assert upload(ann, files).status_code == 404
+
+
+def test_the_cluster_checks_the_rules_of_a_tasks_form(browser, api, alice, worker, open_task):
+    task = open_task()
+    ann = browser(worker)
+    assert "“Note” is required" in ann.post(task).text
+    wrong = {"form_data": json.dumps(NOTED | {"account": "1.234,50"})}
+    for user in (ann, browser(alice)):
+        assert user.post(task, wrong, headers=SCRIPT).json() == {"problem": "The field “Account” must be a number."}
+    completion = f"/api/v1{task}/completion"
+    assert api(worker).post(completion, wrong | {"validate_form": True}, format="json").status_code == 400
+    assert api(worker).get(f"/api/v1{task}").json()["assignee"] is None
+    assert api(worker).post(completion, wrong, format="json").status_code == 200
+
+
+def test_the_cluster_checks_the_rules_of_a_start_form(browser, alice, view, view_engine):
+    schema = write_form([{"type": "number", "key": "amount", "validate": {"max": 10}}])
+    model = write_model(unique("checks"), start_schema=schema)
+    (deployed,) = view_engine.command("deployments", files={"resources": ("a.bpmn", model)})["deployments"]
+    start = f"{view}/start?definition={deployed['processDefinition']['processDefinitionKey']}"
+    assert "must be at most 10" in browser(alice).post(start, {"form_data": '{"amount": 11}'}).text
+    assert browser(alice).post(start, {"form_data": '{"amount": 10}'}).status_code == 302

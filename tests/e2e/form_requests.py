@@ -24,6 +24,7 @@ def fill_in_marked_forms(view, customer, cluster_id, text):
     fill_in(start, "documents/upload", "start/documents")
     task = f"tasks/{view.expect(200, 'GET', 'tasks?sort=newest').json()['items'][0]['key']}"
     view.expect(400, "POST", f"{task}/completion", {"form_data": json.dumps({text: text})})
+    view.expect(400, "POST", f"{task}/completion", {"form_data": json.dumps({"note": [text]}), "validate_form": True})
     for path in ("documents/content", f"{task}/document"):
         view.expect(404, "GET", path + "?id={request_text}")
     fill_in(task, f"{task}/documents", f"{task}/documents")

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from playwright.sync_api import expect
 
@@ -10,6 +12,7 @@ from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.editor_steps import EditorSteps
 from tests.e2e.form_steps import FormUser, fill_in_forms, open_hostile_form, skip_broken_form
+from tests.e2e.locale_steps import change_many_amounts, fill_in_by_locale
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.sample_pages import run_and_remove_sample
 from tests.e2e.story_journey import follow_story
@@ -87,6 +90,24 @@ def test_forms_keep_every_value_and_run_no_script(ada, cluster_id, checker):
     fill_in_forms(user, checker)
     open_hostile_form(user)
     skip_broken_form(user)
+
+
+@pytest.mark.parametrize("locale", ["de-DE", "en-US"])
+def test_forms_read_numbers_and_dates_by_the_locale(ada, cluster_id, locale):
+    def work(cookies):
+        with browser(locale=locale) as context:
+            context.add_cookies(cookies)
+            user = BrowserUser(context.pages[0], ada.public_url)
+            fill_in_by_locale(FormUser(user, cluster_id), locale)
+            assert user.errors == []
+
+    # A thread can run only one Playwright.
+    with ThreadPoolExecutor() as pool:
+        pool.submit(work, ada.page.context.cookies()).result()
+
+
+def test_a_bulk_change_shows_old_and_new_values(ada, cluster_id, checker):
+    change_many_amounts(FormUser(ada, cluster_id), checker)
 
 
 def test_models_are_edited_deployed_and_zoomed(ada, cluster_id, checker):

@@ -202,6 +202,10 @@ class ViewRequests:
         change = {"action": {"type": "set_variables", "variables": {text: text}}, "filter": wanted}
         assert self.expect(200, "POST", "repairs?dry_run=true", change).json()["instance_count"] == 1
         assert self._run(change)["succeeded_count"] == 1
+        computed = {"action": {"type": "set_variables", "expressions": {text: f'"{text}"'}}, **selected}
+        assert text in self.expect(200, "POST", "repairs?dry_run=true", computed).text
+        computed["action"]["expected_versions"] = {self.instance_key: text}
+        self.expect(409, "POST", "repairs", computed)
         assert self._run({"action": {"type": "retry", "element": text}, **selected})["skipped_count"] == 1
         move = {"type": "move", "source": self._failed_element(), "target": text}
         assert self._run({"action": move, **selected})["failed_count"] == 1

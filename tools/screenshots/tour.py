@@ -58,7 +58,7 @@ _SWITCHES = [
 
 
 @contextlib.contextmanager
-def browser(scheme: Literal["light", "dark"] = "light") -> Iterator[BrowserContext]:
+def browser(scheme: Literal["light", "dark"] = "light", *, locale: str | None = None) -> Iterator[BrowserContext]:
     """Open the machine's Chromium with an empty profile and no window.
 
     Raises:
@@ -77,6 +77,7 @@ def browser(scheme: Literal["light", "dark"] = "light") -> Iterator[BrowserConte
             timeout=120_000,
             args=switches,
             color_scheme=scheme,
+            locale=locale,
             viewport={"width": DESKTOP[0], "height": DESKTOP[1]},
         )
         context.set_default_timeout(PAGE_TIMEOUT_MILLISECONDS)

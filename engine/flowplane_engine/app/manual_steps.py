@@ -1,4 +1,4 @@
-"""Serves the view's commands for a waiting step that the public protocol lacks."""
+"""Serves the view's commands that the public protocol lacks."""
 
 from __future__ import annotations
 

@@ -16,6 +16,10 @@ FormData: TypeAlias = Annotated[
         blank=True,
     ),
 ]
+ValidateForm: TypeAlias = Annotated[
+    bool,
+    about("If true, `form_data` is refused unless the form's rules hold, as in the console.", since="1.8.0"),
+]
 
 
 def read_variables_input(given: VariablesInput) -> bytes:

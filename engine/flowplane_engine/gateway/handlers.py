@@ -17,6 +17,7 @@ from flowplane_engine.gateway.instances import InstanceCalls
 from flowplane_engine.gateway.jobs import JobCalls
 from flowplane_engine.gateway.starts import StartCalls
 from flowplane_engine.gateway.user_tasks import UserTaskCalls
+from flowplane_engine.gateway.variable_changes import VariableChangeCalls
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partition import Partition
@@ -34,6 +35,7 @@ def partition_handlers(partition: Partition) -> Handlers:
     events = EventCalls(partition)
     definitions = DefinitionCalls(partition)
     tasks = UserTaskCalls(partition)
+    variables = VariableChangeCalls(partition)
     controls = ControlCalls(partition)
     return {
         "DeployResource": deployments.deploy_resources,
@@ -79,6 +81,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "DeliverMessage": events.deliver_message,
         "FailAnyJob": jobs.fail_any,
         "FireTimer": events.fire_timer,
+        "PreviewVariables": variables.preview,
+        "ChangeVariables": variables.change,
         "GetVariable": instances.get_variable,
         "EvaluateConditions": events.evaluate_conditions,
         "ActivateAdHocElements": instances.activate_ad_hoc_elements,

@@ -10,6 +10,7 @@ from typing import Any, Final, Self
 import msgspec
 
 from flowplane_engine.bpmn.graph import ResourceKind
+from flowplane_engine.contract.variable_changes import ChangePreview, VariableChange
 from flowplane_engine.core.attachment_rows import Attachment
 from flowplane_engine.core.modification import Modification
 from flowplane_engine.core.task_work import TaskWork
@@ -136,6 +137,20 @@ class VariableLookup(OwnMessage):
 
     key: int
     name: str
+
+
+class ChangeFor(OwnMessage):
+    """A change of the variables of the process instance with this key. A preview cuts off long values."""
+
+    key: int
+    change: VariableChange
+    max_shown_bytes: int = 0
+
+
+class PreviewedChange(OwnMessage):
+    """What a change of variables would do."""
+
+    preview: ChangePreview
 
 
 class InstanceModification(OwnMessage):
@@ -303,6 +318,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "DeliverMessage": (MessageDelivery, Receivers),
     "FailAnyJob": (ManualFailure, Done),
     "FireTimer": (Lookup, Done),
+    "PreviewVariables": (ChangeFor, PreviewedChange),
+    "ChangeVariables": (ChangeFor, Done),
     "GetVariable": (VariableLookup, Found),
     "EvaluateConditions": (ConditionEvaluation, StartedInstances),
     "ActivateAdHocElements": (AdHocActivation, Done),

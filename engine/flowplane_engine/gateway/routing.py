@@ -28,6 +28,8 @@ _KEY_FIELDS: Final = {
     "SetVariables": "elementInstanceKey",
     "FailAnyJob": "key",
     "FireTimer": "key",
+    "PreviewVariables": "key",
+    "ChangeVariables": "key",
     "GetVariable": "key",
     "ResolveIncident": "incidentKey",
     "CompleteJob": "jobKey",

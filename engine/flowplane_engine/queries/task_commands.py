@@ -1,5 +1,6 @@
 """The routes that change a task. Its partition decides each of them, however far the view lags."""
 
+import asyncio
 from datetime import datetime
 from typing import Annotated, TypedDict
 
@@ -13,10 +14,11 @@ from flowplane_engine.contract.routes import FIRST_TASKS, Router
 from flowplane_engine.contract.task_callers import READ_PATH, WORK_PATH, read_caller
 from flowplane_engine.contract.task_forms import TaskContent
 from flowplane_engine.contract.types import Input, about
-from flowplane_engine.contract.variables import FormData, VariablesInput, read_variables_input
+from flowplane_engine.contract.variables import FormData, ValidateForm, VariablesInput, read_variables_input
 from flowplane_engine.core.task_work import TaskAction, TaskWork
 from flowplane_engine.queries.interventions import record_intervention
-from flowplane_engine.queries.request import ViewRequest
+from flowplane_engine.queries.request import ViewRequest, refusing_invalid
+from flowplane_engine.support.form_rules import check_submission
 from flowplane_engine.support.times import to_ms
 
 route = Router[ViewRequest](FIRST_TASKS)
@@ -48,6 +50,7 @@ class TaskCompletion(Input, kw_only=True):
 
     variables: VariablesInput = msgspec.Raw(b"{}")
     form_data: FormData = ""
+    validate_form: ValidateForm = False
 
 
 class ChangedTask(TypedDict):
@@ -105,18 +108,28 @@ async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
 async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTask:
     """Complete a task.
 
-    A member claims an unassigned one with this, and gets 409 for another person's. Without `workflows:write`,
-    `variables` count as `form_data`.
+    A member claims an unassigned one with this, and gets 409 for another person's. Without `workflows:write`, or with
+    `validate_form`, `variables` count as `form_data`.
     """
     caller, variables = read_caller(request), read_variables_input(body.variables)
     if body.form_data and variables != b"{}":
         raise Refused("Give either variables or the form's data, but not both.")
-    is_from_form = bool(body.form_data) or not request.may(Scope.WRITE)
+    is_from_form = bool(body.form_data) or body.validate_form or not request.may(Scope.WRITE)
     work = TaskWork(caller, TaskAction.COMPLETE, {}, body.form_data.encode() or variables, is_from_form=is_from_form)
+    if body.validate_form:
+        await _check_form(request, work.variables)
     # A command of its own, because the task's listeners may deny it. Invalid variables refuse it too.
     if caller.address:
         await _ask_node(request, msgspec.structs.replace(work, action=TaskAction.CLAIM))
     return await _send(request, work)
+
+
+async def _check_form(request: ViewRequest, submission: bytes) -> None:
+    """The view checks, so that a form's expressions and patterns cannot hold up the task's partition."""
+    task = await read_open_task(request)
+    if task.form.schema:
+        with refusing_invalid():
+            await asyncio.to_thread(check_submission, task.form.schema, task.variables, submission, request.now)
 
 
 async def _change(request: ViewRequest, changes: dict[str, str], expected: str | None = None) -> ChangedTask:

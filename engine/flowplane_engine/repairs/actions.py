@@ -7,7 +7,9 @@ from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
 import msgspec
 
 from flowplane_engine.contract.protocol import Command
+from flowplane_engine.contract.running import MANUAL_PATH
 from flowplane_engine.contract.types import Key, about
+from flowplane_engine.contract.variable_changes import VariableChange
 from flowplane_engine.projection.calls import INCIDENTS_BELOW
 from flowplane_engine.projection.values import store_value
 
@@ -47,20 +49,66 @@ class Action(msgspec.Struct, tag_field="type", forbid_unknown_fields=True, kw_on
         raise NotImplementedError
 
 
-class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
+class VariableAction(Action, kw_only=True, omit_defaults=True):
+    """A repair that can write variables. Earlier releases read a stored one unless it uses a later member."""
+
+    variables: _Variables = {}
+    expressions: Annotated[
+        dict[str, Annotated[str, msgspec.Meta(max_length=10_000)]],
+        about(
+            "Like `variables`, but each value is a FEEL expression such as `number(amount)`, which is evaluated for "
+            "each instance. An instance where one gives null fails, and stays unchanged. Needs `variables:read`.",
+            since="1.8.0",
+        ),
+    ] = {}
+    expected_versions: Annotated[
+        dict[Key, _Id],
+        about(
+            "With `variables` or `expressions`: an instance's key to its `version` in a dry run's `changes`. "
+            "An instance whose old values have changed since then fails, and stays unchanged.",
+            since="1.8.0",
+        ),
+    ] = {}
+
+    @property
+    def sets_variables(self) -> bool:
+        """Whether it has any variable to write."""
+        return bool(self.variables or self.expressions)
+
+    @property
+    def formulas(self) -> dict[str, str]:
+        """The expressions as a model writes them, with "=" at the beginning."""
+        return {name: f"={text.strip().removeprefix('=')}" for name, text in self.expressions.items()}
+
+    def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """Return the element instances at which the variables are set. Raises `NothingToDo`."""
+        raise NotImplementedError
+
+    def describe_change(self, database: sqlite3.Connection, instance: int) -> VariableChange:
+        """Return the change of one instance. Raises `NothingToDo`."""
+        return VariableChange(
+            scope_keys=self.list_scopes(database, instance),
+            is_local=isinstance(self, SetVariables),
+            variables=msgspec.json.encode(self.variables),
+            expressions=self.formulas,
+            expected_version=self.expected_versions.get(instance),
+        )
+
+    def plan_checked_change(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """Return the command for a change that depends on the present values, or none for any other."""
+        if not self.expressions and instance not in self.expected_versions:
+            return []
+        return [call_partition("ChangeVariables", key=instance, change=self.describe_change(database, instance))]
+
+
+class Retry(VariableAction, tag="retry", kw_only=True, omit_defaults=True):
     """Resolves the incidents, or only some of them. It first sets variables, and the retries of failed jobs."""
 
     element: Annotated[str, about("For `retry`: only the incidents at this element.")] = ""
     retries: Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about("For `retry`: 1 by default.")] = 1
-    variables: _Variables = {}
     incidents: Annotated[
         frozenset[Key] | None, about("For `retry`: only the incidents with these keys.", maxItems=1000)
     ] = None
-
-    @property
-    def sets_variables(self) -> bool:
-        """Whether the retry first changes business data."""
-        return bool(self.variables)
 
     def includes(self, incident: int) -> bool:
         """Return whether `incidents` allows this one."""
@@ -68,20 +116,30 @@ class Retry(Action, tag="retry", kw_only=True, omit_defaults=True):
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
-        commands = []
+        commands = self.plan_checked_change(database, instance)
+        is_checked = bool(commands)
         for key, owner in self._list_incidents(database, instance):
-            if self.variables:
+            if self.variables and not is_checked:
                 commands.append(_command("PUT", f"element-instances/{owner}/variables", variables=self.variables))
             for (job,) in database.execute("SELECT key FROM waits WHERE owner = ? AND state = 'blocked'", (owner,)):
                 commands.append(_command("PATCH", f"jobs/{job}", changeset={"retries": self.retries}))
             commands.append(_command("POST", f"incidents/{key}/resolution"))
         if not commands:
-            below = f"SELECT 1 FROM {INCIDENTS_BELOW.format('?')}"
-            if self.sets_variables and database.execute(below, (instance,)).fetchone():
-                raise NothingToDo("Its incident is in a called instance. To set a variable, retry that instance.")
-            such = "" if self.incidents is None else "such "
-            raise NothingToDo(f"It has no {such}incident{' at this element' if self.element else ''}.")
+            raise self._explain_no_incident(database, instance)
         return commands
+
+    def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `VariableAction`."""
+        if not (owners := self.list_elements(database, instance)):
+            raise self._explain_no_incident(database, instance)
+        return owners
+
+    def _explain_no_incident(self, database: sqlite3.Connection, instance: int) -> NothingToDo:
+        below = f"SELECT 1 FROM {INCIDENTS_BELOW.format('?')}"
+        if self.sets_variables and database.execute(below, (instance,)).fetchone():
+            return NothingToDo("Its incident is in a called instance. To set a variable, retry that instance.")
+        such = "" if self.incidents is None else "such "
+        return NothingToDo(f"It has no {such}incident{' at this element' if self.element else ''}.")
 
     def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
         """See `Action`."""
@@ -125,20 +183,25 @@ def skip_listeners(instance: int) -> Command:
     return _command("POST", path, terminateInstructions=[{"elementInstanceKey": instance}])
 
 
-class SetVariables(Action, tag="set_variables", kw_only=True):
+class SetVariables(VariableAction, tag="set_variables", kw_only=True):
     """Sets variables of the instance, or of one of its open elements."""
 
-    variables: Annotated[_Variables, msgspec.Meta(min_length=1)]
     scope_key: Annotated[
         Key | None, about("For `set_variables`: an open element of the instance. By default the instance itself.")
     ] = None
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
+        (scope,) = self.list_scopes(database, instance)
+        plain = _command("PUT", f"element-instances/{scope}/variables", variables=self.variables, local=True)
+        return self.plan_checked_change(database, instance) or [plain]
+
+    def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `VariableAction`."""
         scope = self.scope_key or instance
         if not database.execute("SELECT 1 FROM elements WHERE key = ? AND instance = ?", (scope, instance)).fetchone():
             raise NothingToDo(f"It has no element with the key {scope}.")
-        return [_command("PUT", f"element-instances/{scope}/variables", variables=self.variables, local=True)]
+        return [scope]
 
     def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
         """See `Action`."""
@@ -146,6 +209,8 @@ class SetVariables(Action, tag="set_variables", kw_only=True):
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
+        if self.expressions:
+            raise RepairFailed("The engine has not confirmed the change. Check the variable before you repeat it.")
         query = "SELECT value FROM variables WHERE instance = ? AND scope = ? AND name = ?"
         for name, value in self.variables.items():
             if database.execute(query, (instance, self.scope_key or instance, name)).fetchone() != (
@@ -239,6 +304,11 @@ class DeleteEvaluation(Delete, tag="delete_evaluation", kw_only=True):
 AnyAction: TypeAlias = Retry | Cancel | SetVariables | Move | Migrate
 # Only batch operations have the others. The right to repair must not include that to delete.
 StoredAction: TypeAlias = AnyAction | Modify | Delete | DeleteEvaluation
+
+
+def call_partition(name: str, **members: object) -> Command:
+    """Return the command for a call that the engine's REST interface lacks."""
+    return Command("POST", MANUAL_PATH + name, msgspec.json.encode(members))
 
 
 def _command(method: str, path: str, **body: Any) -> Command:

@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.contract.requests import Refused
+from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page, PageQuery
+from flowplane_engine.feel import Expression
 from flowplane_engine.projection.follower import ViewState
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.instances import select_incidents, select_instances
@@ -18,11 +19,12 @@ from flowplane_engine.queries.interventions import record_repair
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found
 from flowplane_engine.repairs import schemas
-from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry, SetVariables, StoredAction
+from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry, SetVariables, StoredAction, VariableAction
 from flowplane_engine.repairs.called_incidents import follow_calls
 from flowplane_engine.repairs.dry_runs import describe_preview
 from flowplane_engine.repairs.runner import UNFINISHED
 from flowplane_engine.repairs.schemas import MAX_INSTANCES
+from flowplane_engine.repairs.variable_previews import preview_changes, refuse_stale_change
 from flowplane_engine.support.nesting import TOO_DEEP, is_too_deep
 
 if TYPE_CHECKING:
@@ -59,14 +61,14 @@ route = Router[RepairRequest]()
 
 
 @route("POST", "repairs", proxy_status=HTTPStatus.ACCEPTED)
-def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Repair | schemas.DryRun:
+async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Repair | schemas.DryRun:
     """Repair one or many instances.
 
     Poll the repair at `Location` until its `state` is not `running`.
     """
     if (body.instances is None) == (body.filter is None):
         raise Refused("Give either the keys of the instances, or a filter.")
-    _check_variables(body.action)
+    _check_variables(request, body.action)
     _check_lag(request.view.follower.state, body)
     instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
     if body.preview_id is not None:
@@ -77,13 +79,25 @@ def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Rep
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
         instances = [key for key in instances if key in confirmed]
     if body.dry_run:
-        return describe_preview(request, request.view.previews, instances, body.filter.variable if body.filter else [])
+        return await _preview(request, body, instances)
     if not instances:
         raise Refused("No running instance matches the filter.", HTTPStatus.CONFLICT, "INVALID_STATE")
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
-    return _describe(request, add_repair(request, _narrow(request, body), instances, body.requested_by))
+    action = _narrow(request, body)
+    if isinstance(action, VariableAction) and len(instances) == 1:
+        await refuse_stale_change(request, action, instances[0])
+    return _describe(request, add_repair(request, action, instances, body.requested_by))
+
+
+async def _preview(request: RepairRequest, body: schemas.NewRepair, instances: list[int]) -> schemas.DryRun:
+    preview = describe_preview(request, request.view.previews, instances, body.filter.variable if body.filter else [])
+    action = _narrow(request, body)
+    may_read = request.may(Scope.READ) and request.may(Scope.READ_VARIABLES)
+    if may_read and isinstance(action, VariableAction) and action.sets_variables:
+        preview["changes"] = await preview_changes(request, action, instances)
+    return preview
 
 
 def add_repair(request: RepairRequest, action: StoredAction, instances: list[int], requested_by: str = "") -> int:
@@ -97,10 +111,20 @@ def add_repair(request: RepairRequest, action: StoredAction, instances: list[int
     return repair
 
 
-def _check_variables(action: AnyAction) -> None:
+def _check_variables(request: RepairRequest, action: AnyAction) -> None:
     """Refuse at once, also in a dry run, what the engine would refuse for each instance."""
-    if not isinstance(action, Retry | SetVariables):
+    if not isinstance(action, VariableAction):
         return
+    if not action.sets_variables and (isinstance(action, SetVariables) or action.expected_versions):
+        raise Refused("Give at least one variable in action.variables or action.expressions.")
+    if action.expressions or action.expected_versions:
+        # Their outcomes tell something about the values.
+        request.require(Scope.READ_VARIABLES)
+    for name, formula in action.formulas.items():
+        if name in action.variables:
+            raise Refused(f"The variable {name[:100]!r} has both a value and an expression. Give one of them.")
+        if problem := Expression(formula, is_cached=False).error:
+            raise Refused(f"The expression for {name[:100]!r} is not valid FEEL: {problem}.")
     try:
         values = {name: msgspec.json.decode(value) for name, value in action.variables.items()}
     except RecursionError:

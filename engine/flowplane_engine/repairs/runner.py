@@ -23,6 +23,7 @@ from flowplane_engine.repairs.actions import (
     NothingToDo,
     RepairFailed,
     Retry,
+    SetVariables,
     StoredAction,
 )
 from flowplane_engine.support.times import MINUTE, SECOND
@@ -259,12 +260,18 @@ class RepairRunner:
             answer = await self._send(command)
             if answer.status >= HTTPStatus.BAD_REQUEST:
                 detail = msgspec.json.decode(answer.body)["detail"]
+                if isinstance(action, Retry) and action.expressions and command is not commands[0]:
+                    # This also keeps a move from planning the instance again, which would compute the values twice.
+                    detail = f"The variables were changed, so retry without the expressions. {detail}"
                 is_unknown = answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR
                 self._mark(repair, instance, "sent" if is_unknown else "failed", detail)
                 return
             if command is commands[0]:
                 record_repaired(self._database, repair, instance, elements, now)
-        if commands:
+        if commands and isinstance(action, SetVariables) and action.expressions:
+            # Only the engine knows the values, so its answer decides.
+            self._mark(repair, instance, "succeeded")
+        elif commands:
             self._mark(repair, instance, "sent")
             self._accepted.add((repair, instance))
 

@@ -105,6 +105,25 @@ class Sample(Instance):
     variables: list[SampleVariable]
 
 
+class ValueChange(TypedDict):
+    """A variable before and after a repair."""
+
+    name: str
+    old_value: Annotated[str | None, about("As JSON. Null if the variable is not set.")]
+    new_value: Annotated[str | None, about("As JSON. Null if its expression gives no value.")]
+    is_cut_off: Annotated[bool, about("One of the two is only the beginning of its value.")]
+
+
+class InstanceChange(TypedDict):
+    """What a repair would do to the variables of one instance."""
+
+    instance_key: str
+    business_key: str | None
+    version: Annotated[str | None, about("Stands for the old values. Give it in the action's `expected_versions`.")]
+    variables: list[ValueChange]
+    problem: Annotated[str | None, about("Why the instance would stay unchanged, or could not be read.")]
+
+
 class DryRun(TypedDict):
     """What a repair would do."""
 
@@ -113,3 +132,9 @@ class DryRun(TypedDict):
     conditions: list[Condition]
     warnings: NotRequired[list[str]]
     samples: list[Sample]
+    changes: NotRequired[
+        Annotated[
+            list[InstanceChange],
+            about("Up to 100 instances, if the action writes variables. Needs `variables:read` and the engine 1.8.0."),
+        ]
+    ]

@@ -85,7 +85,8 @@ async def _run_once(handler: _Handler, request: RunRequest, body: Repeatable, ke
 
 def _make_command_id(body: Repeatable, digest: bytes) -> str:
     """With a `request_id`, this is the id that release 1.7.0 has sent, because a retry may span the upgrade."""
-    return blake2b(msgspec.json.encode(body), digest_size=16).hexdigest() if body.request_id else digest.hex()
+    members = {name: it for name, it in msgspec.structs.asdict(body).items() if name != "validate_form"}
+    return blake2b(msgspec.json.encode(members), digest_size=16).hexdigest() if body.request_id else digest.hex()
 
 
 def _normalize(body: Repeatable) -> bytes:

@@ -8,7 +8,7 @@ import msgspec
 from flowplane_engine.contract.routes import Since
 from flowplane_engine.contract.task_forms import ModelForm
 from flowplane_engine.contract.types import Input, Key, about
-from flowplane_engine.contract.variables import FormData, VariablesInput, read_variables_input
+from flowplane_engine.contract.variables import FormData, ValidateForm, VariablesInput, read_variables_input
 
 FIRST_RUNS: Final = Since("1.7.0", "starts and continues instances only for its own clients")
 
@@ -45,6 +45,7 @@ class InstanceStart(StepResult, kw_only=True):
     definition_key: Key | None = None
     process_id: str = ""
     form_data: FormData = ""
+    validate_form: ValidateForm = False
     business_key: Annotated[str, msgspec.Meta(max_length=256), about("Clients see it as `businessId`.", blank=True)] = (
         ""
     )

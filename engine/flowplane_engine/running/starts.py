@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
@@ -18,6 +19,7 @@ from flowplane_engine.running import schemas
 from flowplane_engine.running.repeats import RunRequest, once
 from flowplane_engine.running.suggestions import read_process, suggest_names
 from flowplane_engine.support.form_results import FormFields
+from flowplane_engine.support.form_rules import check_submission
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.graph import Element
@@ -59,10 +61,11 @@ async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> sc
     """
     if bool(body.definition_key) == bool(body.process_id):
         raise Refused("Give either definition_key or process_id.")
+    is_from_form = body.form_data or body.validate_form
     creation = {
         "processDefinitionKey": body.definition_key or 0,
         "processDefinitionId": body.process_id,
-        "variables": await _add_form_data(request, body) if body.form_data else body.read_variables(),
+        "variables": await _add_form_data(request, body) if is_from_form else body.read_variables(),
         "businessId": body.business_key,
         "startInstructions": [{"elementId": it} for it in _list_first_steps(request, body)],
     }
@@ -106,5 +109,8 @@ async def _add_form_data(request: RunRequest, body: schemas.InstanceStart) -> ms
     if not body.definition_key or not (schema := (await _read_form(request, body.definition_key)).schema):
         raise Refused("form_data needs the definition_key of a version with a start form.")
     variables = bytes(body.read_variables())
+    submission = body.form_data.encode() or b"{}"
     with refusing_invalid():
-        return msgspec.Raw(merge(variables, FormFields(schema).merge(variables, body.form_data.encode())))
+        if body.validate_form:
+            await asyncio.to_thread(check_submission, schema, variables, submission, request.now)
+        return msgspec.Raw(merge(variables, FormFields(schema).merge(variables, submission)))

@@ -14,7 +14,7 @@ from msgspec import Raw
 # In a list's row: the place that it had before, or null for a new one. By default it has not moved.
 _ROW: Final = "$row"
 # Old files give a button a key too.
-_WITHOUT_VALUE: Final = ("button", "text", "html", "image", "iframe", "table", "spacer", "separator", "documentPreview")
+WITHOUT_VALUE: Final = ("button", "text", "html", "image", "iframe", "table", "spacer", "separator", "documentPreview")
 _NULL: Final = Raw(b"null")
 # A string, a member or a comment. The group keeps a range's dots and a quoted name from being read as one of them.
 _NO_VARIABLE: Final = re.compile(r'(\.\.|`[^`]*`)|"(?:[^"\\]|\\.)*+"?|\.\s*\w+|/\*.*?(?:\*/|\Z)|//[^\n]*', re.DOTALL)
@@ -73,7 +73,7 @@ class FormFields:
         return members
 
     def _add(self, component: Any, slot: _Slot) -> None:
-        if not isinstance(component, dict) or (kind := component.get("type")) in _WITHOUT_VALUE:
+        if not isinstance(component, dict) or (kind := component.get("type")) in WITHOUT_VALUE:
             return
         # In form-js, a group does not pass these on to its fields.
         is_locked = component.get("readonly") is True or component.get("disabled") is True

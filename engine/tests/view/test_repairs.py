@@ -146,3 +146,42 @@ def test_the_retry_of_one_error_leaves_the_other_errors_of_the_same_instance(cli
     (stall,) = (it for it in client.ask("stalls")["items"] if it["summary"] == "Timeout")
     assert finish(client, begin(client, {"type": "retry"}, filter={"stall": stall["id"]})) == [("succeeded", None)]
     assert [it["message"] for it in client.ask("incidents", instance=key)["items"]] == ["Card declined"]
+
+
+def preview_changes(client, action, keys):
+    client.ask("overview")
+    body = {"action": action, "instances": keys, "dry_run": True}
+    return result_of(client.request("POST", "repairs", json=body))["changes"]
+
+
+def read_total(client, key):
+    return [it["value"] for it in client.ask(f"instances/{key}/variables")["items"] if it["name"] == "total"]
+
+
+def test_each_instance_gets_its_own_value_unless_it_has_none_or_is_stale(client, name):
+    keys = [client.start(name, total=it) for it in ("12.5", "7", "private")]
+    action = {"type": "set_variables", "expressions": {"total": "number(total)"}}
+    changes = preview_changes(client, action, keys)
+    values = [(it["old_value"], it["new_value"]) for change in changes for it in change["variables"]]
+    assert values == [('"12.5"', "12.5"), ('"7"', "7"), ('"private"', None)]
+    action["expected_versions"] = {it["instance_key"]: it["version"] for it in changes}
+    repair(client, keys[0], type="set_variables", variables={"other": 1})
+    repair(client, keys[1], type="set_variables", variables={"total": "8"})
+    outcomes = finish(client, begin(client, action, instances=keys))
+    assert [state for state, _ in outcomes] == ["succeeded", "failed", "failed"]
+    assert "has changed since" in outcomes[1][1]
+    assert "private" not in outcomes[2][1]
+    assert [read_total(client, it) for it in keys] == [["12.5"], ['"8"'], ['"private"']]
+
+
+@pytest.mark.product
+def test_a_retry_computes_a_variable_once_for_all_incidents_that_see_it(client):
+    client.deploy(process(start(), service_task("twice", loop=loop("=[1,2]", "item")), end(), process_id="shared"))
+    key = client.start("shared", total=2)
+    for job in client.take_jobs("twice"):
+        client.post(f"jobs/{job['jobKey']}/failure", retries=0)
+    assert repair(client, key, type="retry", expressions={"total": "item"})[0] == "failed"
+    expressions = {"total": "total * 100", "item": "item * 10"}
+    assert repair(client, key, type="retry", expressions=expressions) == ("succeeded", None)
+    found = sorted((it["variables"]["item"], it["variables"]["total"]) for it in client.take_jobs("twice"))
+    assert found == [(10, 200), (20, 200)]

@@ -1,0 +1,78 @@
+"""Each input for a number reads it as the browser's locale does, or refuses it."""
+
+from decimal import Decimal
+
+import pytest
+from django import forms
+from django.contrib import admin
+from django.db.models import IntegerField
+from django.http import QueryDict
+from django.test import RequestFactory
+
+from billing.admin.exchange import RateField
+from billing.admin.fields import AmountField
+from console.workflows.filters import InstanceFilterForm
+from console.workflows.repair_forms import RetryForm
+from console.workflows.typed_variables import VariablesField, read_variables, write_variables
+from tenants.typed_numbers import NumberLocaleMiddleware, WholeNumberField
+
+GERMAN = "de-DE,de;q=0.9,en;q=0.8"
+AMERICAN = "en-US,en;q=0.9"
+
+
+def read_in(languages, read):
+    try:
+        return NumberLocaleMiddleware(lambda _: read())(RequestFactory(headers={"Accept-Language": languages}).get("/"))
+    except forms.ValidationError:
+        return None
+
+
+@pytest.mark.parametrize(
+    ("field", "text", "german", "american"),
+    [
+        (RetryForm.base_fields["retries"], "1.000", 1000, None),
+        (WholeNumberField(), "1,500", None, 1500),
+        (WholeNumberField(), "1,5", None, None),
+        (WholeNumberField(), "1.234,500", None, None),
+        (WholeNumberField(), "2 000 000", 2_000_000, 2_000_000),
+        (RateField(), "1,500", Decimal("1.5"), None),
+        (RateField(), "1.500", None, Decimal("1.5")),
+        (AmountField("EUR"), "€1,500", None, 150_000),
+        (AmountField("EUR"), "1.234,50", 123_450, 123_450),
+        (AmountField("KWD"), "1.500", None, 1500),
+        (AmountField("KWD"), "1,500", 1500, None),
+        (VariablesField(), "a = 1.500", None, '{"a":1.500}'),
+    ],
+)
+def test_a_number_is_read_by_the_locale_or_refused(field, text, german, american):
+    assert [read_in(it, lambda: field.clean(text)) for it in (GERMAN, AMERICAN)] == [german, american]
+
+
+@pytest.mark.parametrize("languages", [GERMAN, AMERICAN, "", "*", "xx-YY", "de-US"])
+def test_what_a_page_fills_in_is_read_back(languages):
+    def read_back():
+        for field, value in ((RateField(), Decimal("1.135")), (AmountField("KWD"), 1135)):
+            assert field.clean(field.prepare_value(value)) == value
+        return read_variables(write_variables('{"a":1.135}'))
+
+    assert read_in(languages, read_back) == '{"a":1.135}'
+
+
+def test_a_filter_and_a_repair_refuse_german_thousands():
+    assert "1234 or 1.2340" in read_in(GERMAN, lambda: InstanceFilterForm(QueryDict("variable=a>1.234"), ()).problem)
+    assert "1500 or 1.50" in read_in(GERMAN, lambda: RetryForm({"name": "a", "value": "1.500"}).errors["value"][0])
+
+
+def test_the_operator_site_has_no_number_input_of_the_browser():
+    pages = list(admin.site._registry.values())
+    pages += [
+        inline(it.model, admin.site) for it in pages for inline in it.inlines if inline.form is not forms.ModelForm
+    ]
+    fields = {
+        str(column): it.formfield_for_dbfield(column, None)
+        for it in pages
+        for column in it.opts.fields
+        if isinstance(column, IntegerField)
+    }
+    assert fields
+    assert [name for name, it in fields.items() if it and isinstance(it.widget, forms.NumberInput)] == []
