@@ -295,6 +295,9 @@ class ViewRequests:
         assert text in self._customer.page(self._address("connectors"))
         # A running instance would change what the test counts.
         self._wait_for_completion(call_with_secret(shop, text, secret))
+        assert "Masked values" in self._customer.page(self._address("connectors"))
+        self.expect(200, "GET", "secrets")
+        self.expect(204, "PUT", "secrets/{request_text}", {"value": secret, "is_setting": True})
         assert self.submit("secrets/{request_text}/delete")
         self.expect(404, "DELETE", "secrets/{request_text}")
 

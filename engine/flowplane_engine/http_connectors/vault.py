@@ -36,10 +36,15 @@ _BASE_URL: Final = re.compile(
 )
 # Only its name can say that a secret which was not sent is a credential, so the name must leave no doubt.
 _CREDENTIAL_WORD: Final = re.compile(
-    r"((api|access|app|auth|private|secret)?key|pass|pin|.*(token|secret|pass(word|phrase)|pwd|credential|authorization))s?"
+    r"(key|pass|pin|pat|jwt|bearer|.*(api|access|app|auth|private|secret)key"
+    r"|.*(token|secret|pass(word|wd|phrase)|pwd|credential|authorization))s?"
 )
-# As in TOKEN_ENDPOINT or KEY_VAULT_NAME.
-_SETTING_WORDS: Final = ("bucket", "endpoint", "host", "id", "name", "path", "prefix", "region", "type", "uri", "url")
+# As in TOKEN_AUDIENCE or JIRA_PROJECT_KEY.
+_SETTING_ENDING: Final = re.compile(
+    r"\b(audience|bucket|host|issuer|name|prefix|region|scopes?|type|vault|(issue|object|partition|project) key)$"
+)
+# As in TOKEN_ENDPOINT.
+_ADDRESS_WORDS: Final = ("endpoint", "id", "path", "uri", "url")
 _MAX_LISTED_PLACES: Final = 20
 _MAX_PATH_LENGTH: Final = 200
 _MAX_FILLED_CHARACTERS: Final = 1024 * 1024
@@ -172,11 +177,15 @@ class Vault:
 
 
 def _names_credential(name: str) -> bool:
-    words = [it.lower() for it in re.findall("[A-Z]*[a-z]+|[A-Z]+", name)]
+    words = [it.lower() for it in re.findall("[A-Z]?[a-z]+|[A-Z]+(?![a-z])", name)]
+    if not words or _SETTING_ENDING.search(" ".join(words)):
+        return False
     # Whoever knows the URL of a webhook can call it.
     if any(it.endswith(("hook", "hooks")) for it in words):
         return True
-    return any(map(_CREDENTIAL_WORD.fullmatch, words)) and words[-1] not in _SETTING_WORDS
+    # The whole name counts too, because APIkey has no clear words.
+    has_word = words[-1] == "auth" or any(map(_CREDENTIAL_WORD.fullmatch, [*words, "".join(words)]))
+    return has_word and words[-1] not in _ADDRESS_WORDS
 
 
 def _begins_with(path: ValuePath, start: ValuePath) -> bool:

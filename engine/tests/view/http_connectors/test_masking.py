@@ -21,7 +21,20 @@ def list_maskings(scenario):
     return sorted((it["element_id"], it["part"], it["count"]) for it in secret["maskings"])
 
 
-@pytest.mark.parametrize("name", ["AWS_REGION", "CLIENT_ID", "KEY_VAULT_NAME", "OAUTH_TOKEN_ENDPOINT", "SHOP_TURKEY"])
+@pytest.mark.parametrize(
+    "name",
+    [
+        "AWS_REGION",
+        "CLIENT_ID",
+        "KEY_VAULT_NAME",
+        "OAUTH_TOKEN_ENDPOINT",
+        "SHOP_TURKEY",
+        "TOKEN_AUDIENCE",
+        "JIRA_PROJECT_KEY",
+        "AZURE_KEY_VAULT",
+        "WEBHOOK_REGION",
+    ],
+)
 def test_a_secret_that_was_not_sent_changes_no_response_or_file(scenario, server, name):
     scenario.store_secret(name, "eu-central-1")
     link = {"link": "https://files.eu-central-1.example/a.pdf"}
@@ -29,6 +42,15 @@ def test_a_secret_that_was_not_sent_changes_no_response_or_file(scenario, server
     assert scenario.finish(rest_task(server.url, resultExpression="=body")) == link
     scenario.finish(rest_task(server.url, {"storeResponse": "=true"}))
     assert scenario.files == [b"%PDF eu-central-1"]
+
+
+@pytest.mark.parametrize(
+    "name", ["DB_PASSWD", "GITHUB_PAT", "SHOPAPIKEY", "OpenAIKey", "BASIC_AUTH", "SHOP_JWT", "SLACK_WEBHOOK_URL"]
+)
+def test_a_credential_that_a_server_remembers_from_another_call_is_masked(scenario, server, name):
+    scenario.store_secret(name, "open-sesame")
+    server.planned["/"] = [(200, {}, {"last": "open-sesame"})]
+    assert scenario.finish(rest_task(server.url, resultExpression="=body")) == {"last": "***"}
 
 
 def test_a_secret_in_a_body_that_is_not_sent_changes_nothing(scenario, server):
