@@ -132,7 +132,7 @@ def send(
             _explain_silence(cluster), internal=str(error)
         ) from None
     if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
-        return answer
+        return answer | {"is_replay": True} if response.is_replay else answer
     if response.status == HTTPStatus.FORBIDDEN:
         # The callers have checked the route's own scopes. The view names a further one that the content needs.
         for scope in VIEW_SCOPES:

@@ -39,6 +39,7 @@ def change(
 ) -> Json:
     """Run an operation of the contract, or with `dry_run` only preview it. `name` is its path's variable part.
 
+    The result has `is_replay` if it is that of an earlier request, which already has its audit event.
     Raises as `query`. After `OutcomeUnknown` the transaction has an audit event, and should be committed.
     """
     route, content = ROUTES[operation], dict(body or {})
@@ -170,7 +171,8 @@ def _run(
     except OutcomeUnknown:
         record(changes={**known, "confirmed": (None, False)})
         raise
-    record(changes={**known, **rule.of_response(response)})
+    if not response.get("is_replay"):
+        record(changes={**known, **rule.of_response(response)})
     return response
 
 

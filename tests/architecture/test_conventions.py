@@ -199,9 +199,8 @@ def check_repeat(endpoint, send, first):
     assert again.status_code == first.status_code, again.content
     if endpoint.is_of_view:
         assert again.json() | {"view": None} == first.json() | {"view": None}
-    else:
-        set_role("flowplane_system")
-        assert (again["Idempotent-Replay"], AuditEvent.objects.count()) == ("true", before)
+    set_role("flowplane_system")
+    assert (again["Idempotent-Replay"], AuditEvent.objects.count()) == ("true", before)
 
 
 def check_write(endpoint, endpoints, client, ids, body):

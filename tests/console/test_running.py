@@ -8,7 +8,7 @@ import pytest
 
 from embedded.http_client import wait_for
 from provisioning.models import Cluster
-from tenants.models import IdempotencyRecord
+from tenants.models import AuditEvent, IdempotencyRecord
 from tenants.roles import Role
 from tests.console.pages import page, text_of
 from tests.engine_releases import OLDER_RELEASE
@@ -172,7 +172,9 @@ def test_an_idempotency_key_starts_one_instance_and_refuses_another_body(ann, ap
     ann.engine.deploy(process := unique("orders"))
     first, again, other = start("k", a=1, b=2), start('"k"', b=2, a=1), start("k", a=1, b=3)
     assert (first.status_code, again.status_code, other.status_code) == (201, 201, 422)
-    assert first.json()["instance_key"] == again.json()["instance_key"]
+    assert first.json() | {"view": None} == again.json() | {"view": None}
+    assert AuditEvent.objects.filter(action="cluster.instance_started").count() == 1
+    assert [it.get("Idempotent-Replay") for it in (first, again)] == [None, "true"]
     assert other.json()["code"] == "idempotency_key_reused"
     assert ann.read(f"instances?process={process}")["total"] == 1
     assert not IdempotencyRecord.objects.exists()

@@ -27,7 +27,8 @@ def run_by_hand(view, shop, text):
     assert view.submit(f"start?definition={definition}", business_key=text, variables=typed)
     assert view.submit("publish", name="paid", correlation_key=text, variables=typed, time_to_live_seconds=0)
     view.expect(200, "POST", "messages", {"name": text, "correlation_key": text, **given})
-    view.expect(200, "POST", "signals", {"name": text, **given}, {"Idempotency-Key": text})
+    for _ in range(2):
+        view.expect(200, "POST", "signals", {"name": text, **given}, {"Idempotency-Key": text})
     view.expect(422, "POST", "signals", {"name": text}, {"Idempotency-Key": text})
     view.expect(404, "POST", "instances", {"process_id": text, **given})
     view.expect(200, "POST", f"processes/{process}/cancellation")

@@ -97,4 +97,5 @@ class ViewRoutes:
             headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
             return HttpError(status, response.detail, title=response.title, headers=headers).describe(head.target)
         etag = (("etag", response.etag),) if response.etag else ()
-        return HttpResponse(HTTPStatus(response.status), response.body, headers=(*NO_STORE, *etag))
+        replay = (("idempotent-replay", "true"),) if response.is_replay else ()
+        return HttpResponse(HTTPStatus(response.status), response.body, headers=(*NO_STORE, *etag, *replay))

@@ -304,6 +304,7 @@ class Response(msgspec.Struct):
     title: str = ""
     etag: str = ""
     is_packed: bool = False
+    is_replay: bool = False
 
 
 encode = msgspec.msgpack.Encoder().encode

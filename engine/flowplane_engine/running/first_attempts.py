@@ -21,10 +21,11 @@ CREATE INDEX IF NOT EXISTS first_attempts_by_key ON first_attempts (key);
 CREATE INDEX IF NOT EXISTS first_attempts_by_request ON first_attempts (request);
 CREATE INDEX IF NOT EXISTS first_attempts_by_expiry ON first_attempts (expires_at);
 """
-# A restore begins a new timeline, and may have undone what an earlier result reports.
+# A restore begins a new timeline. It may have kept or undone an earlier request, so that one's outcome is unknown.
 _FIND: Final = """
-SELECT request, command_id, sent_at, result FROM first_attempts
-WHERE (key = ?1 OR request = ?2) AND timeline = ?3 AND +expires_at > ?4 ORDER BY key IS ?1 DESC"""
+SELECT request, command_id, sent_at, CASE WHEN timeline = ?3 THEN result END FROM first_attempts
+WHERE (key = ?1 OR (request = ?2 AND timeline = ?3)) AND +expires_at > ?4 ORDER BY key IS ?1 DESC"""
+_FINISH: Final = "UPDATE first_attempts SET timeline = ?, result = ? WHERE request = ?"
 _TRIM: Final = f"DELETE FROM first_attempts WHERE id <= (SELECT max(id) FROM first_attempts) - {_MAX_ROWS}"
 _EXPIRE: Final = (
     "DELETE FROM first_attempts WHERE id IN (SELECT id FROM first_attempts WHERE expires_at <= ? LIMIT 500)"
@@ -78,9 +79,9 @@ class FirstAttempts:
             self.release(attempt)
             raise
 
-    def finish(self, attempt: FirstAttempt, result: bytes) -> None:
+    def finish(self, attempt: FirstAttempt, timeline: int, result: bytes) -> None:
         """Store the result for the repeats."""
-        self._database.execute("UPDATE first_attempts SET result = ? WHERE request = ?", (result, attempt.request))
+        self._database.execute(_FINISH, (timeline, result, attempt.request))
 
     def release(self, attempt: FirstAttempt) -> None:
         """Forget a request that has had no effect, so that it can be corrected and sent with the same key."""

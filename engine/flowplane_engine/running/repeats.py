@@ -32,6 +32,10 @@ _UNKNOWN: Final = "This request was sent before, and may have taken effect. Chec
 _REUSED: Final = "This idempotency key was already used for a different request. Use a new key for each new request."
 
 
+class ReplayedResult(dict[str, Any]):
+    """The result of an earlier request. Its repeat has changed nothing."""
+
+
 class _View(ReadSide, Protocol):
     attempts: FirstAttempts
 
@@ -70,7 +74,7 @@ async def _run_once(handler: _Handler, request: RunRequest, body: Repeatable, ke
     elif first.request != digest:
         raise Refused(_REUSED, HTTPStatus.UNPROCESSABLE_ENTITY, "IDEMPOTENCY_KEY_REUSED")
     elif first.result is not None:
-        return msgspec.json.decode(first.result)
+        return ReplayedResult(msgspec.json.decode(first.result))
     elif not is_start or now - first.sent_at >= _START_KEPT_MS:
         raise Refused(_UNKNOWN, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     try:
@@ -79,7 +83,7 @@ async def _run_once(handler: _Handler, request: RunRequest, body: Repeatable, ke
         if first is None and refusal.status < HTTPStatus.INTERNAL_SERVER_ERROR:
             attempts.release(attempt)
         raise
-    attempts.finish(attempt, msgspec.json.encode(result))
+    attempts.finish(attempt, timeline, msgspec.json.encode(result))
     return result
 
 

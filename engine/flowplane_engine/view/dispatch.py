@@ -24,6 +24,7 @@ from flowplane_engine.events.file import LaterFormat
 from flowplane_engine.projection.database import is_damage
 from flowplane_engine.queries.gaps import with_gaps
 from flowplane_engine.queries.request import FeatureRequest, not_found
+from flowplane_engine.running.repeats import ReplayedResult
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.rest_routes import REST_ROUTES
@@ -138,7 +139,7 @@ def _describe_result(view: View, result: Json) -> Response:
     freshness = with_gaps(view.database, _describe_freshness(view))
     if len(body := msgspec.json.encode(result | {"view": freshness})) > _MAX_BYTES:
         raise Refused(_TOO_LARGE)
-    return Response(HTTPStatus.OK, body, etag=result.get("etag", ""))
+    return Response(HTTPStatus.OK, body, etag=result.get("etag", ""), is_replay=isinstance(result, ReplayedResult))
 
 
 def _describe_error(error: Exception) -> Response:

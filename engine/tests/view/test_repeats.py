@@ -50,6 +50,9 @@ class RepeatScenario(ViewScenario):
     def post(self, *arguments, **options):
         return asyncio.run(self.send(*arguments, **options))
 
+    def use_timeline(self, timeline):
+        self.view.settings = replace(self.view.settings, timeline=timeline)
+
 
 @pytest.fixture
 def scenario():
@@ -75,8 +78,9 @@ def test_equal_json_gets_the_first_result_and_only_a_key_refuses_another_body(
         return scenario.post(path, body | {"variables": variables, "request_id": request_id}, key)
 
     first = post({"a": 1, "b": {"c": "ä", "d": 0.1}})
-    assert first.status == 200
-    assert post({"b": {"d": 0.1, "c": "ä"}, "a": 1.0}) == post('{"b":{"c":"ä","d":0.10},"a":1}') == first
+    assert (first.status, first.is_replay) == (200, False)
+    replay = replace(first, is_replay=True)
+    assert post({"b": {"d": 0.1, "c": "ä"}, "a": 1.0}) == post('{"b":{"c":"ä","d":0.10},"a":1}') == replay
     assert len(scenario.commands) == 1
     assert post('{"a":1,"b":{"c":"ä","d":0.10000000000000000001}}').status == status
     assert len(scenario.commands) == (2 if status == 200 else 1)
@@ -137,11 +141,23 @@ def test_another_view_remembers_a_key_for_two_days(scenario):
         assert len(successor.commands) == count
 
 
-def test_a_result_that_a_restore_may_have_undone_is_not_repeated(scenario):
-    scenario.post("signals", SIGNAL)
-    scenario.view.settings = replace(scenario.view.settings, timeline=1)
-    scenario.post("signals", SIGNAL)
-    assert len(scenario.commands) == 2
+@pytest.mark.parametrize("path", ["signals", "messages"])
+def test_a_request_from_before_a_restore_is_neither_confirmed_nor_sent_again(scenario, path):
+    scenario.post(path, SIGNAL)
+    scenario.use_timeline(1)
+    assert [scenario.post(path, it).status for it in (SIGNAL, {"name": "other"})] == [409, 422]
+    assert len(scenario.commands) == 1
+
+
+@pytest.mark.parametrize("key", ["key", ""])
+def test_the_engine_decides_about_a_start_after_a_restore_and_after_its_rollback(scenario, key):
+    instance_keys = []
+    for timeline in (0, 1, 1, 0):
+        scenario.use_timeline(timeline)
+        response = scenario.post("instances", START | {"request_id": "id"}, key)
+        instance_keys.append(json.loads(response.body)["instance_key"])
+    assert instance_keys == ["1", "2", "2", "3"]
+    assert len({it.idempotency_key for it in scenario.commands}) == 1
 
 
 @pytest.mark.product

@@ -27,7 +27,7 @@ from provisioning.errors import OutcomeUnknown
 from provisioning.workflows.changes import list_permissions
 from provisioning.workflows.contract import RESPONSES, ROUTES, Json, ViewRoute, members_of
 from tenants.api import etags
-from tenants.api.idempotency import KEY_HEADER
+from tenants.api.idempotency import KEY_HEADER, REPLAY_HEADER
 from tenants.api.strict import KEEP_POLLING, accepts
 from tenants.idempotency import parse_key
 
@@ -129,7 +129,8 @@ def _change(view: LiveView, route: ViewRoute, cluster: selectors.ClusterDetail, 
     if view.query.get("dry_run"):
         return Response(result)
     location = {"Location": f"{request.path}/{result['id']}"} if route.status == HTTPStatus.ACCEPTED else {}
-    return Response(result if route.response else None, route.status, headers=location | _pass_etag(result))
+    replay = {REPLAY_HEADER: "true"} if result.pop("is_replay", False) else {}
+    return Response(result if route.response else None, route.status, headers=location | replay | _pass_etag(result))
 
 
 def _pass_etag(result: Json) -> dict[str, str]:

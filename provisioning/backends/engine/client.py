@@ -21,6 +21,7 @@ class NodeResponse:
 
     status: int
     body: bytes = b""
+    is_replay: bool = False
 
     @property
     def content(self) -> Any:

@@ -97,7 +97,8 @@ class ViewClient:
             try:
                 connection.request(method, f"/view/v1/{target}", body, headers, preload_content=False)
                 with connection.getresponse() as response:
-                    return NodeResponse(response.status, _read_body(response, deadline))
+                    is_replay = "Idempotent-Replay" in response.headers
+                    return NodeResponse(response.status, _read_body(response, deadline), is_replay)
             except _NETWORK_ERRORS as error:
                 # The error's text may quote the request or the response.
                 raise NoResponse(f"{self._address} did not respond: {type(error).__name__}", was_sent=True) from None
