@@ -10,6 +10,7 @@ from flowplane_engine.bpmn.bindings import read_form_binding
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.listeners import read_listeners
 from flowplane_engine.bpmn.problems import shorten
+from flowplane_engine.feel.names import find_variables
 
 if TYPE_CHECKING:
     from flowplane_engine.bpmn.document import XmlElement
@@ -189,3 +190,7 @@ def _make_event_subprocess(draft: Draft, xml: XmlElement, element: Element, scop
         element.event = element.start.event
         element.is_interrupting = element.start.is_interrupting
         scope.catches.append(element)
+        if not element.start.outputs:
+            # A variable that an input mapping reads has to be merged before the mappings run.
+            read = (find_variables(mapping.source) for mapping in element.inputs)
+            element.local_payload_names = frozenset(mapping.target[0] for mapping in element.inputs).difference(*read)

@@ -237,6 +237,7 @@ class Element:
         has_conditions: one of its `catches` is a conditional event.
         listener_headers: its own task headers, which its listeners get too.
         mapped_inputs: how many of its `inputs` precede start listeners. A script may follow them.
+        local_payload_names: of an event subprocess, the variables of its event that stay in it.
         script: the expression of a script task that evaluates it as its only output mapping.
     """
 
@@ -270,6 +271,7 @@ class Element:
     listeners: dict[ListenerEvent, list[Job]] = field(default_factory=dict)
     listener_headers: bytes = b"{}"
     mapped_inputs: int = 0
+    local_payload_names: frozenset[str] = frozenset()
     script: Expression | None = None
 
     @property

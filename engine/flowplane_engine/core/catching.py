@@ -9,7 +9,7 @@ from flowplane_engine.bpmn.graph import Behavior, EventType
 from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.bpmn.times import next_due
 from flowplane_engine.core.cancelling import hold_boundary_event, hold_event_subprocess
-from flowplane_engine.core.documents import NO_VARIABLES
+from flowplane_engine.core.documents import NO_VARIABLES, join, split
 from flowplane_engine.core.events import (
     ConditionSubscribed,
     Exit,
@@ -139,7 +139,10 @@ class EventCatcher:
             # The owner represents the definition: this is a start event.
             self.start_instance(element, variables)
         elif element.behavior is Behavior.SCOPE:
-            tokens.take_results(self._enter_event_subprocess(owner, element), variables)
+            start = self._enter_event_subprocess(owner, element)
+            if element.local_payload_names:
+                variables = self._keep_local_payload(start, element.local_payload_names, variables)
+            tokens.take_results(start, variables)
         else:
             parent = owner.parent
             assert parent is not None
@@ -191,6 +194,13 @@ class EventCatcher:
             subprocess = tokens.enter(owner, element)
         assert element.start is not None
         return tokens.place(subprocess, element.start)
+
+    def _keep_local_payload(self, start: ElementInstance, names: frozenset[str], variables: bytes) -> bytes:
+        """Keep variables at a start event until its subprocess has mapped its inputs, and return the others."""
+        fields = split(variables)
+        if local := {name: value for name, value in fields.items() if name in names}:
+            self._tokens.write(start.key, join(local), start.key)
+        return join({name: value for name, value in fields.items() if name not in names})
 
     def fire_timer(self, timer: Timer) -> None:
         """Fire a due timer and schedule its next repetition."""

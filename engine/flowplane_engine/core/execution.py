@@ -272,11 +272,17 @@ class Execution:
     def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
         start, first = element.start, instance.first_child
         if first is not None and (first.element is start or first.element in element.process.start_events):
-            return lambda: self._finish_next(first)
+            return lambda: self._finish_start_event(instance, first)
         if instance.entered_children or start is None:
             # Its start event is over, or an operator has entered it from within.
             return None
         return lambda: self._enter_quietly(instance, start)
+
+    def _finish_start_event(self, scope: ElementInstance, start: ElementInstance) -> None:
+        if scope.element.event is not None and not start.element.outputs and start.document != NO_VARIABLES:
+            # This part of the payload has waited for the local variables that the input mappings create.
+            self._tokens.distribute(scope, start.variables, start.key)
+        self._finish_next(start)
 
     def _enter_quietly(self, parent: ElementInstance, element: Element) -> None:
         self._tokens.enter(parent, element)

@@ -106,8 +106,7 @@ class Jobs:
             self._catcher.trigger(*catcher, variables)
             return
         reason = f"Nothing catches the error {code!r}" + (f": {message}" if message else ".")
-        if variables != NO_VARIABLES:
-            self._tokens.write(job.owner.key, variables, job.owner.key)
+        # The error's variables are dropped. As local variables, they would absorb the results of the next attempt.
         self._tokens.emit(JobFailed(key, 0, 0, reason, cause))
         self._tokens.raise_incident(job.owner, IncidentReason.UNCAUGHT_ERROR, reason, Step.BEGIN, key)
 

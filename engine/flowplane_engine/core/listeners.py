@@ -128,6 +128,8 @@ def _begin_start_listeners(tokens: Tokens, instance: ElementInstance, step: Step
         require_room(tokens, instance, inputs)
         tokens.write(instance.key, inputs)
     tokens.listen(instance, Listening(event, is_finishing=step is Step.FINISH), step)
+    if element.upstream and instance.parent is not None:
+        tokens.check_inclusive_joins(instance.parent)
     return True
 
 

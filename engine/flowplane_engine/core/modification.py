@@ -122,7 +122,7 @@ class Modifier:
 
         def may_reuse(scope: ElementInstance) -> bool:
             # In a scope that is about to end, the new token would end too.
-            return scope not in ending and not scope.listening
+            return scope not in ending and not scope.is_cancelled
 
         for entry in entries:
             self._check_entry(entry, may_reuse)
@@ -157,6 +157,7 @@ class Modifier:
                     f"{len(reusable):,} active instances. Name one of them as the ancestor: {keys}."
                 )
             scope = reusable[0]
+            _check_not_listening(scope)
         for scope_id, variables in entry.activation.variables:
             if receiver := next((it for it in ancestors_of(scope) if it.element.id == scope_id), None):
                 check_collections(self._state.documents, receiver, variables, is_local=True)
@@ -204,9 +205,7 @@ class Modifier:
             ancestor = next((it for it in ancestors_of(source) if it is not source and it.element in scopes), ancestor)
         if ancestor.is_compensating:
             raise _invalid(f"No element can be activated in {ancestor.element.id!r}, which is being compensated.")
-        if (held := source if source is not None and source.is_cancelled else ancestor).listening is not None:
-            reason = f"{held.element.id!r} waits for listeners. Try again when they have completed."
-            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+        _check_not_listening(source if source is not None and source.is_cancelled else ancestor)
         around = {"", target.id, *(scope.id for scope in scopes)}
         for scope_id, variables in activation.variables:
             check_room(self._tokens, ancestor, variables)
@@ -237,6 +236,12 @@ class Modifier:
         if body is not None and body.element.loop is not None and body.loop is not None:
             result = body.loop.results[instance.position]
             self._tokens.emit(LoopItemCompleted(body.key, instance.position, result, is_terminated=True))
+
+
+def _check_not_listening(instance: ElementInstance) -> None:
+    if instance.listening is not None:
+        reason = f"{instance.element.id!r} waits for listeners. Try again when they have completed."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
 
 def _list_reusable(

@@ -22,14 +22,14 @@ def ancestors_of(instance: ElementInstance) -> Iterator[ElementInstance]:
 
 def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
     """Yield the instances whose variables this one sees, the innermost first."""
+    if instance.is_compensating and instance.element.compensation_handler is None:
+        yield instance
     while not instance.is_compensating:
         yield instance
         if instance.element.scope is None:
             return
         assert instance.parent is not None
         instance = instance.parent
-    if instance.element.compensation_handler is None:
-        yield instance
     # A handler runs within its completed activity and the throw event, but the model has it beside that activity.
     around = {scope.id for scope in list_scopes(instance.element)}
     for ancestor in ancestors_of(instance):

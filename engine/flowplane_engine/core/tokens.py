@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import deque
 from contextlib import suppress
 from dataclasses import dataclass
+from itertools import islice
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
 
@@ -53,6 +54,8 @@ if TYPE_CHECKING:
 
 # Characters of an incident's message, which may quote what a client has sent.
 MAX_MESSAGE_LENGTH = 10_000
+# This bounds the cost of a step. Further instances of a gateway are checked when earlier ones have ended.
+_MAX_SEARCHED_JOINS = 16
 
 
 class CannotContinue(Exception):
@@ -244,9 +247,17 @@ class Tokens:
             if instance.correlation_key:
                 self.released_keys.append((instance.element.process.id, instance.correlation_key))
         elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
-            # Its token may have been the last that such a gateway waited for. Of each, the oldest instance is next.
-            oldest = (next(iter(it.items())) for element, it in parent.group_children().items() if element.upstream)
-            self.steps.extend((join, Step.CONTINUE) for _, join in sorted(oldest))
+            # Its token may have been the last that such a gateway waited for.
+            self.check_inclusive_joins(parent)
+
+    def check_inclusive_joins(self, scope: ElementInstance) -> None:
+        """Queue a check of each inclusive gateway's oldest waiting instance. One with running listeners has fired."""
+        oldest: list[tuple[int, ElementInstance]] = []
+        for element, joins in scope.group_children().items():
+            if element.upstream:
+                searched = islice(joins.items(), _MAX_SEARCHED_JOINS)
+                oldest += islice(((key, join) for key, join in searched if join.listening is None), 1)
+        self.steps.extend((join, Step.CONTINUE) for _, join in sorted(oldest))
 
     def _follow_instruction(self, root: ElementInstance, left: ElementInstance) -> None:
         """The items of a multi-instance activity have the same id, and so may an element of a called process."""
