@@ -6,13 +6,12 @@ never because the engine does something else.
 """
 
 from collections import deque
-from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
 from tests.reference.expressions import Variables, apply_mappings, evaluate
 from tests.reference.model import Element, Flow, Model
-from tests.reference.tokens import Steps, Subscription, Token, collect_variables, propagate
+from tests.reference.tokens import Steps, Subscription, Token, Undefined, collect_variables, propagate
 
 USER_TASK = "user task"
 
@@ -133,11 +132,11 @@ class Interpreter:
         token.subscriptions.clear()
         if token.element.outputs:
             token.variables |= result
-            outside = collect_variables(_list_output_scopes(token))
+            outside = collect_variables(token.list_scopes()[1:])
             mapped = apply_mappings(token.element.outputs, token.read_variables(), outside)
-            propagate(mapped, _list_output_scopes(token))
+            _write_outputs(token, mapped)
         else:
-            propagate(result, token.list_scopes())
+            propagate(result, token.list_scopes(), source="result")
         yield from self._run_listeners(token, "end")
         self._leave(token)
 
@@ -147,7 +146,7 @@ class Interpreter:
             token.listener_event = event
             variables = yield
             if event == "end":
-                propagate(variables, _list_output_scopes(token))
+                _write_outputs(token, variables)
             else:
                 token.variables |= variables
 
@@ -159,7 +158,7 @@ class Interpreter:
             self.result = token.variables
             return
         token.is_compensable = element.handler is not None and not token.is_item
-        if token.is_compensable or (element.kind == "subProcess" and token.completed):
+        if token.is_compensable or (token.completed and not token.is_process and not token.compensated):
             scope.completed.append(token)
         if element.event.kind == "terminate":
             scope.remove_content()
@@ -227,7 +226,7 @@ class Interpreter:
                 break
         body.remove_content()
         if collection:
-            propagate({collection: body.variables[collection]}, _list_output_scopes(body))
+            _write_outputs(body, {collection: body.variables.pop(collection)})
         self._leave(body)
 
     def _start_item(self, body: Token, position: int, value: Any) -> Token:
@@ -272,13 +271,17 @@ class Interpreter:
 
     def _throw(self, token: Token | None, kind: str, code: str, payload: Variables) -> bool:
         """Hand an error or escalation to the nearest event that catches it, and return whether there was one."""
+        source = None
         while token:
             events = [it for it in token.list_catch_events() if it.event.kind == kind and it.event.name in (code, "")]
             if events:
                 # An event subprocess is inside the scope, so it is nearer than a boundary event.
                 nearest = min(events, key=lambda it: (it.kind == "boundaryEvent", it.event.name != code))
+                if nearest.kind == "startEvent" and source.kind == "eventSubProcess":
+                    _check_defined(source, nearest.scope)
                 self._catch(token, nearest, payload)
                 return True
+            source = token.element
             token = token.parent
         return False
 
@@ -294,32 +297,47 @@ class Interpreter:
                 yield from self._compensate(token, event.name)
 
     def _compensate(self, token: Token, activity_id: str) -> Steps:
-        """Run the handlers one at a time and in reverse order, which is a stated difference from Camunda 8."""
+        """Run the handlers one at a time, in reverse order. A subprocess's own handler replaces those inside it.
+
+        Both are stated differences from Camunda 8.
+        """
         scopes = [token.parent]
         if token.parent.element.kind == "eventSubProcess":
             scopes.append(token.parent.parent)
         for scope in scopes:
             chosen = [it for it in scope.completed if activity_id in ("", it.element.id)]
             scope.completed = [it for it in scope.completed if it not in chosen]
-            token.to_compensate += walk_completed(chosen)
+            token.to_compensate += reversed(chosen)
         while token.to_compensate:
             activity = token.to_compensate.pop(0)
             if activity.is_compensable:
                 handler = self.activate(activity.element.handler, token)
-                handler.ended_scopes = [it for it in activity.parent.list_scopes() if it.has_ended]
+                handler.compensated = activity
                 yield
+            elif activity.element.kind == "eventSubProcess":
+                raise Undefined("Only embedded subprocesses are documented to be compensated.")
+            elif activity.has_ambiguous_outputs:
+                raise Undefined("A handler would see a variable that the outputs of its subprocess may have changed.")
+            else:
+                token.to_compensate[:0] = reversed(activity.completed)
 
 
-def walk_completed(activities: list[Token]) -> Iterator[Token]:
-    """Yield completed activities and those in them, the latest first."""
-    for activity in reversed(activities):
-        yield activity
-        yield from walk_completed(activity.completed)
+def _check_defined(throwing: Element, catching: Element) -> None:
+    if throwing is catching:
+        raise Undefined("An event subprocess would start itself.")
+    if throwing.start_event.is_interrupting:
+        raise Undefined("An interrupting event subprocess that a modification has activated would start another.")
 
 
-def _list_output_scopes(token: Token) -> list[Token]:
-    """Outputs go to the parent scope, but those of an item can update its own output element."""
-    return token.list_scopes() if token.is_item or token.is_process else token.list_scopes()[1:]
+def _write_outputs(token: Token, outputs: Variables) -> None:
+    """Merge outputs into the parent scope. The variable that an item's output element names stays with the item."""
+    for name, value in outputs.items():
+        token.has_ambiguous_outputs |= name in token.variables or (token.is_item and "end" in token.element.listeners)
+        # The element's end listeners can read its outputs, so a local variable must not hide them.
+        if name in token.variables or token.is_process:
+            token.variables[name] = value
+        if not (token.is_item and token.element.settings.get("outputElement") == f"={name}"):
+            propagate({name: value}, token.list_scopes()[1:], source="output")
 
 
 def _choose_flows(token: Token) -> list[Flow]:

@@ -5,7 +5,7 @@ mapping matches by its id, and an event without a mapping is opened again only i
 plan has mappings.
 """
 
-from tests.reference.interpreter import Interpreter, walk_completed
+from tests.reference.interpreter import Interpreter
 from tests.reference.model import Element, Flow, Model
 from tests.reference.tokens import Refused, Token
 
@@ -29,7 +29,7 @@ class Migration:
             token.arrivals = [self._find_flow(flow) for flow in token.arrivals]
             if token.is_working:
                 self._move_subscriptions(token)
-            for activity in [*walk_completed(token.completed), *token.to_compensate]:
+            for activity in token.completed + token.to_compensate:
                 self._move_completed(activity)
 
     def _find_element(self, element: Element) -> Element | None:
@@ -71,3 +71,5 @@ class Migration:
         if target is None or target.handler is None:
             activity.is_compensable = False
         activity.element = target or activity.element
+        for inner in activity.completed:
+            self._move_completed(inner)

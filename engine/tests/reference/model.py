@@ -43,6 +43,9 @@ class Element:
     boundary_events: list[Element] = field(default_factory=list)
     handler: Element | None = None
 
+    def __repr__(self) -> str:
+        return self.id
+
     @property
     def is_multi_instance(self) -> bool:
         return "inputCollection" in self.settings

@@ -20,7 +20,7 @@ def activate(
     The keys of `variables` are the ids of scopes. An empty id means the process instance.
     """
     entered = _list_scopes_between(scope, element)
-    if any(subprocess.is_multi_instance for subprocess in entered):
+    if scope.is_body or any(subprocess.is_multi_instance for subprocess in entered):
         raise Refused("The element is inside a multi-instance subprocess.")
     if not scope.is_working:
         raise Refused("The scope is waiting for a listener.")

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Generator, Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, Literal
 
 from tests.reference.expressions import Variables
 from tests.reference.model import Element, Flow
@@ -18,6 +18,10 @@ Steps = Generator[None, Any, Any]
 
 class Refused(Exception):
     """The documentation says that the command is rejected, and changes nothing."""
+
+
+class Undefined(Exception):
+    """The documentation does not say what happens next."""
 
 
 @dataclass(eq=False, repr=False)
@@ -38,10 +42,11 @@ class Token:
         is_working: The start listeners have run, and the element has not begun to complete.
         is_interrupted: An interrupting event subprocess has started in this scope.
         is_compensable: The activity had a compensation handler when it completed.
+        has_ambiguous_outputs: It matters whether the outputs also count as local variables, which is not documented.
         arrivals: The taken flows that wait at the joins of this scope.
         completed: The completed activities of this scope, the oldest first.
         to_compensate: The activities whose handlers this throw event has yet to start.
-        ended_scopes: The completed subprocesses around this compensation handler, the innermost first.
+        compensated: The activity that this handler compensates. The handler sees the scopes around that activity.
     """
 
     element: Element
@@ -56,12 +61,13 @@ class Token:
     is_working: bool = False
     is_interrupted: bool = False
     is_compensable: bool = False
+    has_ambiguous_outputs: bool = False
     children: list[Token] = field(default_factory=list)
     subscriptions: list[Subscription] = field(default_factory=list)
     arrivals: list[Flow] = field(default_factory=list)
     completed: list[Token] = field(default_factory=list)
     to_compensate: list[Token] = field(default_factory=list)
-    ended_scopes: list[Token] = field(default_factory=list)
+    compensated: Token | None = None
 
     @property
     def is_process(self) -> bool:
@@ -79,7 +85,7 @@ class Token:
 
     def list_scopes(self) -> list[Token]:
         """Return the scopes whose variables this token sees, from itself to its process instance."""
-        return [self] if self.is_process else [self, *self.ended_scopes, *self.parent.list_scopes()]
+        return [self] if self.is_process else [self, *(self.compensated or self).parent.list_scopes()]
 
     def list_catch_events(self) -> list[Element]:
         """Return the events that can occur while this token works, the innermost first."""
@@ -116,12 +122,19 @@ def collect_variables(scopes: list[Token]) -> Variables:
     return visible
 
 
-def propagate(variables: Variables, scopes: list[Token]) -> None:
-    """Write each variable to the innermost scope that has it, or else to the process instance."""
+def propagate(variables: Variables, scopes: list[Token], *, source: Literal["result", "output", "client"]) -> None:
+    """Write each variable to the innermost scope that has it, or else to the process instance.
+
+    docs/build/modelling.md states two exceptions: items cannot overwrite their output collection, and a completed
+    subprocess passes on what a compensation handler changes.
+    """
     for name, value in variables.items():
         for scope in scopes:
-            if name in scope.variables or scope.is_process:
-                scope.variables[name] = value
-                # A compensation handler's results must reach the instance, so an ended scope does not absorb them.
-                if not scope.has_ended:
-                    break
+            if name not in scope.variables and not scope.is_process:
+                continue
+            if scope.is_body and name == scope.element.settings.get("outputCollection") and source != "client":
+                break
+            is_sent_back = source == "result" and scope.variables.get(name) == value
+            scope.variables[name] = value
+            if is_sent_back or not scope.has_ended:
+                break
