@@ -215,11 +215,14 @@ testbed-status: setup-development #: Show the testbed's running components, thei
 	@exec $(TESTBED) status
 
 chaos-engine: setup-faults setup-servers #: Check the engine under random faults, alone and in a cluster (SEED=1, KILLS=1000)
-	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP $(ARGS)
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -rP --ignore tests/core/combined $(ARGS)
+
+chaos-models: setup-development #: Compare 10,000 generated models with the reference interpreter (MODEL_SEED=7: one model)
+	cd engine && "$(CURDIR)/$(BIN)/python" -m pytest -m chaos -n 2 --dist worksteal tests/core/combined $(ARGS)
 
 chaos: $(if $(CHOSEN),,setup-faults setup-servers) ## Run the main crash tests (root; three hours; SEED=1; NAME=engine: one crash test; NAME=list: all names)
 ifeq ($(CHOSEN),)
-	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-pairs chaos-product chaos-engine chaos-kills chaos-cases chaos-nodes chaos-releases chaos-waves
+	@$(MAKE) --jobs=2 --keep-going chaos-moves chaos-pairs chaos-product chaos-engine chaos-kills chaos-cases chaos-models chaos-nodes chaos-releases chaos-waves
 else
 	$(call run_chosen,chaos)
 endif
