@@ -304,6 +304,8 @@ class Interpreter:
         scopes = [token.parent]
         if token.parent.element.kind == "eventSubProcess":
             scopes.append(token.parent.parent)
+            if token.parent.parent.element.kind == "eventSubProcess":
+                raise Undefined("The compensation may or may not reach beyond a second event subprocess.")
         for scope in scopes:
             chosen = [it for it in scope.completed if activity_id in ("", it.element.id)]
             scope.completed = [it for it in scope.completed if it not in chosen]
