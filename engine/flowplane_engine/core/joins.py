@@ -77,10 +77,15 @@ def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | 
 
     def lacks_token(join: ElementInstance) -> bool:
         # One whose listeners run has stopped waiting.
-        return flow.index not in join.arrived_flows and join.listening is None
+        return bool(join.arrived_flows) and flow.index not in join.arrived_flows and join.listening is None
 
     joins = scope.group_children().get(flow.target)
-    if not joins or not lacks_token(next(reversed(joins.values()))):
+    if not joins:
+        return None
+    # An instance that an operator has activated has no arrived flows, and takes no part in joining.
+    newest_first = (join for join in reversed(joins.values()) if join.arrived_flows)
+    newest = next(newest_first, None)
+    if newest is None or not lacks_token(newest):
         return None
     if lacks_token(oldest := next(iter(joins.values()))):
         return oldest
@@ -90,7 +95,8 @@ def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | 
     while keys and not (keys[-1] in joins and lacks_token(joins[keys[-1]])):
         keys.pop()
     if not keys:
-        keys += (join.key for join in takewhile(lacks_token, reversed(joins.values())))
+        keys.append(newest.key)
+        keys += (join.key for join in takewhile(lacks_token, newest_first))
     return joins[keys[-1]]
 
 

@@ -71,6 +71,15 @@ def test_the_listener_of_an_inclusive_join_does_not_delay_its_next_token(other_i
     assert scenario.jobs() == ["listen", "listen"]
 
 
+def test_tokens_still_meet_at_a_join_that_an_operator_has_activated():
+    join = b.parallel("join", listeners={"start": "listen"})
+    scenario = Scenario(b.process(b.start(), b.parallel("fork"), join, ["fork", b.service_task("slow"), "join"]))
+    scenario.activate(scenario.start(), "join")
+    scenario.complete("slow")
+
+    assert scenario.jobs() == ["listen", "listen"]
+
+
 def test_a_running_handler_keeps_its_variables_when_a_migration_detaches_it():
     book = b.service_task("book", inputs={"status": "old"})
     path = [b.start(), book, b.end("regret", b.compensation()), [b.service_task("cancel", undoes=True)]]
