@@ -9,6 +9,8 @@ from collections.abc import Callable
 from typing import Any
 
 from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.core.events import ListeningChanged
 from flowplane_engine.core.instances import (
     ElementInstance,
     Incident,
@@ -33,7 +35,14 @@ def address_tokens(interpreter: Interpreter) -> dict[str, Token]:
 
 def address_instances(scenario: Scenario, key: int) -> dict[str, ElementInstance]:
     root = scenario.engine.state.instances.get(key)
-    return _assign_addresses(root, _list_visible_children) if root else {}
+
+    def rank_by_firing(instance: ElementInstance) -> int:
+        """A join's instance exists from its first token on, but the interpreter's token only once the join fires."""
+        if instance.element.behavior is not Behavior.JOIN or not instance.listening:
+            return 0
+        return [event.key for event in scenario.log if isinstance(event, ListeningChanged)].index(instance.key)
+
+    return _assign_addresses(root, lambda it: sorted(_list_visible_children(it), key=rank_by_firing)) if root else {}
 
 
 def observe_reference(interpreter: Interpreter) -> Observation:
