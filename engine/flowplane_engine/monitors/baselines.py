@@ -38,10 +38,11 @@ SELECT count(*) FROM (SELECT 1 FROM monitor_cases WHERE last_activity = ? AND la
 
 
 class ActivityBaseline(NamedTuple):
-    """`baseline` is None if too few cases have gone on."""
+    """`baseline` is None if too few cases have gone on. An end needs `needed_count` cases that stopped in `period`."""
 
     baseline: Baseline | None
-    is_end: bool
+    period: tuple[int, int]
+    needed_count: int
 
 
 class ActivityBaselines:
@@ -68,13 +69,16 @@ class ActivityBaselines:
         gaps = self._list_gaps()
         slots = [slot for slot in slots if not any(slot[3] - slot[2] < gap.until < slot[3] for gap in gaps)]
         if (baseline := learn_baseline([slot[:4] for slot in slots], now, gaps, is_done_by_people=False)) is None:
-            return ActivityBaseline(None, self._have_stopped(activity, 0, now + 1, _MIN_ENDS))
+            return ActivityBaseline(None, (0, now + 1), _MIN_ENDS)
         # Only the time before the middle of the waits that have ended counts. Stuck cases do not move that middle, so
         # an outage would have to outlast it to look like an end.
         middle = round(sum(slot[-1] for slot in slots) / baseline.count)
         needed = max(math.ceil(baseline.count / 2 * _MIN_SHARE_OF_ENDS / (1 - _MIN_SHARE_OF_ENDS)), _MIN_ENDS)
-        return ActivityBaseline(baseline, self._have_stopped(activity, now - PAST_MS, middle, needed))
+        return ActivityBaseline(baseline, (now - PAST_MS, middle), needed)
 
-    def _have_stopped(self, activity: int, since: int, until: int, count: int) -> bool:
-        """Return whether this many cases have had their last step at an activity in a period."""
-        return bool(self._database.execute(_COUNT_STOPPED, (activity, since, until, count)).fetchone()[0] == count)
+    def is_end(self, activity: int, now: int, stopped_count: int) -> bool:
+        """Guess whether cases end at an activity, at which `stopped_count` cases have stopped in all."""
+        _, period, needed = self.find(activity, now)
+        if stopped_count < needed:
+            return False
+        return bool(self._database.execute(_COUNT_STOPPED, (activity, *period, needed)).fetchone()[0] == needed)

@@ -6,7 +6,6 @@ from collections import Counter
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.monitors.names import CANCELLATION, EVENT, Names
-from flowplane_engine.projection.rows import to_json
 
 if TYPE_CHECKING:
     import sqlite3
@@ -17,35 +16,18 @@ if TYPE_CHECKING:
     from flowplane_engine.monitors.names import Activity
     from flowplane_engine.monitors.schemas import EndSource
 
-_RUNNING_INSTANCES: Final = """
-SELECT json_group_array(key) FROM instances WHERE process_id IN (SELECT value FROM json_each(?)) AND state = 'active'"""
-_MARK_RUNNING: Final = """
-INSERT OR IGNORE INTO running_cases SELECT c.number, c.variant FROM json_each(?)
-    CROSS JOIN monitor_steps ON instance = value CROSS JOIN monitor_cases c ON c.number = case_number
-WHERE c.monitor = ?"""
-_EDGES: Final = "SELECT DISTINCT source, target FROM monitor_edges WHERE monitor = ?"
+_RUNNING: Final = "SELECT variant, last_activity, count FROM running_variants WHERE monitor = ?"
+_EDGES: Final = "SELECT source, target, sum(count) FROM monitor_edges WHERE monitor = ? GROUP BY 1, 2"
 # The instance of the latest case that has stopped at an activity for good.
 _LAST_STOPPED: Final = """
 SELECT (SELECT instance FROM monitor_steps WHERE case_number = number AND activity = ?1 ORDER BY time DESC)
 FROM monitor_cases WHERE last_activity = ?1 AND number NOT IN (SELECT number FROM running_cases)
 ORDER BY last_at DESC LIMIT 1"""
-_HAS_COMPLETED: Final = "SELECT 1 FROM instances WHERE key = ? AND state = 'completed'"
-
-
-def mark_running(monitor: Monitor, cases: Cases, history: sqlite3.Connection, unread: list[int]) -> Counter[int]:
-    """Fill the table `running_cases`, and count them by their variants.
-
-    The `unread` instances count as running, because without their last steps they would seem to have ended early.
-    """
-    cases.database.execute("DELETE FROM running_cases")
-    (running,) = history.execute(_RUNNING_INSTANCES, (to_json(monitor.processes),)).fetchone()
-    for instances in (running, to_json(unread)):
-        cases.database.execute(_MARK_RUNNING, (instances, cases.monitor))
-    return Counter(dict(cases.database.execute("SELECT variant, count(*) FROM running_cases GROUP BY 1").fetchall()))
+_STATE: Final = "SELECT (SELECT state FROM instances WHERE key = ?)"
 
 
 class Ends:
-    """The ends at one moment. It needs the table `running_cases`, and the counts from `mark_running`.
+    """The ends at one moment.
 
     Attributes:
         sources: how each end is known, by the number of its activity.
@@ -57,17 +39,23 @@ class Ends:
         monitor: Monitor,
         cases: Cases,
         history: sqlite3.Connection,
-        running: Counter[int],
-        guess: Callable[[int], bool],
+        guess: Callable[[int, Activity, int], bool],
     ) -> None:
         self._monitor = monitor
         self._database = cases.database
         self._history = history
-        self._running = running
         self._guess = guess
         self._followers: dict[int, set[int]] = {}
-        for source, target in cases.database.execute(_EDGES, (cases.monitor,)):
+        # The cases without a running instance, by their last activities.
+        self._stopped = Counter[int]()
+        for source, target, count in cases.database.execute(_EDGES, (cases.monitor,)):
             self._followers.setdefault(source, set()).add(target)
+            self._stopped[target] += count
+            self._stopped[source] -= count
+        self._running = Counter[int]()
+        for variant, last_activity, count in cases.database.execute(_RUNNING, (cases.monitor,)):
+            self._running[variant] = count
+            self._stopped[last_activity] -= count
         activities = Names(cases.database, cases.monitor).activities
         self.sources: dict[int, EndSource] = {
             number: found for number, it in activities.items() if (found := self._find_source(number, it))
@@ -104,16 +92,19 @@ class Ends:
         if monitor.end_activities:
             given = {end.casefold() for end in monitor.end_activities}
             return None if given.isdisjoint((activity.id.casefold(), activity.name.casefold())) else "given"
+        if not self._stopped[number]:
+            return None
         if activity.kind != EVENT and self._ends_instances(number, activity):
             # An outside event or another process may continue a case after its instance.
             if not monitor.takes_events and (len(monitor.processes) == 1 or number not in self._followers):
                 return "model"
             if number not in self._followers:
                 return "guess"
-        return "guess" if self._guess(number) else None
+        return "guess" if self._guess(number, activity, self._stopped[number]) else None
 
     def _ends_instances(self, number: int, activity: Activity) -> bool:
         """A model may end without an end event, and the end event of a subprocess ends no instance."""
         if (stopped := self._database.execute(_LAST_STOPPED, (number,)).fetchone()) is None:
             return False
-        return activity.kind == "endEvent" or bool(self._history.execute(_HAS_COMPLETED, stopped).fetchone())
+        (state,) = self._history.execute(_STATE, stopped).fetchone()
+        return bool(state != "active" if activity.kind == "endEvent" else state == "completed")

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.monitors.cases import Step, StepId
 from flowplane_engine.monitors.instances import Instances
 from flowplane_engine.monitors.names import Activity
+from flowplane_engine.monitors.running import list_running, mark_running
 from flowplane_engine.projection.database import transaction
 from flowplane_engine.projection.large_trees import SHORTENED
 from flowplane_engine.support.times import MINUTE
@@ -42,6 +43,7 @@ class _Batch:
     """The instances that were read, and what they change."""
 
     instances: list[int] = field(default_factory=list)
+    running: set[int] = field(default_factory=set)
     called: list[int] = field(default_factory=list)
     added: list[Step] = field(default_factory=list)
     removed: list[StepId] = field(default_factory=list)
@@ -72,10 +74,6 @@ class EngineSteps:
         """Whether more instances may need reading than are known."""
         return self._searched_until is not None or not self._follower.is_complete
 
-    def list_pending(self) -> list[int]:
-        """Return the instances that are known to need reading."""
-        return list(self._pending)
-
     def note(self, instance: int, variable: str | None) -> None:
         """Note that one of an instance's elements has ended, or that a variable was set."""
         if variable is None:
@@ -104,6 +102,10 @@ class EngineSteps:
     def _search(self, after: int) -> None:
         query = "SELECT as_of FROM monitor_positions WHERE monitor = ?"
         since = self._cases.database.execute(query, (self._cases.monitor,)).fetchone()[0] - _SKEW_MS
+        if not after:
+            # A rebuilt history may no longer have an instance that was running.
+            for key in list_running(self._cases.database, self._cases.monitor):
+                self._pending.setdefault(key, False)
         rows = self._view_database.execute(_SEARCH, (after,)).fetchall()
         for key, process_id, ended_at in rows:
             if process_id in self._processes and (ended_at is None or ended_at >= since):
@@ -117,6 +119,8 @@ class EngineSteps:
             batch.row_count += 1
             if (instance := self._instances.read(key)) is not None:
                 self._compare(key, instance, batch)
+                if instance.is_running:
+                    batch.running.add(key)
                 batch.called += self._instances.list_called(key) if has_new_key else []
             if batch.row_count >= _ROWS_AT_ONCE:
                 break
@@ -149,6 +153,7 @@ class EngineSteps:
         database, monitor = self._cases.database, self._cases.monitor
         with transaction(database):
             self._cases.change(batch.added, batch.removed)
+            mark_running(database, monitor, batch.instances, batch.running)
             query = "DELETE FROM monitor_keyless WHERE monitor = ? AND instance = ?"
             database.executemany(query, [(monitor, instance) for instance in batch.instances])
             database.executemany("INSERT INTO monitor_keyless VALUES (?, ?, ?)", batch.keyless)

@@ -1,15 +1,16 @@
-"""Reads a monitor's process from its counts. Of its cases, it reads only the open and the latest ones."""
+"""Reads a monitor's process from its counts. Of its cases, it reads only the stuck and the latest ones."""
 
 from __future__ import annotations
 
+import heapq
 from collections import Counter
-from contextlib import closing
+from contextlib import ExitStack, closing
 from itertools import islice
 from statistics import median
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.monitors.tables import split_numbers
-from flowplane_engine.projection.rows import read_rows
+from flowplane_engine.monitors.tables import PASSED_NONE, split_numbers
+from flowplane_engine.projection.rows import read_rows, to_json
 
 if TYPE_CHECKING:
     from flowplane_engine.monitors import schemas
@@ -46,9 +47,10 @@ _ACTIVITIES: Final = """
 SELECT activity, sum(count), system, max(count) FROM monitor_places WHERE monitor = ? GROUP BY 1 ORDER BY 2 DESC, 1"""
 _RETURNS: Final = f"""
 SELECT system, via, count, case_count FROM monitor_returns WHERE monitor = ? ORDER BY count DESC LIMIT {_MAX_RETURNS}"""
-_LATEST_CASES: Final = """
-SELECT activities, number IN (SELECT number FROM running_cases), last_at - first_at FROM monitor_cases
-WHERE monitor = ? AND NOT is_truncated ORDER BY last_at DESC"""
+_LATEST_COMPLETE: Final = f"""
+SELECT last_at, last_at - first_at, is_truncated FROM monitor_cases WHERE last_activity = ?
+    AND NOT ({PASSED_NONE} AND (number IN (SELECT number FROM running_cases) OR {PASSED_NONE}))
+ORDER BY last_at DESC LIMIT ?"""
 
 
 def describe_progress(tracker: Tracker) -> schemas.MonitorProgress:
@@ -75,14 +77,15 @@ def read_graph(tracker: Tracker, now: int) -> schemas.Graph:
     edges = [row for row in rows if row[0]]
     query = "SELECT count(*) FROM monitor_variants WHERE monitor = ?"
     ends = tracker.find_ends(now)
-    durations = _list_durations(tracker, ends)
+    open_counts, complete_counts = _count_cases(tracker, ends)
+    durations = _list_durations(tracker, ends, complete_counts)
     return {
         **read_totals(tracker, now),
         "median_ms": round(median(durations)) if durations else None,
         "median_case_count": len(durations),
         "variant_count": database.execute(query, (number,)).fetchone()[0],
         "edge_count": len(edges),
-        "activities": _list_activities(tracker, names, ends, rows, now),
+        "activities": _list_activities(tracker, ends, open_counts, rows, now),
         "edges": [_describe_edge(tracker, names, *edge) for edge in edges[:_MAX_EDGES]],
         "returns": [
             {"system": names.systems[system], "via": names.systems[via], "count": count, "case_count": case_count}
@@ -98,31 +101,35 @@ def _count_stuck(tracker: Tracker, now: int) -> Counter[int]:
     return Counter(dict(tracker.database.execute(query, (tracker.number,)).fetchall()))
 
 
-def _count_open(tracker: Tracker, ends: Ends) -> Counter[int]:
-    """Count the open cases by their last activities."""
-    counts = Counter[int]()
+def _count_cases(tracker: Tracker, ends: Ends) -> tuple[Counter[int], Counter[int]]:
+    """Count the open cases and the complete cases by their last activities."""
+    open_counts = Counter[int]()
+    all_counts = Counter[int]()
     query = "SELECT id, activities, count FROM monitor_variants WHERE monitor = ?"
     for variant, activities, case_count in tracker.database.execute(query, (tracker.number,)):
         steps = split_numbers(activities)
-        counts[steps[-1]] += ends.count_open(variant, steps, case_count)
-    return counts
+        open_counts[steps[-1]] += ends.count_open(variant, steps, case_count)
+        all_counts[steps[-1]] += case_count
+    return open_counts, all_counts - open_counts
 
 
-def _list_durations(tracker: Tracker, ends: Ends) -> list[int]:
+def _list_durations(tracker: Tracker, ends: Ends, complete_counts: Counter[int]) -> list[int]:
     """Return how long the latest complete cases took. A truncated case lacks the time of its end."""
-    if not ends.sources:
-        return []
-    with closing(tracker.database.execute(_LATEST_CASES, (tracker.number,))) as cases:
-        complete = (ms for path, runs, ms in cases if ends.is_complete(split_numbers(path), is_running=runs))
-        return list(islice(complete, _MAX_MEDIAN_CASES))
+    with ExitStack() as stack:
+        cursors = []
+        for activity, count in complete_counts.items():
+            values = activity, to_json(ends.given), to_json(ends.list_completing(activity)), count
+            cursors.append(stack.enter_context(closing(tracker.database.execute(_LATEST_COMPLETE, values))))
+        durations = (ms for _, ms, is_truncated in heapq.merge(*cursors, reverse=True) if not is_truncated)
+        return list(islice(durations, _MAX_MEDIAN_CASES))
 
 
 def _list_activities(
-    tracker: Tracker, names: Names, ends: Ends, edges: list[tuple[int, ...]], now: int
+    tracker: Tracker, ends: Ends, open_counts: Counter[int], edges: list[tuple[int, ...]], now: int
 ) -> list[schemas.Activity]:
     starts = {target: count for source, target, count, _ in edges if not source}
     stuck_counts = _count_stuck(tracker, now)
-    open_counts = _count_open(tracker, ends)
+    names = tracker.read_names()
     continued = Counter[int]()
     for source, _, count, _ in edges:
         continued[source] += count

@@ -51,6 +51,7 @@ class Instance(NamedTuple):
     is_partial: int
     completed: dict[int, str]
     steps: list[Step]
+    is_running: bool
 
 
 class Instances:
@@ -81,7 +82,8 @@ class Instances:
             for origin, time, *it in rows
             if business_key and time is not None
         ]
-        return Instance(business_key, is_called, started_at, is_partial, {row[0]: row[2] for row in rows}, steps)
+        completed = {row[0]: row[2] for row in rows}
+        return Instance(business_key, is_called, started_at, is_partial, completed, steps, is_running=state == "active")
 
     def list_called(self, key: int) -> list[int]:
         """Return the instances that an instance has called."""

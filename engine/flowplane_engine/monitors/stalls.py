@@ -6,6 +6,7 @@ import time
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.monitors.names import Names
+from flowplane_engine.monitors.tables import PASSED_NONE
 from flowplane_engine.projection.rows import to_json
 from flowplane_engine.stalls.baselines import MIN_WAIT_MS
 from flowplane_engine.stalls.finder import measure_rest
@@ -31,16 +32,13 @@ _ADVICE: Final = (
     "If cases may end here, add the activity to the monitor’s end activities."
 )
 _HAS_WAITING: Final = "SELECT 1 FROM monitor_cases WHERE last_activity = ? AND last_at < ? LIMIT 1"
-_PASSED_NONE: Final = (
-    "NOT EXISTS (SELECT 1 FROM json_each(?) WHERE instr(',' || activities || ',', ',' || value || ','))"
-)
 _MARK: Final = f"""
 INSERT INTO stuck_cases SELECT monitor, number, last_activity, last_at, 0 FROM monitor_cases
-WHERE last_activity = ? AND last_at >= ? AND last_at < ? AND NOT is_truncated AND {_PASSED_NONE}"""
+WHERE last_activity = ? AND last_at >= ? AND last_at < ? AND NOT is_truncated AND {PASSED_NONE}"""
 _MARK_IN_ENGINE: Final = f"""
 INSERT OR REPLACE INTO stuck_cases SELECT monitor, number, last_activity, last_at, 1 FROM monitor_cases
 WHERE +monitor = ? AND number IN (SELECT case_number FROM json_each(?) CROSS JOIN monitor_steps ON instance = value)
-    AND {_PASSED_NONE}"""
+    AND {PASSED_NONE}"""
 # A case that was not yet overdue when a gap began has probably gone on in it.
 _UNMARK_UNKNOWN: Final = "DELETE FROM stuck_cases WHERE monitor = ? AND activity = ? AND since BETWEEN ? AND ?"
 _SUMMARIZE: Final = """

@@ -10,10 +10,16 @@ import math
 from itertools import product
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.monitors.running import RUNNING_TABLES
+
 if TYPE_CHECKING:
     import sqlite3
 
 STEP_ORDER: Final = "time, rank, origin"
+# A case has passed none of the activities in a JSON list.
+PASSED_NONE: Final = (
+    "NOT EXISTS (SELECT 1 FROM json_each(?) WHERE instr(',' || activities || ',', ',' || value || ','))"
+)
 _BUCKETS_PER_DOUBLING: Final = 4
 _TABLES: Final = """
 -- `selection` says whose steps these are, and is null once they are to be deleted. The monitor has read the events up
@@ -60,14 +66,13 @@ CREATE TEMP TABLE IF NOT EXISTS touched_edges (sign INT, source INT, target INT,
 -- The result of the last search for stalls. `is_in_engine`: the stall of an instance reports the case.
 CREATE TEMP TABLE IF NOT EXISTS stuck_cases (monitor INT, number INT, activity INT, since INT, is_in_engine INT,
     PRIMARY KEY (monitor, number)) WITHOUT ROWID;
--- The cases with a running instance, of the monitor whose ends were found last.
-CREATE TEMP TABLE IF NOT EXISTS running_cases (number INTEGER PRIMARY KEY, variant INT);
 """
 # A row whose count falls to 0 is deleted.
 _KEYS_OF_COUNTS: Final = {
     "monitor_edges": ("monitor", "source", "target", "bucket"),
     "monitor_pace": ("source", "hour", "bucket"),
     "monitor_variants": ("id",),
+    "running_variants": ("monitor", "variant"),
     "monitor_places": ("monitor", "activity", "system"),
     "monitor_returns": ("monitor", "system", "via"),
 }
@@ -75,7 +80,7 @@ _KEYS_OF_COUNTS: Final = {
 
 def create_tables(database: sqlite3.Connection) -> None:
     """Create what is missing, and the functions that the queries use. Not every SQLite has logarithms."""
-    database.executescript(_TABLES)
+    database.executescript(_TABLES + RUNNING_TABLES)
     for (table, key), change in product(_KEYS_OF_COUNTS.items(), ("INSERT", "UPDATE")):
         is_same = " AND ".join(f"{column} = new.{column}" for column in key)
         database.execute(

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.monitors.baselines import ActivityBaselines
 from flowplane_engine.monitors.cases import Cases
-from flowplane_engine.monitors.ends import Ends, mark_running
+from flowplane_engine.monitors.ends import Ends
 from flowplane_engine.monitors.engine_steps import EngineSteps
 from flowplane_engine.monitors.event_steps import EVENTS_AT_ONCE, EventSteps
-from flowplane_engine.monitors.names import Names
+from flowplane_engine.monitors.names import EVENT, Activity, Names
 from flowplane_engine.monitors.stalls import CaseStalls
 from flowplane_engine.projection.gaps import Gap, list_gaps
 
@@ -89,9 +90,12 @@ class Tracker:
 
     def find_ends(self, now: int) -> Ends:
         """Return where the cases end, and which of them have a running instance."""
-        unread = self.engine_steps.list_pending() if self.engine_steps else []
-        running = mark_running(self.monitor, self.cases, self._history, unread)
-        return Ends(self.monitor, self.cases, self._history, running, lambda it: self.baselines.find(it, now).is_end)
+        return Ends(self.monitor, self.cases, self._history, partial(self._guess_end, now))
+
+    def _guess_end(self, now: int, number: int, activity: Activity, stopped_count: int) -> bool:
+        # After a restart, a running instance seems to have stopped until the monitor has read it again.
+        may_guess = activity.kind == EVENT or self._has_caught_up
+        return may_guess and self.baselines.is_end(number, now, stopped_count)
 
     def find_stalls(self, now: int) -> dict[int, Stall]:
         """Return the stalls by the numbers of their activities. The table `stuck_cases` then has their cases."""

@@ -1,9 +1,13 @@
 """What the engine knows about a case's end comes before any guess."""
 
+import math
+
 import pytest
 from flowplane_engine.monitors.comparison.model import read_model
 from flowplane_engine.monitors.comparison.report import compare
 from flowplane_engine.monitors.comparison_routes import read_cases
+from flowplane_engine.monitors.graph import read_graph
+from flowplane_engine.stalls import finder
 from tests.bpmn.build import call, end, process, service_task, start
 from tests.view.monitors.scenario import MonitorScenario
 
@@ -100,6 +104,53 @@ def test_a_case_whose_instance_is_stuck_is_stuck_without_a_second_problem(tmp_pa
         ("0", True)
     ]
     assert scenario.stalls() == [("incident", "ship", 1)]
+
+
+def count_instructions(scenario):
+    """Return how much work the databases do for the graph."""
+    scenario.catch_up()
+    instructions = []
+    for database in (scenario.database, scenario.view.events.database):
+        database.set_progress_handler(lambda: instructions.append(1), 1)
+    read_graph(scenario.view.monitors.find("orders"), scenario.now)
+    return len(instructions)
+
+
+def test_the_graph_does_not_read_each_running_case(tmp_path, monkeypatch):
+    monkeypatch.setattr(finder, "_COSTLY_MS", math.inf)
+    monkeypatch.setattr(finder.StallFinder, "find", lambda *_: [])
+    scenario = monitor(tmp_path, ORDER)
+    play_orders(scenario)
+    before = count_instructions(scenario)
+    for number in range(100, 300):
+        scenario.start({"id": number})
+    assert count_instructions(scenario) < before + 200
+
+
+@pytest.mark.parametrize("interrupt", [MonitorScenario.restart, MonitorScenario.rebuild_from_snapshot])
+def test_a_case_is_open_until_its_last_instance_ends(tmp_path, interrupt):
+    scenario = monitor(tmp_path, process(start(), service_task("ship"), end()))
+    scenario.define(name="Other", processes=["process"], variable_key="other")
+    for _ in range(3):
+        scenario.start({"id": 1, "other": 2})
+    scenario.complete("ship")
+    assert count_open(scenario.show()) == {"process/end": 1}
+    interrupt(scenario)
+    assert count_open(scenario.show()) == {"process/end": 1}
+    scenario.complete("ship")
+    assert count_open(scenario.show()) == {"process/end": 1}
+    scenario.complete("ship")
+    assert count_open(scenario.show()) == {}
+
+
+def test_a_running_instance_takes_its_mark_to_its_new_case(tmp_path):
+    scenario = monitor(tmp_path, ORDER)
+    play_orders(scenario)
+    scenario.start({"id": "done 10"})
+    assert scenario.show()["median_case_count"] == 2
+    scenario.do(scenario.engine.complete_job, scenario.take("charge")[0].key, b'{"id": "new"}')
+    graph = scenario.show()
+    assert (graph["median_case_count"], count_open(graph)) == (3, {"process/charge": 9})
 
 
 def test_a_guessed_end_causes_no_deviation(scenario):
