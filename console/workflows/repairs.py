@@ -163,6 +163,9 @@ def _select(page: ViewPage, wanted: InstanceFilterForm, action: str, counted_at:
     pinned = {"started_before": counted_at.isoformat(), **wanted.to_filter(counted_at)}
     # A time range may end in the future.
     pinned["started_before"] = min(counted_at, datetime.fromisoformat(pinned["started_before"])).isoformat()
+    if page.can_use(Feature.CALLER_FILTERS):
+        # The user has chosen from a list that shows the callers.
+        pinned["include_callers"] = True
     return {"filter": pinned | ({"state": "incident"} if action == "retry" else {})}
 
 

@@ -42,6 +42,7 @@ class Feature(Enum):
     CONNECTORS = auto()
     ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
+    CALLER_FILTERS = auto()  # a filter can match an instance by the problems of those that it calls
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
     SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
@@ -114,6 +115,7 @@ TABLE = (
         EngineKind.OWN,
         data_format=5,
         adds=(
+            Feature.CALLER_FILTERS,
             Feature.LOSS_DETECTION,
             Feature.SETTING_SECRETS,
             Feature.IDEMPOTENCY_KEYS,

@@ -42,6 +42,8 @@ def test_an_incident_is_found_and_retried_from_its_caller(browser, alice, orders
     assert f"the called instance of {called}" in text
     query = f"?process={caller}&element=ship&state=incident"
     assert "Incident: out of boxes" in text_of(user, f"{view}/instances{query}")
+    for action in ("retry", "cancel"):
+        assert "<h2>1 instance" in text_of(user, f"{view}/repairs/new/{action}{query}")
     (row,) = read_download(user.get(f"{view}/instances.csv{query}"))
     assert (row["Incidents"], row["First error message"]) == ("1", "out of boxes")
     assert "B-1517" in text_of(user, f"{view}/attention")

@@ -30,12 +30,17 @@ INCIDENT_MARKS: Final = f"""(WITH RECURSIVE above (incident, element, instance, 
     UNION ALL SELECT up.incident, c.key, c.instance, c.step FROM above up {_JOIN_CALLER}
 ) SELECT *, 0 AS is_own FROM above
 UNION ALL SELECT key, owner, instance, step, 1 FROM incidents WHERE ended_at IS NULL)"""
+_HELD_AND_ABOVE: Final = f"""WITH RECURSIVE held (instance) AS NOT MATERIALIZED ({{}}), above (instance) AS (
+    SELECT c.instance FROM {_IF_CALLS} held up {_JOIN_CALLER}
+    UNION SELECT c.instance FROM above up {_JOIN_CALLER})"""
+
+
+def select_callers(instances: str) -> str:
+    """Return a query of all instances that wait for those of a query of instance keys."""
+    return f"{_HELD_AND_ABOVE.format(instances)} SELECT instance FROM above"
 
 
 def with_callers(instances: str) -> str:
     """Extend a query of instance keys by all instances that wait for them. The column `instance` may repeat a key."""
-    return f"""SELECT instance FROM (WITH RECURSIVE held (instance) AS NOT MATERIALIZED ({instances}),
-        above (instance) AS (
-            SELECT c.instance FROM {_IF_CALLS} held up {_JOIN_CALLER}
-            UNION SELECT c.instance FROM above up {_JOIN_CALLER}
-    ) SELECT instance FROM held UNION ALL SELECT instance FROM above)"""
+    both = "SELECT instance FROM held UNION ALL SELECT instance FROM above"
+    return f"SELECT instance FROM ({_HELD_AND_ABOVE.format(instances)} {both})"

@@ -30,9 +30,10 @@ SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definiti
 FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
 _ENDED: Final = ("completed", "canceled", "unknown")
 _STATES: Final = {"": ("active", *_ENDED), "ended": _ENDED, "incident": ("active",), "stuck": ("active",)}
-_WITH_INCIDENT: Final = with_callers("SELECT instance FROM incidents WHERE ended_at IS NULL")
-_HAS_INCIDENT: Final = f"""(EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)
-    OR EXISTS (SELECT 1 FROM {INCIDENTS_BELOW.format("instances.key")}))"""
+_WITH_OWN_INCIDENT: Final = "SELECT instance FROM incidents WHERE ended_at IS NULL"
+_WITH_INCIDENT: Final = with_callers(_WITH_OWN_INCIDENT)
+_HAS_OWN_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
+_HAS_INCIDENT: Final = f"({_HAS_OWN_INCIDENT} OR EXISTS (SELECT 1 FROM {INCIDENTS_BELOW.format('instances.key')}))"
 _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000
@@ -40,8 +41,13 @@ _FEW: Final = 5000
 route = Router[ViewRequest]()
 
 
-def select_instances(request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str]) -> Listing:
-    """Return the instances that match and are in `any_of` these states, the newest first. Raises `Refused`."""
+def select_instances(
+    request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str], *, include_callers: bool = True
+) -> Listing:
+    """Return the instances that match and are in `any_of` these states, the newest first. Raises `Refused`.
+
+    Only a search for a single state can turn `include_callers` off.
+    """
     is_open = wanted.element or wanted.stall
     states = sorted({state for name in any_of or {""} for state in _STATES.get(name, (name,))})
     variants = [f"state = '{state}'" for state in states if state == "active" or not is_open]
@@ -53,7 +59,7 @@ def select_instances(request: ViewRequest, wanted: parameters.InstanceQuery, any
         stuck, stalls = request.view.stalls.select_instances(request.now) if "stuck" in any_of else ("", [])
         incident = f"+key IN ({_WITH_INCIDENT})" if "incident" in any_of else "0"
         listing.require(f"(+state != 'active' OR {incident} OR +key IN ({stuck}))", *stalls)
-    for keys, values, test in _list_subsets(request, wanted, any_of):
+    for keys, values, test in _list_subsets(request, wanted, any_of, include_callers=include_callers):
         (count,) = request.database.execute(f"SELECT count(*) FROM ({keys} LIMIT {_FEW})", values).fetchone()
         if count < _FEW:
             listing.table = "instances NOT INDEXED"
@@ -78,7 +84,7 @@ def select_incidents(request: ViewRequest, wanted: parameters.InstanceQuery) -> 
 
 
 def _list_subsets(
-    request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str]
+    request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str], *, include_callers: bool
 ) -> list[tuple[str, list[Any], str]]:
     """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
     subsets: list[tuple[str, list[Any], str]] = []
@@ -88,15 +94,18 @@ def _list_subsets(
         ended = f"SELECT key FROM instances WHERE state IN {_ENDED} AND {within}"
         subsets.append((ended, list(bounds.values()), f"+({within})"))
     if any_of == {"incident"}:
-        subsets.append((_WITH_INCIDENT, [], _HAS_INCIDENT))
+        subsets.append(
+            (_WITH_INCIDENT, [], _HAS_INCIDENT) if include_callers else (_WITH_OWN_INCIDENT, [], _HAS_OWN_INCIDENT)
+        )
     if wanted.element:
         steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
         subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
     if wanted.stall or any_of == {"stuck"}:
-        subsets.append((*request.view.stalls.select_instances(request.now, wanted.stall), ""))
+        stuck = request.view.stalls.select_instances(request.now, wanted.stall, include_callers=include_callers)
+        subsets.append((*stuck, ""))
     if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
         owners = f"SELECT instance FROM incidents WHERE {incidents[0]}"
-        subsets.append((owners if wanted.incident else with_callers(owners), incidents[1], ""))
+        subsets.append((with_callers(owners) if include_callers and not wanted.incident else owners, incidents[1], ""))
     if wanted.key:
         subsets.append((f"SELECT key FROM instances WHERE key IN ({', '.join(map(str, wanted.key))})", [], ""))
     if wanted.root is not None:

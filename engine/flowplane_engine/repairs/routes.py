@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from flowplane_engine.repairs.previews import Previews
     from flowplane_engine.repairs.runner import RepairRunner
 
-_LASTING_FILTERS: Final = ("process", "definition", "key", "root", "started_after", "started_before")
+_LASTING_FILTERS: Final = ("process", "definition", "key", "root", "started_after", "started_before", "include_callers")
 _COUNTS: Final = ", ".join(
     f"(SELECT count(*) FROM repair_items WHERE state IN ({states}) AND repair = r.id) AS {name}_count"
     for name, states in (
@@ -81,7 +81,7 @@ async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schem
     if body.dry_run:
         return await _preview(request, body, instances)
     if not instances:
-        raise Refused("No running instance matches the filter.", HTTPStatus.CONFLICT, "INVALID_STATE")
+        raise Refused(_explain_no_match(request, body.filter), HTTPStatus.CONFLICT, "INVALID_STATE")
     if len(instances) > body.max_instances:
         detail = f"{len(instances):,} instances match now, which is more than the confirmed {body.max_instances:,}."
         raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "INVALID_STATE")
@@ -168,15 +168,26 @@ def _select(request: RepairRequest, wanted: schemas.InstanceFilter) -> list[int]
             "A batch operation's filter takes no limit, cursor or order. Give the keys of the instances instead."
         )
     given = msgspec.json.decode(request.body.removeprefix(codecs.BOM_UTF8))["filter"]
+    # This member narrows nothing, so alone it would select every instance.
+    given.pop("include_callers", None)
     if not given or any(value in (None, []) or not str(value).strip() for value in given.values()):
         detail = 'The filter or one of its members is empty. For every running instance, give {"state": "active"}.'
         raise Refused(detail)
-    listing = select_instances(request, wanted, {wanted.state})
+    listing = select_instances(request, wanted, {wanted.state}, include_callers=wanted.include_callers)
     listing.variants = [variant for variant in listing.variants if variant == "state = 'active'"]
     found = listing.find(request.database, PageQuery(order="asc"), MAX_INSTANCES + 1)
     if len(found) > MAX_INSTANCES:
         raise Refused(f"More than {MAX_INSTANCES:,} instances match. Narrow the filter, such as by time.")
     return [key for _, key in found]
+
+
+def _explain_no_match(request: RepairRequest, wanted: schemas.InstanceFilter | None) -> str:
+    detail = "No running instance matches the filter."
+    if wanted and not wanted.include_callers and (wanted.message or wanted.state in ("incident", "stuck")):
+        listing = select_instances(request, wanted, {wanted.state})
+        if listing.find(request.database, PageQuery(), 1):
+            return f"{detail} To match instances by the problems of those that they call, set filter.include_callers."
+    return detail
 
 
 def _describe(request: RepairRequest, repair: int) -> schemas.Repair:

@@ -17,6 +17,10 @@ class InstanceFilter(InstanceQuery, kw_only=True):
     """Which instances are meant. All conditions have to match."""
 
     state: Literal["", InstanceState] = ""
+    include_callers: Annotated[
+        bool,
+        about("If true, `state` and `message` also match by the problems of called instances.", since="1.8.0"),
+    ] = False
     # A request with one of these is refused.
     limit: Annotated[int, about(internal=True)] = 0
     cursor: Annotated[str, about(internal=True)] = ""

@@ -5,28 +5,25 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.projection.calls import with_callers
+from flowplane_engine.projection.calls import select_callers
 
 if TYPE_CHECKING:
     import sqlite3
 
     from flowplane_engine.stalls.stall import Stall
 
-_IS_CALLED: Final = "SELECT 1 FROM instances WHERE process_id = ? AND state = 'active' AND +caller NOT NULL LIMIT 1"
 _OTHER_PROCESSES: Final = """
 SELECT DISTINCT process_id FROM ({}) CROSS JOIN instances ON key = instance WHERE process_id != ? ORDER BY 1"""
 
 
 def add_callers(database: sqlite3.Connection, stalls: list[Stall]) -> list[Stall]:
     """Return the stalls with their `caller_process_ids`."""
-    processes = {stall.place.process_id for stall in stalls if stall.place}
-    called = {it for it in processes if database.execute(_IS_CALLED, (it,)).fetchone()}
-    return [_add_to_stall(database, stall, called) for stall in stalls]
+    return [_add_to_stall(database, stall) for stall in stalls]
 
 
-def _add_to_stall(database: sqlite3.Connection, stall: Stall, called: set[str]) -> Stall:
-    if not (stall.tokens and stall.place and stall.place.process_id in called):
+def _add_to_stall(database: sqlite3.Connection, stall: Stall) -> Stall:
+    if not (stall.tokens and stall.place):
         return stall
-    query = _OTHER_PROCESSES.format(with_callers(stall.tokens.select("instance")))
+    query = _OTHER_PROCESSES.format(select_callers(stall.tokens.select("instance")))
     rows = database.execute(query, (*stall.tokens.values, stall.place.process_id))
     return replace(stall, caller_process_ids=tuple(process_id for (process_id,) in rows))

@@ -79,7 +79,7 @@ class StallFinder:
         here = (it for it in self._stalls if it.place and step in it.place.steps)
         return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
 
-    def select_instances(self, now: int, stall_id: str = "") -> tuple[str, list[Any]]:
+    def select_instances(self, now: int, stall_id: str = "", *, include_callers: bool = True) -> tuple[str, list[Any]]:
         """Return a query of one stall's instances, or of all stuck ones with their callers, and its values."""
         held = [stall.tokens for stall in self.find(now) if stall.tokens and stall_id in ("", stall.id)]
         queries = ["SELECT NULL AS instance WHERE 0"]
@@ -89,7 +89,9 @@ class StallFinder:
             held = [tokens for tokens in held if tokens.table != "incidents"]
         queries += [tokens.select("instance") for tokens in held]
         query = " UNION ALL ".join(queries)
-        return query if stall_id else with_callers(query), [value for tokens in held for value in tokens.values]
+        if include_callers and not stall_id:
+            query = with_callers(query)
+        return query, [value for tokens in held for value in tokens.values]
 
     def list_instances(self, now: int) -> list[int]:
         """Return the instances that are stuck."""

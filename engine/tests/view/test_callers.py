@@ -159,7 +159,45 @@ def test_a_retry_of_callers_retries_each_incident_once(shop):
     batch = shop.read("POST /process-instances/incident-resolution", filter={"processDefinitionId": "process"})
     assert list_retried(shop, batch["batchOperationKey"]) == [shop.labelling]
     fail(shop, message="out of ink")
-    assert retry({"filter": {"process": "process", "message": "paper"}}) == [shop.labelling]
+    assert retry({"filter": {"process": "process", "message": "paper", "include_callers": True}}) == [shop.labelling]
+
+
+@pytest.mark.parametrize("few", [1, 5000])
+@pytest.mark.parametrize("wanted", [{"state": "incident"}, {"state": "stuck"}, {"message": "paper"}])
+def test_a_batch_operation_changes_callers_only_on_request(shop, monkeypatch, few, wanted):
+    monkeypatch.setattr(instances, "_FEW", few)
+    for action in ({"type": "cancel"}, {"type": "set_variables", "variables": {"number": 1}}):
+        repair = change(shop, "repairs", action=action, filter=wanted)
+        assert list_retried(shop, repair["id"]) == [shop.labelling]
+        repair = change(shop, "repairs", action=action, filter=wanted | {"include_callers": True})
+        assert list_retried(shop, repair["id"]) == shop.chain
+
+
+def test_including_callers_is_no_filter_by_itself(shop):
+    body = {"action": {"type": "cancel"}, "filter": {"include_callers": True}}
+    assert shop.request("repairs", method="POST", body=body).status == 400
+
+
+def test_a_batch_operation_that_misses_only_callers_says_how_to_include_them(shop):
+    body = {"action": {"type": "retry"}, "filter": {"process": "process", "state": "incident"}}
+    response = shop.request("repairs", method="POST", body=body)
+    assert response.status == 409
+    assert "include_callers" in response.detail
+
+
+def test_an_earlier_diagram_shows_the_called_incidents_of_its_time():
+    tasks = ["fork", *map(service_task, ("before", "during", "after"))]
+    shop = ViewScenario(LABELLING, SHIPPING, process(start(), parallel("fork"), call("ship", "shipping"), tasks))
+    order = shop.start()
+    fail(shop)
+    shop.complete("before")
+    shop.wait(1)
+    shop.do(shop.engine.update_job_retries, shop.keys("jobs", state="blocked")[0], 1)
+    shop.resolve()
+    shop.complete("during")
+    shop.complete("print")
+    steps = [shop.ask(f"instances/{order}/step", element_id=it) for it in ("ship", "during", "after")]
+    assert [it["elements"]["ship"]["incident_count"] for it in steps] == [0, 1, 0]
 
 
 def test_a_webhook_for_a_caller_hears_of_an_alert_that_it_joins_late_and_leaves_early(tmp_path):

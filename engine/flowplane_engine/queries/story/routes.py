@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.contract.requests import Refused, Scope
 from flowplane_engine.contract.routes import Router, Since
+from flowplane_engine.projection.calls import WITH_CALLED
 from flowplane_engine.projection.rows import read_rows
 from flowplane_engine.queries.instance import ELEMENT, STEPS, describe_path, find_instance
 from flowplane_engine.queries.interventions import list_interventions
@@ -30,6 +31,12 @@ SELECT s.element_id, s.incoming_flows, sum(NOT has_ended),
 FROM (SELECT *, key != ?2 AND coalesce(key + end_distance < ?2, ended_at <= ?3, 0) AS has_ended
     FROM elements WHERE instance = ?1 AND key <= ?2) e
 CROSS JOIN steps s ON s.id = e.step WHERE s.role NOT IN ('process', 'hidden') GROUP BY e.step ORDER BY e.step"""
+# A called instance is in its caller's partition, so their keys are in the order of time.
+_EARLIER_CALLED_INCIDENTS: Final = f"""
+SELECT s.element_id, (SELECT count(*) FROM incidents WHERE +key < ?2 AND coalesce(ended_at > ?3, 1)
+    AND instance IN {WITH_CALLED.format("SELECT called.key")})
+FROM elements e CROSS JOIN instances called ON called.caller = e.key CROSS JOIN steps s ON s.id = e.step
+WHERE e.instance = ?1 AND e.key < ?2 AND coalesce(e.ended_at > ?3, 1)"""
 _ATTEMPTS: Final = """
 SELECT number, listener_event, outcome, worker, started_at, ended_at, retries, message FROM attempts
 WHERE instance = ? AND element = ? ORDER BY rowid"""
@@ -58,6 +65,8 @@ def get_step(request: ViewRequest, query: schemas.ElementQuery) -> schemas.Eleme
     element: Element = read_rows(database, ELEMENT, (key,))[0]
     definition, xml, started_at = database.execute(_MODEL, (key,)).fetchone()
     elements, taken_flows = describe_path(database.execute(_EARLIER_PATH, (*keys, started_at)))
+    for element_id, count in database.execute(_EARLIER_CALLED_INCIDENTS, (*keys, started_at)):
+        elements[element_id]["incident_count"] += count
     attempts = read_rows(database, _ATTEMPTS, keys)
     numbers = {it["number"] for it in attempts if it["number"] and not it["listener_event"]}
     if element["attempts"] and element["attempts"] not in numbers:
