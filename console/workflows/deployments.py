@@ -43,7 +43,7 @@ def deploy(page: ViewPage) -> HttpResponse:
             files = _add_uploads(request, files)
         elif files and (preview_id := request.POST.get("preview_id")):
             deployed = page.change(route.id, body={"files": files, "preview_id": preview_id})
-            return page.render("models/deployed", deployed | {"migratable": request.POST.getlist("migratable")})
+            return _render_deployed(page, deployed)
         elif not files and request.method == "POST" and "remove" not in request.POST:
             refusal = InvalidRequest("Choose at least one file.")
     except OutcomeUnknown:
@@ -51,6 +51,17 @@ def deploy(page: ViewPage) -> HttpResponse:
     except ControlPlaneError as error:
         refusal = error
     return _render_preview(page, files, refusal)
+
+
+def _render_deployed(page: ViewPage, deployed: Json) -> HttpResponse:
+    """Offer to migrate each process that has running instances, with the renewals chosen in the preview."""
+    posted = page.request.POST
+    for model in deployed["items"]:
+        if model["id"] in posted.getlist("migratable"):
+            renewed = posted.getlist(f"renew-{model['id']}")
+            query = {"process": model["id"], "definition_key": model["resource_key"], "renew": renewed}
+            model["migration_url"] = page.url("repair_new", "migrate", **query)
+    return page.render("models/deployed", deployed)
 
 
 def _read_kept(request: HttpRequest) -> list[Json]:

@@ -41,6 +41,11 @@ class RepairForm(forms.Form):
     shown_count = forms.IntegerField(widget=forms.HiddenInput, required=False)
     preview_id = forms.CharField(widget=forms.HiddenInput, required=False)
 
+    @property
+    def is_edited(self) -> bool:
+        """Whether the request only changes the form, and must not start the repair."""
+        return False
+
     def offer(self, choices: RepairChoices) -> None:
         """Fill the form's lists."""
         lists = {"source": choices.sources, "target": choices.targets, "definition_key": choices.versions}
@@ -176,17 +181,49 @@ class MigrateForm(RepairForm):
     needs_process = True
 
     definition_key = forms.ChoiceField(label="To the version")
-    elements = forms.CharField(
-        label="Steps with a new ID",
-        required=False,
-        help_text="One on each line, as old-id = new-id.",
-        widget=forms.Textarea({**_CODE, "rows": 3}),
-    )
+    # One mapping on each line, as old-id = new-id.
+    elements = forms.CharField(widget=forms.HiddenInput, required=False)
+    previewed_version = forms.CharField(widget=forms.HiddenInput, required=False)
+
+    def __init__(self, data: QueryDict | None, initial: Json) -> None:
+        """Apply what the page's buttons ask for. The page draws the controls for mappings and renewals itself."""
+        super().__init__(data, initial=initial)
+        self._renewed: list[str] = initial["renew"] if data is None else data.getlist("renew")
+        if data is not None:
+            self.remember(elements=_edit_mappings(data))
 
     @property
-    def has_versions(self) -> bool:
-        """Whether there is a version to migrate to."""
-        return any(key for key, _ in self["definition_key"].field.widget.choices)
+    def version_titles(self) -> dict[str, str]:
+        """The versions to migrate to, by their keys."""
+        return {key: title for key, title in self["definition_key"].field.widget.choices if key}
+
+    @property
+    def is_edited(self) -> bool:
+        """Whether the request has a plan whose preview the user has not seen yet."""
+        has_other_version = self.data.get("previewed_version") not in (None, self.data.get("definition_key"))
+        return has_other_version or any(self.data.get(name) for name in ("edit", "unmap", "map_from", "map_to"))
+
+    def offer(self, choices: RepairChoices) -> None:
+        """Fill the list of versions, and choose the only one."""
+        super().offer(choices)
+        if len(choices.versions) == 1:
+            self.initial = {**self.initial, "definition_key": choices.versions[0][0]}
+
+    def to_members(self) -> Json:
+        """Return the plan as far as it is valid. Earlier engines refuse even an empty `renew`."""
+        version = self["definition_key"].value()
+        members = {
+            "definition_key": version if version in self.version_titles else "",
+            "elements": self.cleaned_data.get("elements") if self.is_bound else None,
+            "renew": sorted(set(self._renewed)),
+        }
+        return {name: value for name, value in members.items() if value}
+
+    def clean(self) -> None:
+        """Refuse half of a mapping."""
+        is_mapping = self.data.get("edit") != "preview" and not self.data.get("unmap")
+        if is_mapping and bool(self.data.get("map_from")) != bool(self.data.get("map_to")):
+            self.add_error(None, "A mapping needs a step in each of the two versions. Choose both.")
 
     def clean_elements(self) -> dict[str, str]:
         """Return the new id for each old one."""
@@ -197,6 +234,16 @@ class MigrateForm(RepairForm):
         if len({pair[0] for pair in pairs}) < len(pairs):
             raise forms.ValidationError("Give each old ID only once.")
         return {pair[0]: pair[1] for pair in pairs}
+
+
+def _edit_mappings(data: QueryDict) -> str:
+    """Return the mappings with one added, replaced or removed."""
+    source = data.get("map_from", "").strip()
+    target = data.get("map_to", "").strip()
+    added = [f"{source} = {target}"] if source and target else []
+    dropped = {data.get("unmap"), source if added else None}
+    kept = [line for line in data.get("elements", "").splitlines() if line.partition("=")[0].strip() not in dropped]
+    return "\n".join([*kept, *added])
 
 
 FORMS: dict[str, type[RepairForm]] = {

@@ -15,8 +15,9 @@ from console.context import reader_zone
 from console.views.common import status_of
 from console.workflows.business_keys import find_other_spelling, list_names
 from console.workflows.filters import RUNNING_STATES, InstanceFilterForm
+from console.workflows.migration_review import review_migration
 from console.workflows.page import Json, ViewPage, read_key, view_page
-from console.workflows.repair_forms import FORMS, RepairChoices, RepairForm, VariableForm
+from console.workflows.repair_forms import FORMS, MigrateForm, RepairChoices, RepairForm, VariableForm
 from console.workflows.variable_review import VariableReview
 from console.workflows.words import STATES, count_of
 from provisioning.domain.releases import Feature
@@ -78,7 +79,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
     review = VariableReview(page, form, action, selection) if isinstance(form, VariableForm) else None
     if review and instance and not form.is_bound:
         review.fill_in_value()
-    is_confirmed = is_valid and (review is None or review.confirm())
+    is_confirmed = is_valid and not form.is_edited and (review is None or review.confirm())
     if is_confirmed and (started := _start(page, action, form, selection)) is not None:
         # The retry of a caller has its outcomes in the called instances, which the batch operation's page lists.
         if instance and not (action == "retry" and instance.get("called_incident_count")):
@@ -106,14 +107,18 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "stall": _find_stall(page, wanted.query.get("stall")),
         "back_url": page.url("instance", instance["key"]) if instance else page.url("instances", **unselected),
     }
+    if isinstance(form, MigrateForm) and count and form.version_titles:
+        return page.render("migration", context | review_migration(page, form, selection, instance), status_of(form))
     return page.render("repair_new", context, status_of(form))
 
 
 def _make_form(
     page: ViewPage, action: str, instance: Json | None, wanted: InstanceFilterForm, now: datetime
 ) -> RepairForm:
-    initial = {name: page.request.GET.get(name, "") for name in ("element", "name", "scope_key", "definition_key")}
-    initial |= {"counted_at": now.isoformat(), "source": initial["element"]}
+    initial: Json = {
+        name: page.request.GET.get(name, "") for name in ("element", "name", "scope_key", "definition_key")
+    }
+    initial |= {"counted_at": now.isoformat(), "source": initial["element"], "renew": page.request.GET.getlist("renew")}
     if not (instance or "stall" in wanted.query):
         # A filter's element may be a subprocess, whose incidents are at the elements inside it.
         initial["element"] = ""
@@ -145,7 +150,11 @@ def _start(page: ViewPage, action: str, form: RepairForm, selection: Json) -> in
 def _read_filter(page: ViewPage) -> InstanceFilterForm:
     """Return the filter in the address. `selected` says that it comes from a list's checkboxes."""
     query = page.request.GET
-    own = ("instance", "name", "scope_key", "variables") if "instance" in query else ("selected", "definition_key")
+    own = (
+        ("instance", "name", "scope_key", "variables")
+        if "instance" in query
+        else ("selected", "definition_key", "renew")
+    )
     wanted = InstanceFilterForm(query, own, allows_empty=False, zone=reader_zone(page.request))
     if wanted.problem or wanted.query["state"] not in RUNNING_STATES:
         raise InvalidRequest(wanted.problem or "Only open instances can be changed. Choose another filter.")

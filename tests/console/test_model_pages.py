@@ -8,6 +8,7 @@ from html import unescape
 import pytest
 from django.core.files.uploadedfile import SimpleUploadedFile
 
+from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tenants.audit import record_once
 from tenants.models import AuditEvent
@@ -181,3 +182,21 @@ def test_each_persons_saves_are_audited_once_an_hour(api, alice, bob, orders, vi
     for _ in range(2):
         record_once(bob.actor, action="cluster.draft_stored", target=orders.row, changes={}, within=timedelta())
     assert saves.count() == 4
+
+
+def test_a_renewal_chosen_in_a_deployments_preview_reaches_the_migration(browser, bob, view, view_engine):
+    user, process = browser(bob), unique("orders")
+    view_engine.deploy(process)
+    view_engine.start(process)
+    shown = submit(user, view, files={"a.bpmn": model(process).replace('name="paid"', 'name="received"').encode()})
+    assert "'payment' keeps the message 'paid'" in unescape(shown.text)
+
+    done = submit(user, view, shown, confirms=True, **{f"renew-{process}": "payment"})
+    (deployed,) = done.context["items"]
+    url = deployed["migration_url"]
+    wait_for(lambda: 'name="renew" value="payment" checked' in text_of(user, url) or None, seconds=60, what="A notice")
+
+    # A version that was chosen after the preview gets a preview of its own first.
+    plan = {"definition_key": deployed["resource_key"], "previewed_version": ""}
+    assert user.post(url, plan).status_code == 200
+    assert user.post(url, plan | {"map_from": "work"}).status_code == 422

@@ -228,7 +228,7 @@ def test_a_repair_lists_its_failures_with_their_reasons(user, view, view_engine,
     key = view_engine.start(process)
     target = view_engine.deploy(process)
     url = f"{view}/repairs/new/migrate?process={process}"
-    text = repair(user, url, "Done, with failures", definition_key=target, elements="work = nowhere")
+    text = repair(user, url, "Done, with failures", definition_key=target, elements="work = late")
     assert keys_in(text) == [key]
     assert "has no counterpart" in text
 

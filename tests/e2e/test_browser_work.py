@@ -13,6 +13,7 @@ from tests.e2e.deploying import drop_preview_and_download
 from tests.e2e.editor_steps import EditorSteps
 from tests.e2e.form_steps import FormUser, fill_in_forms, open_hostile_form, skip_broken_form
 from tests.e2e.locale_steps import change_many_amounts, fill_in_by_locale
+from tests.e2e.migration_steps import map_renew_and_migrate
 from tests.e2e.page_checks import PageChecker
 from tests.e2e.sample_pages import run_and_remove_sample
 from tests.e2e.story_journey import follow_story
@@ -67,6 +68,10 @@ def test_the_sample_shop_runs_and_is_removed(ada, cluster_id, checker):
 
 def test_dropped_files_are_previewed_and_deployed_unchanged(ada, cluster_id, checker):
     drop_preview_and_download(ada, cluster_id, checker)
+
+
+def test_steps_are_mapped_on_two_diagrams_and_a_job_is_renewed(ada, cluster_id, checker):
+    map_renew_and_migrate(ada, cluster_id, checker)
 
 
 def test_a_groups_task_is_claimed_on_a_phone(ada, cluster_id, checker):

@@ -209,6 +209,10 @@ class ViewRequests:
         assert self._run({"action": {"type": "retry", "element": text}, **selected})["skipped_count"] == 1
         move = {"type": "move", "source": self._failed_element(), "target": text}
         assert self._run({"action": move, **selected})["failed_count"] == 1
+        migration = {"type": "migrate", "definition_key": 1, "elements": {text: text}, "renew": [text]}
+        preview = self.expect(200, "POST", "repairs?dry_run=true", {"action": migration, **selected}).json()
+        assert preview["migration"]["obstacles"]
+        assert self._run({"action": migration, **selected})["failed_count"] == 1
         form = self._address("repairs/new/set_variables?instance={instance_key}")
         assert self._customer.submit(form, name=text, value=f'"{text}"')
         self.expect(400, "POST", "repairs", change, {"Idempotency-Key": "k"})

@@ -40,6 +40,8 @@ def _format_deployment(preview: dict[str, Any]) -> Iterator[str]:
             effect = "stays at" if model["version"] == model["latest_version"] else "gets"
             yield f"{file['name']}: {model['id']} {effect} version {model['version']}"
             yield from (f"  {it['change']}: {it['name'] or it['element_id']}" for it in model["changes"])
+            for notice in (model.get("migration") or {}).get("notices", ()):
+                yield f"  after a migration, in {notice['count']} of the running instances: {notice['message']}"
     yield from (f"Warning: {warning}" for warning in list_findings(preview, "warnings"))
 
 

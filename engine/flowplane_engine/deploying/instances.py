@@ -5,19 +5,18 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.bpmn.graph import ResourceKind
-from flowplane_engine.bpmn.problems import MAX_PROBLEM_LENGTH, shorten
+from flowplane_engine.bpmn.problems import shorten
+from flowplane_engine.contract.migrations import CheckedInstance, MigrationPreview, add_instance
 from flowplane_engine.core.rejections import CommandRejected
 
 if TYPE_CHECKING:
-    from collections.abc import Iterator
+    from collections.abc import Collection, Iterator, Mapping
 
     from flowplane_engine.bpmn.graph import Process
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.instances import ElementInstance
-    from flowplane_engine.deploying.schemas import MigrationPreview
 
-_MAX_OBSTACLES: Final = 10
-_OTHER_REASONS: Final = "There are further reasons."
+_MAX_LENGTH: Final = 600
 
 
 class MigrationCheck:
@@ -71,19 +70,16 @@ class MigrationCheck:
             return
         self._checked.add(instance.key)
         target, result = self._targets[process.id]
-        result["checked_count"] += 1
-        try:
-            self._engine.check_migration(instance, target, {})
-        except CommandRejected as error:
-            _count_obstacle(result, shorten(error.message, MAX_PROBLEM_LENGTH), instance.key)
-        else:
-            result["migratable_count"] += 1
+        add_instance(result, check_instance(self._engine, instance, target, {}, ()))
 
 
-def _count_obstacle(result: MigrationPreview, reason: str, key: int) -> None:
-    obstacles = result["obstacles"]
-    if known := next((it for it in obstacles if it["reason"] in (reason, _OTHER_REASONS)), None):
-        known["count"] += 1
-    else:
-        shown = reason if len(obstacles) < _MAX_OBSTACLES else _OTHER_REASONS
-        obstacles.append({"reason": shown, "count": 1, "instance_key": str(key)})
+def check_instance(
+    engine: Engine, instance: ElementInstance, target: Process, element_ids: Mapping[str, str], renewed: Collection[str]
+) -> CheckedInstance:
+    """Try a migration on one process instance."""
+    try:
+        notices = engine.check_migration(instance, target, element_ids, renewed)
+    except CommandRejected as error:
+        return CheckedInstance(instance.key, shorten(error.message, _MAX_LENGTH))
+    shown = [(it.kind.value, it.element_id, shorten(it.message, _MAX_LENGTH), it.can_renew) for it in notices]
+    return CheckedInstance(instance.key, notices=shown)

@@ -10,6 +10,7 @@ from flowplane_engine.bpmn import document
 from flowplane_engine.bpmn.graph import Process, ResourceKind
 from flowplane_engine.bpmn.reader import ModelError
 from flowplane_engine.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS, ModelWarning, WarningCode
+from flowplane_engine.contract.migrations import MigrationPreview, begin_preview
 from flowplane_engine.contract.requests import Refused
 from flowplane_engine.core.bindings import name_target, warn_of_missing
 from flowplane_engine.core.deployments import identify_preview, kind_of
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.deployments import Model
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.state import State
-    from flowplane_engine.deploying.schemas import DeploymentPreview, FilePreview, MigrationPreview, ModelPreview
+    from flowplane_engine.deploying.schemas import DeploymentPreview, FilePreview, ModelPreview
 
 # These hold for a whole preview, so that its response and its page stay of a usable size.
 _MAX_CHANGED_LINES: Final = 2000
@@ -140,7 +141,7 @@ class Previewer:
         elif not is_changed:
             shown["version"] = version = latest
         if isinstance(model, Process) and model.id not in self.targets:
-            result: MigrationPreview = {"checked_count": 0, "migratable_count": 0, "is_complete": True, "obstacles": []}
+            result = begin_preview()
             model.version, shown["migration"], self.targets[model.id] = version, result, (model, result)
         return shown
 

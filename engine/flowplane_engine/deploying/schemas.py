@@ -5,6 +5,7 @@ from typing import Annotated, Final, TypeAlias, TypedDict
 import msgspec
 
 from flowplane_engine.bpmn.graph import ResourceKind
+from flowplane_engine.contract.migrations import MigrationPreview
 from flowplane_engine.contract.types import Input, about
 from flowplane_engine.queries.diagram.drawing import Diagram
 
@@ -96,23 +97,6 @@ class ElementChange(TypedDict):
     element_id: str
     name: str
     properties: list[PropertyChange]
-
-
-class MigrationObstacle(TypedDict):
-    """Why some instances cannot migrate, and one of them."""
-
-    reason: str
-    count: int
-    instance_key: str
-
-
-class MigrationPreview(TypedDict):
-    """The running instances of other versions, including called ones, if no element's id is mapped to another."""
-
-    checked_count: int
-    migratable_count: int
-    is_complete: Annotated[bool, about("False if there was no time to check all instances.")]
-    obstacles: list[MigrationObstacle]
 
 
 class ModelPreview(TypedDict):

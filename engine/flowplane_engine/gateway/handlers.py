@@ -15,6 +15,7 @@ from flowplane_engine.gateway.events import EventCalls
 from flowplane_engine.gateway.expressions import ExpressionCalls
 from flowplane_engine.gateway.instances import InstanceCalls
 from flowplane_engine.gateway.jobs import JobCalls
+from flowplane_engine.gateway.migrations import MigrationCalls
 from flowplane_engine.gateway.starts import StartCalls
 from flowplane_engine.gateway.user_tasks import UserTaskCalls
 from flowplane_engine.gateway.variable_changes import VariableChangeCalls
@@ -30,6 +31,7 @@ def partition_handlers(partition: Partition) -> Handlers:
     deployments = DeploymentCalls(partition)
     deletions = DeletionCalls(partition)
     instances = InstanceCalls(partition)
+    migrations = MigrationCalls(partition)
     starts = StartCalls(partition)
     jobs = JobCalls(partition)
     events = EventCalls(partition)
@@ -77,6 +79,8 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ReadTask": tasks.read,
         "WorkOnTask": tasks.work,
         "ApplyModification": instances.apply,
+        "ApplyMigration": migrations.apply,
+        "CheckMigration": migrations.check,
         "CorrelateMessage": events.correlate_message,
         "DeliverMessage": events.deliver_message,
         "FailAnyJob": jobs.fail_any,

@@ -10,6 +10,7 @@ from typing import Any, Final, Self
 import msgspec
 
 from flowplane_engine.bpmn.graph import ResourceKind
+from flowplane_engine.contract.migrations import CheckedInstance
 from flowplane_engine.contract.variable_changes import ChangePreview, VariableChange
 from flowplane_engine.core.attachment_rows import Attachment
 from flowplane_engine.core.modification import Modification
@@ -158,6 +159,27 @@ class InstanceModification(OwnMessage):
 
     key: int
     modification: Modification
+
+
+class InstanceMigration(OwnMessage):
+    """Migrates the process instance with this key."""
+
+    key: int
+    target_key: int
+    element_ids: dict[str, str]
+    renewed: list[str]
+
+
+class MigrationDryRun(InstanceMigration):
+    """Only checks the migration, also for further instances of the same partition."""
+
+    further_keys: list[int]
+
+
+class CheckedInstances(OwnMessage):
+    """The results of a `MigrationDryRun`."""
+
+    items: list[CheckedInstance]
 
 
 class MessageCorrelation(OwnMessage):
@@ -314,6 +336,8 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "ReadTask": (WorkFor, Found),
     "WorkOnTask": (WorkFor, Done),
     "ApplyModification": (InstanceModification, Done),
+    "ApplyMigration": (InstanceMigration, Done),
+    "CheckMigration": (MigrationDryRun, CheckedInstances),
     "CorrelateMessage": (MessageCorrelation, Receivers),
     "DeliverMessage": (MessageDelivery, Receivers),
     "FailAnyJob": (ManualFailure, Done),

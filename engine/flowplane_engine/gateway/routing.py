@@ -25,6 +25,8 @@ _KEY_FIELDS: Final = {
     "CancelProcessInstance": "processInstanceKey",
     "ModifyProcessInstance": "processInstanceKey",
     "MigrateProcessInstance": "processInstanceKey",
+    "ApplyMigration": "key",
+    "CheckMigration": "key",
     "SetVariables": "elementInstanceKey",
     "FailAnyJob": "key",
     "FireTimer": "key",

@@ -251,16 +251,24 @@ class Move(Action, tag="move", kw_only=True):
         return bool(database.execute(query, (instance, last_key, self.source)).fetchone())
 
 
-class Migrate(Action, tag="migrate", kw_only=True):
+class Migrate(Action, tag="migrate", kw_only=True, omit_defaults=True):
     """Migrates the instance to another definition. `elements` maps the ids that differ there."""
 
     definition_key: Annotated[Key, about("For `migrate`: the version to migrate to.")]
     elements: Annotated[dict[_Id, _Id], about("For `migrate`: old id to new id, where they differ.")] = {}
+    renew: Annotated[
+        list[_Id],
+        msgspec.Meta(max_length=1000),
+        about("For `migrate`: the elements that get the target's timer, message, signal or job type.", since="1.8.0"),
+    ] = []
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
         if not self.find_problem(database, instance, 0):
             raise NothingToDo("It runs on this version already.")
+        if self.renew:
+            plan = {"target_key": self.definition_key, "element_ids": self.elements, "renewed": self.renew}
+            return [call_partition("ApplyMigration", key=instance, **plan)]
         mappings = [{"sourceElementId": old, "targetElementId": new} for old, new in self.elements.items()]
         body = {"targetProcessDefinitionKey": self.definition_key, "mappingInstructions": mappings}
         return [_command("POST", f"process-instances/{instance}/migration", **body)]

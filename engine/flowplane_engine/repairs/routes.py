@@ -19,9 +19,18 @@ from flowplane_engine.queries.interventions import record_repair
 from flowplane_engine.queries.listing import Listing
 from flowplane_engine.queries.request import FeatureRequest, ReadSide, not_found
 from flowplane_engine.repairs import schemas
-from flowplane_engine.repairs.actions import AnyAction, Cancel, Retry, SetVariables, StoredAction, VariableAction
+from flowplane_engine.repairs.actions import (
+    AnyAction,
+    Cancel,
+    Migrate,
+    Retry,
+    SetVariables,
+    StoredAction,
+    VariableAction,
+)
 from flowplane_engine.repairs.called_incidents import follow_calls
 from flowplane_engine.repairs.dry_runs import describe_preview
+from flowplane_engine.repairs.migration_previews import preview_migration
 from flowplane_engine.repairs.runner import UNFINISHED
 from flowplane_engine.repairs.schemas import MAX_INSTANCES
 from flowplane_engine.repairs.variable_previews import preview_changes, refuse_stale_change
@@ -97,6 +106,8 @@ async def _preview(request: RepairRequest, body: schemas.NewRepair, instances: l
     may_read = request.may(Scope.READ) and request.may(Scope.READ_VARIABLES)
     if may_read and isinstance(action, VariableAction) and action.sets_variables:
         preview["changes"] = await preview_changes(request, action, instances)
+    if isinstance(action, Migrate) and request.may(Scope.READ):
+        preview["migration"] = await preview_migration(request, action, instances)
     return preview
 
 

@@ -5,7 +5,9 @@ from typing import Annotated, Final, Literal, NotRequired, TypedDict
 
 import msgspec
 
+from flowplane_engine.contract.migrations import MigrationPreview
 from flowplane_engine.contract.types import ANY_OF, Before, From, Input, Key, PageQuery, about
+from flowplane_engine.deploying.schemas import ElementChange
 from flowplane_engine.queries.parameters import InstanceQuery, InstanceState
 from flowplane_engine.queries.schemas import Instance
 from flowplane_engine.repairs.actions import AnyAction
@@ -128,6 +130,21 @@ class InstanceChange(TypedDict):
     problem: Annotated[str | None, about("Why the instance would stay unchanged, or could not be read.")]
 
 
+class MigrationSource(TypedDict):
+    """A version from which instances would migrate."""
+
+    definition_key: str
+    count: int
+
+
+class BatchMigrationPreview(MigrationPreview):
+    """What a migration would do to the selected instances that run on another version than its target."""
+
+    sources: Annotated[list[MigrationSource], about("The version with the most instances comes first.")]
+    changes: Annotated[list[ElementChange], about("From the first source to the target, within one process.")]
+    has_more_changes: bool
+
+
 class DryRun(TypedDict):
     """What a repair would do."""
 
@@ -136,6 +153,7 @@ class DryRun(TypedDict):
     conditions: list[Condition]
     warnings: NotRequired[list[str]]
     samples: list[Sample]
+    migration: NotRequired[Annotated[BatchMigrationPreview, about("For `migrate`, since the engine 1.8.0.")]]
     changes: NotRequired[
         Annotated[
             list[InstanceChange],

@@ -1,7 +1,8 @@
 """Repairs on a real node. One has succeeded when the view shows it."""
 
 import pytest
-from tests.bpmn.build import end, exclusive, loop, process, service_task, start, when
+from tests.bpmn.build import end, exclusive, loop, process, receive_task, service_task, start, when
+from tests.bpmn.build import message as message_event
 from tests.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.rest.client import assert_refused, result_of
@@ -50,8 +51,8 @@ def places(client, key):
 @pytest.mark.product
 def test_a_retry_fails_if_the_incident_comes_back_and_succeeds_with_the_variable(client, name):
     key = client.start(name)
-    state, message = repair(client, key, type="retry")
-    assert (state, message[:27]) == ("failed", "The incident has come back:")
+    state, reason = repair(client, key, type="retry")
+    assert (state, reason[:27]) == ("failed", "The incident has come back:")
     assert repair(client, key, type="retry", variables={"total": 5}) == ("succeeded", None)
     assert places(client, key) == ["pay"]
     assert repair(client, key, type="retry") == ("skipped", "It has no incident.")
@@ -79,12 +80,37 @@ def test_an_instance_is_changed_moved_migrated_and_canceled(client, name):
     assert repair(client, key, type="move", source="pay", target="pack") == ("succeeded", None)
     (deployed,) = client.deploy(process(start(), service_task("wrap"), end(), process_id=name))
     migration = {"type": "migrate", "definition_key": deployed["processDefinition"]["processDefinitionKey"]}
-    state, message = repair(client, key, **migration)
-    assert (state, "no counterpart" in message) == ("failed", True)
+    state, reason = repair(client, key, **migration)
+    assert (state, "no counterpart" in reason) == ("failed", True)
     assert repair(client, key, **migration, elements={"pack": "wrap"}) == ("succeeded", None)
     assert (places(client, key), client.ask(f"instances/{key}")["version"]) == (["wrap"], 2)
     assert repair(client, key, type="cancel") == ("succeeded", None)
     assert repair(client, key, type="cancel") == ("skipped", "It has ended.")
+
+
+def test_a_dry_run_names_the_message_that_a_migration_keeps_unless_it_is_renewed(client, name):
+    def deploy(message_name):
+        steps = receive_task("wait", message_event(message_name, '="k"')), service_task("ship")
+        (deployed,) = client.deploy(process(start(), *steps, process_id=name))
+        return deployed["processDefinition"]["processDefinitionKey"]
+
+    def preview(action):
+        client.ask("overview")
+        body = {"action": action, "filter": {"process": name}, "dry_run": True}
+        return result_of(client.request("POST", "repairs", json=body))["migration"]
+
+    source = deploy("paid")
+    kept, renewed = client.start(name), client.start(name)
+    migration = {"type": "migrate", "definition_key": deploy("received")}
+    found = preview(migration)
+    assert (found["migratable_count"], found["sources"]) == (2, [{"definition_key": source, "count": 2}])
+    assert [(it["kind"], it["element_id"], it["count"]) for it in found["notices"]] == [("message", "wait", 2)]
+    assert [it["element_id"] for it in found["changes"]] == ["wait"]
+    assert "'typo'" in preview(migration | {"elements": {"typo": "wait"}})["obstacles"][0]["reason"]
+
+    assert repair(client, kept, **migration) == repair(client, renewed, **migration, renew=["wait"])
+    client.post("messages/publication", name="received", correlationKey="k")
+    assert (places(client, kept), places(client, renewed)) == (["wait"], ["ship"])
 
 
 @pytest.mark.faults
