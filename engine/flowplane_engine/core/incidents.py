@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.events import JobReleased, JobRetriesUpdated, TimerRepeated, WaitEnded
 from flowplane_engine.core.instances import ConditionSubscription, Incident, Job, MessageSubscription, Timer
+from flowplane_engine.core.joins import is_about_blocked_join, report_blocked_join
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 
 if TYPE_CHECKING:
@@ -32,5 +33,7 @@ def resolve_incident(tokens: Tokens, key: int) -> None:
         case None if incident.stops_tree:
             tokens.budgets.renew(incident.owner)
             tokens.chains.forget(incident.owner)
+        case None if is_about_blocked_join(incident):
+            report_blocked_join(tokens, incident.owner)
         case None if not incident.wait_key:
             tokens.steps.append((incident.owner, incident.step))

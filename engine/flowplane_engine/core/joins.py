@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from itertools import takewhile
 from typing import TYPE_CHECKING
 
 from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core.events import IncidentReason, Step, TokenArrived
+from flowplane_engine.core.instances import Incident
 
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterable
+    from collections.abc import Collection, Container, Iterable
 
     from flowplane_engine.bpmn.graph import Element, SequenceFlow
-    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.instances import ElementInstance, Wait
     from flowplane_engine.core.tokens import Tokens
 
 
@@ -61,6 +63,46 @@ def describe_missing_token(gateway: Element, reached: Container[int]) -> str:
     """Name a flow for which a parallel gateway waits in vain."""
     flow = next(it for it in list_incoming(gateway) if it.index not in reached)
     return f"The gateway {gateway.id!r} needs a token on the sequence flow {flow.id!r}, which no token can reach."
+
+
+def find_blocked_joins(scope: Element, active: Collection[Element]) -> dict[Element, set[int]]:
+    """Return the parallel gateways without a token of whose flows tokens can reach only some, with these flows."""
+    reached = {it: find_open_flows(it, active) for it in _list_parallel_joins(scope) if it not in active}
+    return {gateway: flows for gateway, flows in reached.items() if 0 < len(flows) < gateway.incoming}
+
+
+def describe_blocked_join(scope: ElementInstance) -> str:
+    """Name a flow for which a parallel gateway in a scope waits or will wait in vain, or return ""."""
+    active = scope.group_children()
+    for gateway in _list_parallel_joins(scope.element):
+        arrived = (join.arrived_flows for join in active.get(gateway, {}).values())
+        reached = find_open_flows(gateway, active).union(*arrived)
+        if 0 < len(reached) < gateway.incoming:
+            return describe_missing_token(gateway, reached)
+    return ""
+
+
+def report_blocked_join(tokens: Tokens, scope: ElementInstance) -> None:
+    """Raise an incident if a gateway lacks a token. The scope gets it, because the gateway may have no instance yet."""
+    if problem := describe_blocked_join(scope):
+        message = f"{problem} Activate an element of that branch, and then retry."
+        tokens.raise_incident(scope, IncidentReason.NO_MATCHING_FLOW, message, Step.CONTINUE)
+
+
+def is_about_blocked_join(wait: Wait) -> bool:
+    """Return whether a wait is an incident that `report_blocked_join` has raised."""
+    return (
+        isinstance(wait, Incident)
+        and wait.reason is IncidentReason.NO_MATCHING_FLOW
+        and wait.step is Step.CONTINUE
+        and wait.owner.element.behavior is not Behavior.JOIN
+    )
+
+
+@lru_cache(maxsize=100)
+def _list_parallel_joins(scope: Element) -> tuple[Element, ...]:
+    elements = scope.process.by_id.values()
+    return tuple(it for it in elements if it.scope is scope and it.behavior is Behavior.JOIN and not it.upstream)
 
 
 def _report_missing_token(tokens: Tokens, join: ElementInstance) -> None:

@@ -70,6 +70,43 @@ def test_a_preview_names_a_join_ahead_that_will_lack_a_token():
     assert notices(scenario, forked("b", "ac")) == []
 
 
+@pytest.mark.parametrize("source", [forked("a", "b"), line("a")], ids=["new branch", "new gateway"])
+def test_a_join_ahead_that_will_lack_a_token_becomes_an_incident(source):
+    scenario = Migrating(source)
+    scenario.migrate(forked("c", *scenario.jobs()), "a")
+    assert "'c-to-join'" in scenario.problems()[0]
+    scenario.resolve()
+    for job_type in scenario.jobs():
+        scenario.complete(job_type)
+    scenario.resolve()
+    assert "'c-to-join'" in scenario.problems()[0]
+
+    scenario.activate(scenario.key, "c")
+    scenario.resolve()
+    assert scenario.problems() == []
+    scenario.work("c", "after")
+    assert scenario.key in scenario.results
+
+
+def test_the_incident_of_a_join_ahead_lasts_until_a_migration_removes_its_cause():
+    scenario = Migrating(line("a"))
+    scenario.migrate(forked("a", "b"))
+    (incident,) = scenario.incidents()
+    scenario.migrate(forked("a", "b"))
+    assert scenario.incidents() == [incident]
+    scenario.migrate(line("a"))
+    assert scenario.incidents() == []
+
+
+def test_a_waiting_token_is_not_guessed_onto_the_flow_of_another_token():
+    in_sequence = forked("ab", "c", gateway=b.inclusive)
+    scenario = waiting_at_join(b.inclusive)
+    assert "'a-to-join'" in scenario.refuse(in_sequence).message
+    scenario.migrate(in_sequence, "a-to-join>c-to-join")
+    scenario.work("b", "after")
+    assert scenario.key in scenario.results
+
+
 def test_an_inclusive_join_continues_if_no_token_leads_to_it_any_more():
     scenario = waiting_at_join(b.inclusive)
     others = ["fork", b.service_task("c"), "join"], ["fork", b.service_task("b")]
@@ -107,7 +144,14 @@ def test_the_activities_of_a_completed_subprocess_keep_their_order():
 def test_a_preview_names_a_compensation_that_is_lost():
     scenario = Migrating(compensating("a", "old"))
     scenario.work("a")
-    assert notices(scenario, compensating("z", "old")) == [("compensation", "a", False)]
+    assert notices(scenario, compensating("z", "new")) == [("compensation", "a", False)]
+
+
+def test_without_mappings_a_renamed_activity_is_recognized_by_its_handler():
+    scenario = Migrating(compensating("a", "refund"))
+    scenario.work("a")
+    scenario.migrate(compensating("z", "refund"))
+    scenario.work("b", "refund")
 
 
 # Renewals -------------------------------------------------------------------------------------------------------------

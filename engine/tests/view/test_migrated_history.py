@@ -1,7 +1,7 @@
 """The history of migrated instances."""
 
 from tests.bpmn import build as b
-from tests.core.migrating import compensating, line
+from tests.core.migrating import compensating, forked, line
 from tests.view.scenario import ViewScenario
 
 
@@ -44,3 +44,11 @@ def test_the_taken_flow_stays_when_its_position_changes():
     key = scenario.start()
     migrate(scenario, key, b.process(b.task("other"), b.service_task("a"), [b.start(), "a"]), {})
     assert scenario.ask(f"instances/{key}")["taken_flows"] == ["start-to-a"]
+
+
+def test_an_instance_shows_the_incident_of_a_join_that_its_migration_has_blocked():
+    scenario = ViewScenario(line("a"))
+    key = scenario.start()
+    migrate(scenario, key, forked("a", "b"), {})
+    assert [it["hasIncident"] for it in scenario.find("process-instances")] == [True]
+    assert "no token can reach" in str(scenario.ask(f"instances/{key}"))

@@ -9,6 +9,7 @@ from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind
 
 if TYPE_CHECKING:
+    from flowplane_engine.bpmn.graph import Element
     from flowplane_engine.core.events import Event
     from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.migration.mapping import ElementMapping
@@ -21,7 +22,7 @@ def plan_completed(mapping: ElementMapping, scope: ElementInstance) -> list[Even
     """
     events: list[Event] = []
     for activity in scope.kept.values():
-        target = mapping.find(activity.element)
+        target = mapping.find(activity.element) or _find_by_handler(mapping, activity.element)
         inner = plan_completed(mapping, activity)
         has_handler = target is not None and target.compensation_handler is not None
         if activity.element.compensation_handler is not None and not has_handler:
@@ -33,6 +34,17 @@ def plan_completed(mapping: ElementMapping, scope: ElementInstance) -> list[Even
         else:
             events.append(ElementLeft(activity.key, Exit.COMPLETED))
     return events
+
+
+def _find_by_handler(mapping: ElementMapping, activity: Element) -> Element | None:
+    """Without mappings, a completed activity whose id is gone continues as the only one that has its handler."""
+    if mapping.ids or activity.compensation_handler is None or mapping.find_anywhere(activity) is not None:
+        return None
+    handler = mapping.find(activity.compensation_handler)
+    if handler is None:
+        return None
+    found = {it for it in mapping.target.compensated.values() if it.compensation_handler is handler}
+    return found.pop() if len(found) == 1 else None
 
 
 def _notice_lost_handler(mapping: ElementMapping, activity: ElementInstance) -> None:

@@ -5,12 +5,19 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from flowplane_engine.bpmn.graph import Behavior
 from flowplane_engine.bpmn.routes import find_flows_into
 from flowplane_engine.core.documents import NO_VARIABLES
 from flowplane_engine.core.events import ElementLeft, Exit, Step, TokenArrived
 from flowplane_engine.core.instances import Incident
-from flowplane_engine.core.joins import describe_missing_token, find_open_flows, list_incoming
+from flowplane_engine.core.joins import (
+    describe_blocked_join,
+    describe_missing_token,
+    find_blocked_joins,
+    find_open_flows,
+    is_about_blocked_join,
+    list_incoming,
+    report_blocked_join,
+)
 from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind
 
@@ -62,6 +69,8 @@ def plan_joins(mapping: ElementMapping, scope: ElementInstance) -> Iterator[Join
         plan = JoinPlan(scope, instances, target, _match_flows(mapping, gateway, target, taken))
         if not target.upstream and not _has_fired(instances[0]):
             _check_missing_tokens(mapping, gateway, plan)
+        if target.upstream:
+            _check_shared_flows(mapping, gateway, plan)
         yield plan
 
 
@@ -82,14 +91,32 @@ def move_tokens(tokens: Tokens, plan: JoinPlan) -> None:
 
 def notice_joins_ahead(mapping: ElementMapping, scope: ElementInstance) -> None:
     """Note the parallel gateways without a token so far, of whose flows the scope's tokens can reach only some."""
+    for gateway, reached in _find_blocked_in_target(mapping, scope).items():
+        mapping.notices.add(Notice(NoticeKind.JOIN, gateway.id, describe_missing_token(gateway, reached)))
+
+
+def blocks_join_ahead(mapping: ElementMapping, scope: ElementInstance) -> bool:
+    """Return whether the migration is the reason that a parallel gateway ahead of a scope's tokens will lack one."""
+    blocked = _find_blocked_in_target(mapping, scope)
+    blocked_before = find_blocked_joins(scope.element, scope.group_children()) if blocked else {}
+    return bool(blocked.keys() - map(mapping.find, blocked_before))
+
+
+def update_scope_incident(tokens: Tokens, scope: ElementInstance, *, is_newly_blocked: bool) -> None:
+    """Report a gateway that this migration has blocked, or end the incident of one that it has freed."""
+    for wait in scope.waits:
+        if is_about_blocked_join(wait) and (is_newly_blocked or not describe_blocked_join(scope)):
+            tokens.end_wait(wait)
+    if is_newly_blocked:
+        report_blocked_join(tokens, scope)
+
+
+def _find_blocked_in_target(mapping: ElementMapping, scope: ElementInstance) -> dict[Element, set[int]]:
+    if scope.is_compensating or scope.is_cancelled or scope.element.call is not None:
+        # Its children take no sequence flows of this process.
+        return {}
     active = {mapping.require(element) for element in scope.group_children()}
-    target_scope = mapping.require(scope.element)
-    for gateway in mapping.target.by_id.values():
-        is_parallel_join = gateway.behavior is Behavior.JOIN and not gateway.upstream
-        if is_parallel_join and gateway.scope is target_scope and gateway not in active:
-            reached = find_open_flows(gateway, active)
-            if 0 < len(reached) < gateway.incoming:
-                mapping.notices.add(Notice(NoticeKind.JOIN, gateway.id, describe_missing_token(gateway, reached)))
+    return find_blocked_joins(mapping.require(scope.element), active)
 
 
 def _has_fired(join: ElementInstance) -> bool:
@@ -151,6 +178,21 @@ def _match_flow(mapping: ElementMapping, flow: SequenceFlow, candidates: list[Se
         reached = find_flows_into(candidates[0].target, source)
         fitting = [it for it in candidates if it.index in reached]
     return fitting[0] if len(fitting) == 1 else same_id
+
+
+def _check_shared_flows(mapping: ElementMapping, gateway: Element, plan: JoinPlan) -> None:
+    """Refuse to guess a flow that the token of another branch will take too. An inclusive gateway would fire twice."""
+    guessed = [flow for flow in list_incoming(gateway) if flow.index in plan.flows and flow.id not in mapping.ids]
+    for element in plan.scope.group_children():
+        before = find_open_flows(gateway, [element])
+        after = find_open_flows(plan.target, [mapping.require(element)])
+        for flow in guessed:
+            if before and flow.index not in before and after == {plan.flows[flow.index]}:
+                raise refuse(
+                    f"A token waits at {gateway.id!r} on the sequence flow {flow.id!r}. In the target version, the "
+                    f"token at {element.id!r} is on the same branch, so the gateway would continue twice. "
+                    f"Map that flow to another incoming flow of {plan.target.id!r}."
+                )
 
 
 def _check_missing_tokens(mapping: ElementMapping, gateway: Element, plan: JoinPlan) -> None:

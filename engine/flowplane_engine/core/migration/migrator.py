@@ -8,9 +8,16 @@ from typing import TYPE_CHECKING
 from flowplane_engine.core.ad_hoc import plan_migrated_variables
 from flowplane_engine.core.causes import FROM_CLIENT
 from flowplane_engine.core.events import ElementMigrated
+from flowplane_engine.core.joins import describe_blocked_join
 from flowplane_engine.core.migration.completed import plan_completed
 from flowplane_engine.core.migration.jobs import JobMigrator
-from flowplane_engine.core.migration.joins import move_tokens, notice_joins_ahead, plan_joins
+from flowplane_engine.core.migration.joins import (
+    blocks_join_ahead,
+    move_tokens,
+    notice_joins_ahead,
+    plan_joins,
+    update_scope_incident,
+)
 from flowplane_engine.core.migration.mapping import ElementMapping, refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
 from flowplane_engine.core.migration.subscriptions import plan_subscriptions, replace_subscriptions
@@ -74,6 +81,12 @@ class Migrator:
             if instance not in replaced:
                 actions += self._plan_element(mapping, instance, target)
         actions += (partial(move_tokens, tokens, plan) for plan in joins)
+        for scope in targets:
+            if not scope.child_count:
+                continue
+            is_blocked = blocks_join_ahead(mapping, scope)
+            if is_blocked or describe_blocked_join(scope):
+                actions.append(partial(update_scope_incident, tokens, scope, is_newly_blocked=is_blocked))
         for key, variables in plan_migrated_variables(targets.items()):
             actions.append(partial(tokens.write, key, variables, FROM_CLIENT))
         return actions

@@ -7,7 +7,13 @@ from flowplane_engine.core.engine import CommandRejected
 from tests.core.combined.commands import Command, EngineRun, Migrate, MigrateToEqualModel, Modify
 from tests.core.combined.disturbances import Disturbances
 from tests.core.combined.models import START_VARIABLES, CombinedModel
-from tests.core.combined.observations import Observation, describe_differences, is_waiting_join, observe_reference
+from tests.core.combined.observations import (
+    Observation,
+    describe_differences,
+    is_waiting_join,
+    observe_reference,
+    reports_blocked_join,
+)
 from tests.core.combined.traces import Step, describe_run
 from tests.reference.interpreter import Interpreter
 from tests.reference.model import Model
@@ -121,6 +127,7 @@ def _expect_equal(expected: Observation, found: Observation, source: str) -> Non
 
 
 def _check_joins(run: EngineRun) -> None:
+    assert not any(map(reports_blocked_join, run.incidents())), run.problems()
     for scope in run.engine.state.instances.values():
         children = scope.children
         assert not (children and all(map(is_waiting_join, children))), f"The joins {children} wait for nothing."

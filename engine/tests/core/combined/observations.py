@@ -69,9 +69,10 @@ def observe_engine(scenario: Scenario, key: int) -> Observation:
     for address, instance in address_instances(scenario, key).items():
         job = find_job(instance)
         joins = [child for child in instance.children if is_waiting_join(child)]
+        waits = [wait for wait in instance.waits if not reports_blocked_join(wait)]
         observation[address] = {
             "element": instance.element.id,
-            "waits": sorted(_describe_wait(it) for it in instance.waits if it is job or not isinstance(it, Job)),
+            "waits": sorted(_describe_wait(it) for it in waits if it is job or not isinstance(it, Job)),
             "tokens at joins": sorted(flow for join in joins for flow in _list_taken_flows(join)),
             "variables": scenario.job_variables(job) if job else json.loads(visible_document(instance)),
         }
@@ -105,6 +106,11 @@ def is_ending_item(token: Token) -> bool:
 
 def is_waiting_join(instance: ElementInstance) -> bool:
     return bool(instance.arrived_flows) and not instance.waits
+
+
+def reports_blocked_join(wait: object) -> bool:
+    """The documentation has no such incident: there, a join that a migration has blocked just waits."""
+    return isinstance(wait, Incident) and bool(wait.owner.children) and "no token can reach" in wait.message
 
 
 def _assign_addresses(token: Any, list_children: Callable[[Any], list[Any]], address: str = "process") -> dict:
