@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.contract.requests import Scope
 from flowplane_engine.contract.routes import Router
 from flowplane_engine.contract.types import Page
-from flowplane_engine.projection.calls import INCIDENTS_BELOW, with_callers
+from flowplane_engine.projection.calls import INCIDENTS_BELOW, select_callers, with_callers
 from flowplane_engine.queries import parameters, schemas
 from flowplane_engine.queries.business_keys import select_by_business_key, show_identity
 from flowplane_engine.queries.listing import Listing
@@ -33,7 +33,7 @@ _STATES: Final = {"": ("active", *_ENDED), "ended": _ENDED, "incident": ("active
 _WITH_OWN_INCIDENT: Final = "SELECT instance FROM incidents WHERE ended_at IS NULL"
 _WITH_INCIDENT: Final = with_callers(_WITH_OWN_INCIDENT)
 _HAS_OWN_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
-_HAS_INCIDENT: Final = f"({_HAS_OWN_INCIDENT} OR EXISTS (SELECT 1 FROM {INCIDENTS_BELOW.format('instances.key')}))"
+_HAS_INCIDENT: Final = f"({_HAS_OWN_INCIDENT} OR +key IN ({select_callers(_WITH_OWN_INCIDENT)}))"
 _TOKENS_IN_A_ROW: Final = 3
 # Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
 _FEW: Final = 5000

@@ -2,6 +2,7 @@
 
 import json
 import math
+from contextlib import nullcontext
 
 import pytest
 from flowplane_engine.contract.protocol import ViewSettings
@@ -9,6 +10,7 @@ from flowplane_engine.projection.database import clear_tables
 from flowplane_engine.projection.projection import Projection
 from flowplane_engine.queries import instances
 from flowplane_engine.stalls import finder
+from flowplane_engine.view import dispatch
 from tests.bpmn.build import call, end, parallel, process, service_task, start
 from tests.view.scenario import ViewScenario
 
@@ -74,6 +76,24 @@ def test_filters_find_every_caller(shop, monkeypatch, few):
     assert shop.keys("incidents", process="process", element="ship", instance=shop.order) == [incident]
     assert shop.keys("incidents", instance=shop.healthy) == shop.keys("incidents", element="start") == []
     assert shop.keys(incident=incident) == shop.keys(stall=shop.ask("stalls")["items"][0]["id"]) == [shop.labelling]
+
+
+def test_a_filter_does_not_follow_the_calls_of_healthy_instances(shop, monkeypatch):
+    monkeypatch.setattr(instances, "_FEW", 1)
+    monkeypatch.setattr(dispatch, "_limiting_time", lambda *_: nullcontext())
+    monkeypatch.setattr(finder.StallFinder, "find", lambda *_: [])
+
+    def count_instructions():
+        shop.keys(state="incident")
+        instructions = []
+        shop.database.set_progress_handler(lambda: instructions.append(1), 1)
+        assert shop.keys(state="incident", process="process") == [shop.order]
+        return len(instructions)
+
+    before = count_instructions()
+    for _ in range(50):
+        shop.start()
+    assert count_instructions() < before + 50 * 40
 
 
 def test_each_process_counts_the_incident_and_the_cluster_counts_it_once(shop):
