@@ -315,6 +315,9 @@ def _is_resize_final(inputs: read.ReconcileInput, result: ReconcileResult) -> bo
     desired, observed = inputs.desired, result.observed
     if desired.lifecycle is not Lifecycle.RUNNING or observed is None:
         return result.finishes_deletion
+    if inputs.row.is_gaining_replicas and observed.data_loss and 0 in observed.data_loss.empty_nodes:
+        # The single node has no data to go back to, and an unfinished conversion would block a restore.
+        return not result.reverts_size
     if inputs.row.is_converting:
         # A single node responds only once it has its data back. Replicas that are short of room have joined too.
         first = observed.node(0)
@@ -444,7 +447,8 @@ def _current_position(steps: Sequence[OperationStep], inputs: read.ReconcileInpu
     if kind is None:
         position = first_open + 1 if inputs.awaits_upgrade_backup else len(steps)
     # The start step is complete when the call returns. Waiting for the engine is the next step.
-    return position + 1 if result.executed and kind is StepKind.START_ENGINE else position
+    is_start_step = kind is StepKind.START_ENGINE and any(step.kind == kind for step in steps)
+    return position + 1 if result.executed and is_start_step else position
 
 
 def _update_step(step: OperationStep, ahead: int, result: ReconcileResult, now: datetime) -> None:

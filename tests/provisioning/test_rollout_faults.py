@@ -147,3 +147,29 @@ def test_the_message_names_a_fault_rather_than_its_effect_on_another_node(begin)
     cluster, _ = begin("upgrade", "resilient")
     messages = enumerate([NodeStatus.LOG_UNAVAILABLE.message, NodeStatus.DISK_FULL.message])
     assert choose_message(cluster.size, messages).startswith("Node 1: The engine's disk is full.")
+
+
+def test_a_backup_can_be_restored_after_a_conversion_has_lost_the_only_data(alice, region):
+    cluster = create_healthy(alice, cluster_request())
+    backup = create_backup(alice, cluster)
+    services.resize_cluster(actor=alice.actor, cluster_id=cluster.pk, size="resilient")
+    run_until_restart(cluster)
+    engine = region.clusters[cluster.pk]
+    engine.blocked = dict.fromkeys(range(3), NodeStatus.MAJORITY_LOST)
+    engine.data_loss = DataLoss(empty_nodes=(1, 2), surviving_nodes=(), absent_nodes=(0,))
+    reconcile_now(cluster)
+    assert reloaded(cluster).previous_size_id == "small"
+
+    engine.data_loss = DataLoss(empty_nodes=(0, 1, 2), surviving_nodes=())
+    reconcile_now(cluster)
+    services.restore_backup(actor=alice.actor, cluster_id=cluster.pk, backup_id=backup.pk)
+    reconcile_until_idle(cluster)
+    assert (latest_operation(cluster, alice).state, reloaded(cluster).size_id) == ("succeeded", "resilient")
+
+
+def test_the_restart_of_a_crashed_node_does_not_complete_another_step(alice, region):
+    cluster = create_healthy(alice, cluster_request())
+    services.back_up_cluster(actor=alice.actor, cluster_id=cluster.pk)
+    region.clusters[cluster.pk].nodes[0].running = False
+    reconcile_now(cluster)
+    assert [step.state for step in latest_operation(cluster, alice).steps] == ["running"]
