@@ -15,7 +15,7 @@ pytestmark = [pytest.mark.faults, pytest.mark.engine, pytest.mark.timeout(1800)]
 PAIRS = [Pair(operation, fault) for fault in FAULTS for operation in OPERATIONS]
 IN_SUITE = {Pair("move", "store_down"), Pair("upgrade", "two_folders"), Pair("backup", "killed_worker")}
 # A pair mostly waits.
-PAIRS_AT_ONCE = 7
+PAIRS_AT_ONCE = 5
 LOGS = CHECKOUT / "build" / "test-reports" / "pairs"
 ROW = "{:<24}{:<11}{:>13}{:>6}{:>11}  {:<10}{:<8}{}"
 

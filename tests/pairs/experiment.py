@@ -43,6 +43,10 @@ def run_pair(installation: Installation, pair: Pair, log: Path) -> Evidence:
     with running_cluster(stack, team, is_kept=True, region=pair.regions[0], **with_size(pair.size)) as cluster:
         try:
             return Experiment(installation, pair, cluster, log).run()
+        except Exception as error:
+            with log.open("a") as file:
+                print(repr(error), team.request("GET", f"{cluster.path}/operations").text, file=file)
+            raise
         finally:
             team.request("DELETE", f"{cluster.path}?purge=true")
 
@@ -74,7 +78,8 @@ class Experiment:
         self._last_note = ""
 
     def run(self) -> Evidence:
-        retried(self._cluster.client.deploy)
+        with self._cluster.client as engine:
+            retried(engine.deploy)
         with under_load(self._connect, self._evidence.attempts):
             self._take_first_backup()
             with ExitStack() as fault:
@@ -102,19 +107,16 @@ class Experiment:
         """Request the operation, and begin the fault at the moment at which it can do the most harm."""
         pair = self._pair
         region = pair.regions[-1 if pair.fault == "hung_node" else 0]
-        victim = Victim(self._installation, region, self._folders[region], self._await_attempts)
-        # These operations, and the others' use of the store, are over too soon to be hit later.
-        is_brief = pair.operation in ("backup", "deletion") or (pair.fault == "store_down" and pair.operation != "move")
+        victim = Victim(self._installation, region, self._folders[region])
         if pair.fault == "killed_worker":
             fault.enter_context(self._installation.worker_lock)
             _wait_until(self._stack.is_fully_running, "The worker")
-        if is_brief and pair.fault != "killed_worker":
+        if pair.has_fault_first:
             fault.enter_context(FAULTS[pair.fault](victim))
             self._request()
         else:
             self._request()
-            if not is_brief:
-                self._await_critical_step()
+            self._await_critical_step()
             fault.enter_context(FAULTS[pair.fault](victim))
         self._note("The operation and the fault have begun.")
 
@@ -139,6 +141,8 @@ class Experiment:
 
     def _await_critical_step(self) -> None:
         """Wait for a move's seal, for the first new node of a rolling restart, or for all nodes of a full restart."""
+        if self._pair.operation in ("backup", "deletion"):
+            return
         if self._pair.operation == "move":
             with self._stack.superuser() as database:
                 _wait_until(lambda: database.execute(_IS_SEALING, [self._cluster.id]).fetchone(), "The seal")
@@ -165,13 +169,13 @@ class Experiment:
         report = evidence.reports[-1]
         if report.phase in ("healthy", "deleted"):
             return evidence.state not in _OPEN_STATES and (report.phase == "deleted" or self._is_served())
-        if DOWN_ALERT not in report.alerts or evidence.remedies:
+        if DOWN_ALERT not in report.alerts or "restore" in evidence.remedies:
             return False
         message = self._read_condition("Available")["message"]
         if "continue without the lost data" in message:
-            if "FlowplaneMajorityLost" in report.alerts:
+            if "FlowplaneMajorityLost" in report.alerts and not evidence.remedies:
                 self._continue_after_loss(message)
-        elif "restore a backup" in message.lower():
+        elif "Otherwise, restore a backup" in message:
             # The API refuses this until the open operation has ended.
             with suppress(SetupError):
                 self._cluster.request("restore-backup", backup=self._backup)

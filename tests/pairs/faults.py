@@ -7,7 +7,7 @@ import shutil
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -18,15 +18,17 @@ from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import find_running
 from tests.pairs.installation import DISK_SIZE, Installation
 
+# Short enough that no operation gives up because of the survivor alone, before the folders are lost.
+SURVIVOR_LAG_SECONDS = 5
+
 
 @dataclass(frozen=True)
 class Victim:
-    """The cluster that a fault hits. `await_attempts` returns once clients have made a few more requests."""
+    """The cluster that a fault hits."""
 
     installation: Installation
     region: str
     folder: ClusterFolder
-    await_attempts: Callable[[], object]
 
 
 @contextmanager
@@ -67,7 +69,7 @@ def lose_two_folders(victim: Victim) -> Iterator[None]:
     survivor = _list_processes(victim.folder.node(2))
     _signal(survivor, signal.SIGSTOP)
     try:
-        victim.await_attempts()
+        time.sleep(SURVIVOR_LAG_SECONDS)
         _lose_folders(victim.folder.node(0), victim.folder.node(1))
     finally:
         _signal(survivor, signal.SIGKILL)

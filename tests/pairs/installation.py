@@ -55,6 +55,13 @@ class Pair:
         return [slug, f"{slug}-target"] if self.operation == "move" else [slug]
 
     @property
+    def has_fault_first(self) -> bool:
+        """A deletion, and any use of the store outside a move, is over too soon to be hit after the request."""
+        if self.fault == "store_down":
+            return self.operation != "move"
+        return self.operation == "deletion" and self.fault != "killed_worker"
+
+    @property
     def size(self) -> str:
         """A single node has its own way to upgrade and to back up, so it gets the faults that need no replicas."""
         needs_replicas = self.fault in ("one_folder", "two_folders", "hung_node")

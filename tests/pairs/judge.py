@@ -116,6 +116,9 @@ def _check_success(evidence: Evidence) -> Iterator[str]:
 
 def _check_alerts(evidence: Evidence) -> Iterator[str]:
     justified = _list_lasting_alerts(evidence) | _PASSING | _PASSING_BY_FAULT.get(evidence.fault, set())
+    if (evidence.operation, evidence.fault) == ("growth", "one_folder"):
+        # Until the other nodes have joined, that folder has the only data.
+        justified.add("FlowplaneMajorityLost")
     if unfounded := evidence.alerts - justified:
         yield f"Alerts had no cause: {sorted(unfounded)}."
     if "continue" in evidence.remedies and "FlowplaneMajorityLost" not in evidence.alerts:
