@@ -8,7 +8,7 @@ from itertools import groupby
 
 from tests.pairs.evidence import Evidence, Report
 
-# A report may lag behind by a failover and a dead worker's lease. The rest is for a busy machine.
+# A report may lag behind by a failover and a killed worker's lease. The rest is for a busy machine.
 API_LAG_SECONDS = 60
 # An alert also waits for the end of a planned pause, and for the next survey of the fleet.
 ALERT_LAG_SECONDS = API_LAG_SECONDS + 80

@@ -6,7 +6,7 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 from provisioning.backends.local.files import tail
-from provisioning.backends.local.layout import ClusterFolder
+from provisioning.backends.local.layout import ClusterFolder, NodeFolder
 from provisioning.backends.local.record import has_cluster_data
 from provisioning.domain.data_loss import DataLoss
 
@@ -15,7 +15,7 @@ def find_lost_folders(cluster: ClusterFolder, replicas: int) -> DataLoss | None:
     """Return what is left if most nodes with a log server lack their data folder, or else None."""
     if replicas == 1 or not cluster.was_launched or has_cluster_data(cluster, replicas):
         return None
-    survivors = [node for node in cluster.nodes() if node.has_data]
+    survivors = [node for node in cluster.nodes() if node.has_data and _has_joined(node)]
     record_times = []
     for node in survivors:
         if not node.has_log_files:
@@ -23,8 +23,14 @@ def find_lost_folders(cluster: ClusterFolder, replicas: int) -> DataLoss | None:
         with suppress(OSError, ValueError, OverflowError):
             record_times.append(datetime.fromtimestamp(int(tail(node.complete_until)) / 1000, UTC))
     return DataLoss(
-        empty_nodes=tuple(node_id for node_id in range(replicas) if not cluster.node(node_id).has_data),
+        empty_nodes=tuple(node_id for node_id in range(replicas) if cluster.node(node_id) not in survivors),
         surviving_nodes=tuple(node.node_id for node in survivors),
         complete_until=max(record_times, default=None),
         lacks_folders=True,
     )
+
+
+def _has_joined(node: NodeFolder) -> bool:
+    """Return whether a node has received any of the cluster's data. One that a resize has just added has not."""
+    has_snapshot = any(node.data.glob("snapshots/**/*.snapshot"))
+    return has_snapshot or node.has_log_files or node.complete_until.exists() or node.keeps_previous
