@@ -22,7 +22,7 @@ def ancestors_of(instance: ElementInstance) -> Iterator[ElementInstance]:
 
 def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
     """Yield the instances whose variables this one sees, the innermost first."""
-    if instance.is_compensating and instance.element.compensation_handler is None:
+    if instance.is_compensating and not _has_handler(instance):
         yield instance
     while not instance.is_compensating:
         yield instance
@@ -35,6 +35,12 @@ def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
     for ancestor in ancestors_of(instance):
         if ancestor is not instance and (ancestor.element.id in around or ancestor.is_process_instance):
             yield ancestor
+
+
+def _has_handler(compensated: ElementInstance) -> bool:
+    """A handler keeps running when a migration detaches it from its activity."""
+    child = compensated.first_child
+    return compensated.element.compensation_handler is not None or (child is not None and not child.is_compensating)
 
 
 def list_scopes(element: Element) -> list[Element]:

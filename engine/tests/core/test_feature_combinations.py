@@ -81,15 +81,17 @@ def test_tokens_still_meet_at_a_join_that_an_operator_has_activated():
 
 
 def test_a_running_handler_keeps_its_variables_when_a_migration_detaches_it():
-    book = b.service_task("book", inputs={"status": "old"})
-    path = [b.start(), book, b.end("regret", b.compensation()), [b.service_task("cancel", undoes=True)]]
+    book = b.service_task("book", inputs={"order.id": "=0"})
+    cancel = b.service_task("cancel", undoes=True, outputs={"order.cancelled": "=true"})
+    path = [b.start(), book, b.end("regret", b.compensation()), [cancel]]
     scenario = Scenario(b.process(*path, [b.boundary("undo", "book", b.compensation(), undo="cancel")]))
-    key = scenario.start({"status": "paid"})
+    key = scenario.start({"order": {"id": 1}})
     scenario.complete("book")
     (version,) = deploy(scenario, b.process(*path))
     scenario.do(scenario.engine.migrate_instance, key, version.key, {})
 
-    assert scenario.complete("cancel") == {"status": "paid"}
+    assert scenario.complete("cancel") == {"order": {"id": 1}}
+    assert scenario.results[key] == {"order": {"id": 1, "cancelled": True}}
 
 
 def test_difference_a_completed_subprocess_gets_the_handler_that_replaces_those_inside_it():
