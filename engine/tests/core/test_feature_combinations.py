@@ -115,3 +115,12 @@ def test_difference_the_output_of_an_item_passes_its_input_variable_of_the_same_
     scenario = Scenario(b.process(b.start(), task))
 
     assert scenario.results[scenario.start()] == {"total": 2}
+
+
+def test_difference_an_interrupted_scope_catches_the_error_of_a_token_that_an_operator_has_added():
+    events = b.event_subprocess("events", b.start("caught", b.error()), b.service_task("repair"))
+    scenario = Scenario(b.process(b.start(), b.end("fail", b.error("BAD")), [events]))
+    scenario.activate(scenario.start(), "fail")
+
+    assert scenario.active() == ["events", "repair"]
+    assert not scenario.incidents()

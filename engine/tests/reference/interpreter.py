@@ -273,6 +273,8 @@ class Interpreter:
         """Hand an error or escalation to the nearest event that catches it, and return whether there was one."""
         source = None
         while token:
+            if token.is_interrupted and not (source.kind == "eventSubProcess" and source.start_event.is_interrupting):
+                raise Undefined("A modification has put the throwing token into a scope that was already interrupted.")
             events = [it for it in token.list_catch_events() if it.event.kind == kind and it.event.name in (code, "")]
             if events:
                 # An event subprocess is inside the scope, so it is nearer than a boundary event.
