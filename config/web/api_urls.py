@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import cache
 from typing import Any
 
 from django.urls import include, path
-from drf_spectacular.generators import SchemaGenerator
 from drf_spectacular.views import SpectacularJSONAPIView
 from rest_framework.request import Request
 from rest_framework.response import Response
@@ -19,7 +19,7 @@ from tenants.api.urls import routes
 
 
 @cache
-def _generate_document(generator_class: type[SchemaGenerator]) -> Any:
+def _generate_document(generator_class: Callable[[], Any]) -> Any:
     """Generating takes seconds of the CPU that all organizations share, and the result depends only on the code."""
     return generator_class().get_schema(public=True)
 
@@ -34,7 +34,8 @@ class OpenApiView(StrictView, SpectacularJSONAPIView):
 
     def _get_schema_response(self, request: Request) -> Response:
         headers = {"Content-Disposition": 'inline; filename="Flowplane.json"'}
-        return Response(_generate_document(self.generator_class), headers=headers)
+        generator_class: Callable[[], Any] = self.generator_class
+        return Response(_generate_document(generator_class), headers=headers)
 
 
 urlpatterns = [

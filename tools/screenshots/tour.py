@@ -251,10 +251,10 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         writer.capture(ada.page, "problems", DESKTOP)
         ada.watch_shop(cluster_id, shop)
         writer.capture(ada.page, "monitors", (DESKTOP[0], 1200))
-        open_sample_task(ada, shop, cluster_id)
+        open_sample_task(ada.page, shop, f"{public_url}/clusters/{cluster_id}")
         writer.capture(ada.page, "task", (DESKTOP[0], 700))
         if machine is not None:
-            become_operator(ada, machine, PASSWORD)
+            become_operator(ada.page, machine, ada.email, PASSWORD)
             ada.open(f"/operator/provisioning/cluster/{cluster_id}/change/")
             writer.capture(ada.page, "operator", DESKTOP)
     if ada.errors:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from functools import lru_cache
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 import msgspec
 
@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     import sqlite3
 
     from flowplane_engine.core.events import LoopItemCompleted, LoopStarted
-    from flowplane_engine.projection.elements import Elements
+    from flowplane_engine.projection.row_buffer import RowBuffer
+    from flowplane_engine.projection.variable_writes import VariableWrites
 
 _RESULTS_IN_A_PART: Final = 64
 _PARTS: Final = "FROM collection_parts WHERE instance = ? AND scope = ?"
@@ -31,6 +32,17 @@ _STORE_PART: Final = "REPLACE INTO collection_parts VALUES (?, ?, ?, ?, ?)"
 _KEEP_WHOLE: Final = f"""
 REPLACE INTO large_values SELECT scope, name, '[' || group_concat(results) || ']'
 FROM (SELECT * {_PARTS} ORDER BY number)"""
+
+
+class _Elements(Protocol):
+    now: int
+    is_restoring: bool
+    buffer: RowBuffer
+    writes: VariableWrites
+
+    def locate(self, key: int) -> tuple[int | None, int]: ...
+
+    def set_variables(self, event: VariablesSet) -> None: ...
 
 
 @dataclass(slots=True)
@@ -48,7 +60,7 @@ class _Collection:
 class OutputCollections:
     """Writes `collection_parts`, and the collections' rows of `variables`."""
 
-    def __init__(self, database: sqlite3.Connection, elements: Elements) -> None:
+    def __init__(self, database: sqlite3.Connection, elements: _Elements) -> None:
         self._database = database
         self._execute = database.execute
         self._elements = elements

@@ -1,4 +1,4 @@
-"""Decides which timers and subscriptions a migrated element keeps, and which it opens anew."""
+"""Decides which timers and subscriptions a migrated element keeps, and which it renews."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ def plan_subscriptions(
     added = []
     for element in target.catches:
         old = predecessors.get(element)
-        if old is None or _is_opened_anew(mapping, old, element):
+        if old is None or _is_renewed(mapping, old, element):
             added.append(element)
         elif (wait := open_waits.get(old)) is not None:
             notice = _notice_difference(wait, element)
@@ -113,7 +113,7 @@ def _event_of(element: Element) -> EventDefinition:
     return element.event
 
 
-def _is_opened_anew(mapping: ElementMapping, old: Element, new: Element) -> bool:
+def _is_renewed(mapping: ElementMapping, old: Element, new: Element) -> bool:
     if not mapping.ids or _event_id(old) in mapping.ids:
         return False
     return _describe_event(_event_of(old)) != _describe_event(_event_of(new))
