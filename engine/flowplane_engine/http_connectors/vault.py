@@ -122,7 +122,8 @@ class Vault:
             forms = {text, escaped, escaped.replace("/", r"\/"), html.escape(text), content.decode("latin-1")}
             forms |= {quote_plus(text), *(quote(text, safe) for safe in ("", "/", URL_CHARACTERS))}
             forms.add(base64.b64encode(content).decode().rstrip("="))
-            self._hidden = dict.fromkeys(forms, name) | self._hidden
+            for form in forms:
+                self._hidden.setdefault(form, name)
 
     def hide_all(self) -> None:
         """Also mask the credentials that a server may remember from other calls."""
