@@ -159,7 +159,9 @@ def has_known_fault(known: Reconciliation) -> bool:
         return known.is_rollout and all(node.has_desired_data for node in observed.nodes)
     # The change may be meant to cure the fault of a node that it has not restarted yet.
     restarted = [node for node in observed.nodes if node.digest == known.desired.digest and node.has_desired_data]
-    return known.attempts.rollout_deadline is not None and any(node.has_fault for node in restarted)
+    # A node may be short of memory only while it reads its data, and the shortage does not delay that.
+    has_fault = any(node.has_fault and (node.has_caught_up or not node.lacks_memory) for node in restarted)
+    return known.attempts.rollout_deadline is not None and has_fault
 
 
 def _maintenance_or_pause(situation: Situation) -> ControlPlaneError | None:

@@ -8,10 +8,10 @@ from typing import Any
 
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.domain.enums import MOVE_KINDS, OperationKind
+from provisioning.domain.enums import MOVE_KINDS, OperationKind, StepKind
 from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
-from provisioning.models import Cluster, Operation
+from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.policy.actions import has_known_fault
 
 # A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
@@ -80,7 +80,12 @@ def _has_served_restored_data(inputs: read.ReconcileInput) -> bool:
     row = inputs.row
     if inputs.situation.operation is not OperationKind.RESTORE_BACKUP or row.rollout_deadline is None:
         return False
-    restarted_at = row.rollout_deadline - ROLLOUT_TIMEOUT
+    # A retry or a region's outage extends the deadline, so the steps may know of an earlier start.
+    kinds = (StepKind.START_ENGINE, StepKind.AWAIT_HEALTHY)
+    assert inputs.open_operation_id is not None, "the restore is open"
+    steps = OperationStep.objects.filter(operation_id=inputs.open_operation_id, kind__in=kinds)
+    start_times = [step.started_at for step in steps if step.started_at]
+    restarted_at = min([row.rollout_deadline - ROLLOUT_TIMEOUT, *start_times])
     return row.was_healthy and (row.unavailable_since or inputs.now) > restarted_at
 
 

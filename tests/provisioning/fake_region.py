@@ -80,6 +80,7 @@ class FakeCluster:
     awaited: BackupRef | None = None
     # Node id -> the fault of the log that it reports.
     blocked: dict[int, NodeStatus] = field(default_factory=dict)
+    has_caught_up: bool = False
     # By timeline. One that is absent has neither started nor inherited any instances.
     usage: dict[int, ObservedUsage] = field(default_factory=dict)
 
@@ -180,6 +181,7 @@ class FakeRegion:
             else node
             for node in nodes
         )
+        nodes = tuple(replace(node, has_caught_up=cluster.has_caught_up) for node in nodes)
         if cluster.awaited and _manifest_key(cluster.awaited) not in self.store.objects:
             nodes = tuple(replace(node, healthy=False, awaits_backup=node.running) for node in nodes)
         elif cluster.sealed_for:

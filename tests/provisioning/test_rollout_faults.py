@@ -107,6 +107,28 @@ def test_a_restore_that_has_served_keeps_its_new_work_through_a_fault(region, be
         assert state_after_ten_seconds(cluster, operation) == "running"
 
 
+def test_a_restore_still_counts_as_having_served_after_its_deadline_was_extended(region, begin):
+    cluster, operation = begin("restore", "resilient")
+    run_until_restart(cluster)
+    for faults in ({2: NodeStatus.DISK_FULL}, ALL_FULL):
+        region.clusters[cluster.pk].blocked = faults
+        reconcile_now(cluster)
+    # A retry does this, and so does the end of a region's outage or maintenance.
+    Cluster.objects.update(rollout_deadline=F("rollout_deadline") + timedelta(hours=1))
+
+    assert state_after_ten_seconds(cluster, operation) == "running"
+
+
+@pytest.mark.parametrize(("has_caught_up", "state"), [(False, "running"), (True, "failed")])
+def test_a_lack_of_memory_ends_a_rollout_only_once_the_node_has_read_its_data(region, begin, has_caught_up, state):
+    cluster, operation = begin("upgrade", "small")
+    run_until_restart(cluster)
+    region.clusters[cluster.pk].blocked = {0: NodeStatus.MEMORY_LOW}
+    region.clusters[cluster.pk].has_caught_up = has_caught_up
+
+    assert state_after_ten_seconds(cluster, operation) == state
+
+
 def test_the_fault_that_a_restore_is_to_cure_does_not_end_it(region, begin):
     cluster, operation = begin("restore", "resilient")
     region.clusters[cluster.pk].blocked = {2: NodeStatus.MAJORITY_LOST}
