@@ -69,7 +69,8 @@ class _FormCheck:
         self._data = data
         self._context = Context({}, now_ms)
         self._expressions: dict[str, Expression] = {}
-        self._unknown_names = {"now", "today"}
+        # In the browser, `is defined` is also true for null.
+        self._unknown_names = {"now", "today", "defined"}
         self._fields = list(_list_fields(form, _Place(data, given, {"this": data, "parent": None, "i": []})))
         self._computed = {place.path for field, place in self._fields if field.get("type") == "expression"}
         # A default that was not submitted is not stored either.
@@ -78,6 +79,7 @@ class _FormCheck:
             _initialize(field, place)
 
     def list_problems(self) -> list[str]:
+        self._unknown_names |= {str(place.path[-1]) for field, place in self._fields if self._is_unsuited(field, place)}
         hidden = [place for _, place in self._fields if place.given is _UNKNOWN and not self._is_shown(place)]
         self._unknown_names |= {str(place.path[-1]) for place in hidden}
         editable = [
@@ -102,7 +104,17 @@ class _FormCheck:
 
     def _is_shown(self, place: _Place) -> bool:
         results = (self._evaluate(text, names) for text, names in place.conditions)
-        return not any(it is True or it is _UNKNOWN for it in results)
+        # form-js runs a condition as a unary test of null, so `amount < 10` hides while the amount is empty.
+        return not any(it is True or it is None or it is _UNKNOWN for it in results)
+
+    def _is_unsuited(self, field: dict[str, Any], place: _Place) -> bool:
+        """form-js may empty a stored value that its field cannot show, and does not submit that as a change."""
+        value = place.holder.get(str(place.path[-1]))
+        if place.given is not _UNKNOWN or is_empty(value):
+            return False
+        if any(check_type(field, value, self._context.now_ms)):
+            return True
+        return field.get("type") in _CHOICE_FIELDS and not self._is_offered(field, replace(place, given=value))
 
     def _check(self, field: dict[str, Any], place: _Place) -> Iterator[str]:
         is_entered = place.given not in (_UNKNOWN, None, field.get("defaultValue"))

@@ -94,3 +94,23 @@ def test_each_row_is_checked_with_its_own_values():
     form = [{"type": "dynamiclist", "path": "lines", "isRepeating": True, "components": [count]}]
     problem = find_problem(form, {"lines": [{"x": 5}, {"x": 5}]}, lines=[{"stock": 9}, {"stock": 2}])
     assert problem == "The field “x” in row 2 must be at most 2."
+
+
+@pytest.mark.parametrize("hide", ["=amount < 1000", "=missing", "=amount > 5 and true", "=is defined(amount)"])
+def test_a_field_that_the_browser_hides_for_an_empty_value_is_not_required(hide):
+    form = [field("number", "amount"), field("textfield", hide=hide, validate=REQUIRED)]
+    assert find_problem(form, {"amount": None}) == ""
+
+
+@pytest.mark.parametrize(
+    ("component", "hide", "kept", "dropped"),
+    [
+        (field("select", "old", values=OPTIONS), "=old = null", "a", "gone"),
+        (field("taglist", "old", values=OPTIONS), "=count(old) = 0", ["a"], ["gone"]),
+        (field("datetime", "old", subtype="date"), "=old = null", "2030-01-01", "2030-01-01T10:00Z"),
+    ],
+)
+def test_a_stored_value_that_the_browser_drops_requires_nothing(component, hide, kept, dropped):
+    form = [component, field("textfield", hide=hide, validate=REQUIRED)]
+    assert "is required" in find_problem(form, {}, old=kept)
+    assert find_problem(form, {}, old=dropped) == ""
