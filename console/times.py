@@ -8,6 +8,8 @@ from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from functools import cache
 from zoneinfo import ZoneInfo, available_timezones
 
+from tenants.typed_numbers import find_first_date_part
+
 _UNIT_SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86_400, "w": 604_800}
 _AMOUNT = re.compile(r"(\d+|an? ) ?(s|sec|second|m|min|minute|h|hr|hour|d|day|w|week)s?(?![a-z])(?: and | ?)")
 _CLOCK = re.compile(
@@ -22,6 +24,8 @@ _DATES = (
     # 03/04/2026 is March in one country and April in another, while 12/27/2026 has only one reading.
     *("%m/%d/%Y", "%d/%m/%Y", "%m-%d-%Y", "%d-%m-%Y", "%m/%d %Y", "%d/%m %Y", "%m/%d/%y", "%d/%m/%y", "%y/%m/%d"),
 )
+# Where dates begin with the month or the year, 03.04.26 has a second reading.
+_LOCAL_DATES = {"m": ("%m.%d.%Y", "%m. %d. %Y", "%m.%d.%y"), "y": ("%y.%m.%d",)}
 _DAYS_BACK = {"today": 0, "yesterday": 1}
 _YEARS = range(2000, 3000)
 
@@ -158,7 +162,7 @@ def _read_date(words: str, today: date) -> date | None:
 
 def _match_date(words: str) -> date | None:
     days = set()
-    for pattern in _DATES:
+    for pattern in (*_DATES, *_LOCAL_DATES.get(find_first_date_part(), ())):
         with suppress(ValueError):
             days.add(datetime.strptime(words, pattern).replace(tzinfo=UTC).date())
     if len(days) > 1:

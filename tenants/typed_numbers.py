@@ -74,9 +74,20 @@ def refuse_misread_fraction(text: str) -> None:
         raise forms.ValidationError(problem)
 
 
+def find_first_date_part() -> str:
+    """Return "d", "m" or "y" for the part with which the person's locale begins a date, or "" if it is unknown."""
+    locale = _find_locale()
+    return re.sub("[^dmy]", "", locale.date_formats["short"].pattern.lower())[:1] if locale else ""
+
+
 def _find_decimal_symbol() -> str:
+    locale = _find_locale()
+    return get_decimal_symbol(locale) if locale else ""
+
+
+def _find_locale() -> Locale | None:
     if found := _FIRST_LANGUAGE.match(_LANGUAGES.get()):
         for name in (found[0], found[1]):
             with suppress(ValueError, UnknownLocaleError):
-                return get_decimal_symbol(Locale.parse(name, sep="-"))
-    return ""
+                return Locale.parse(name, sep="-")
+    return None

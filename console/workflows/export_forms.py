@@ -17,6 +17,7 @@ from console.workflows.kafka import KafkaForm
 from console.workflows.page import Json
 from provisioning.domain.releases import is_at_least
 from provisioning.workflows.contract import max_length, members_of
+from tenants.typed_numbers import is_misread, refuse_misread_fraction
 
 # Browsers would otherwise fill in the member's own password.
 _SECRET = {"autocomplete": "new-password"}
@@ -295,6 +296,25 @@ class ReceiverForm(_EventsForm):
         yield from super().list_settings(export)
 
 
+class _ShareField(forms.CharField):
+    """Reads a percentage as a share from 0 to 1."""
+
+    @staticmethod
+    def write(share: float) -> str:
+        """Return the percentage without trailing zeros, unless it would look like thousands."""
+        text = f"{share * 100:.10f}".rstrip("0").rstrip(".")
+        return f"{text}0" if is_misread(text, as_fraction=True) else text
+
+    def clean(self, value: Any) -> Any:
+        """Return the share."""
+        typed = super().clean(value).removesuffix("%").strip()
+        refuse_misread_fraction(typed)
+        text = typed.replace(",", ".")
+        if not re.fullmatch(r"[0-9]*\.?[0-9]+", text) or (share := float(text) / 100) > 1:
+            raise forms.ValidationError("Enter a percentage from 0 to 100.")
+        return round(share, 12)
+
+
 class TracesForm(ExportForm):
     """Spans for a collector."""
 
@@ -312,7 +332,7 @@ class TracesForm(ExportForm):
         required=False,
         help_text="The default is flowplane-engine.",
     )
-    sampling = forms.CharField(
+    sampling = _ShareField(
         label="Sampling in %",
         initial="100",
         help_text="The share of the instances that are traced, unless their caller decides.",
@@ -322,14 +342,7 @@ class TracesForm(ExportForm):
 
     @classmethod
     def read_initial(cls, setting: Json) -> Json:
-        return super().read_initial(setting) | {"sampling": f"{setting['sampling'] * 100:.10f}".rstrip("0").rstrip(".")}
-
-    def clean_sampling(self) -> float:
-        """Return a share from 0 to 1."""
-        text = self.cleaned_data["sampling"].removesuffix("%").strip().replace(",", ".")
-        if not re.fullmatch(r"[0-9]*\.?[0-9]+", text) or (share := float(text) / 100) > 1:
-            raise forms.ValidationError("Enter a percentage from 0 to 100.")
-        return round(share, 12)
+        return super().read_initial(setting) | {"sampling": _ShareField.write(setting["sampling"])}
 
     @classmethod
     def list_settings(cls, export: Json) -> Iterator[Setting]:

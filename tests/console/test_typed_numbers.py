@@ -1,5 +1,6 @@
 """Each input for a number reads it as the browser's locale does, or refuses it."""
 
+from datetime import UTC, datetime
 from decimal import Decimal
 
 import pytest
@@ -11,6 +12,8 @@ from django.test import RequestFactory
 
 from billing.admin.exchange import RateField
 from billing.admin.fields import AmountField
+from console.times import UnreadableTime, parse_time
+from console.workflows.export_forms import TracesForm
 from console.workflows.filters import InstanceFilterForm
 from console.workflows.repair_forms import RetryForm
 from console.workflows.typed_variables import VariablesField, read_variables, write_variables
@@ -76,3 +79,21 @@ def test_the_operator_site_has_no_number_input_of_the_browser():
     }
     assert fields
     assert [name for name, it in fields.items() if it and isinstance(it.widget, forms.NumberInput)] == []
+
+
+def test_sampling_refuses_thousands_and_reads_its_own_value_back():
+    field = TracesForm.base_fields["sampling"]
+    assert read_in(GERMAN, lambda: field.clean("1.000 %")) is None
+    assert read_in(AMERICAN, lambda: field.clean("1,000")) is None
+    assert read_in(GERMAN, lambda: field.clean("1,125")) == 0.01125
+    assert read_in(GERMAN, lambda: field.clean(field.write(0.01125))) == 0.01125
+
+
+@pytest.mark.parametrize(("languages", "day"), [(AMERICAN, "3.4.2026"), (AMERICAN, "3.4."), ("ko-KR", "03.04.26")])
+def test_a_dotted_date_is_refused_if_the_locale_has_another_order(languages, day):
+    def read():
+        return parse_time(f"{day} 10:00", datetime(2026, 6, 1, tzinfo=UTC))
+
+    assert read_in(GERMAN, read) == datetime(2026, 4, 3, 10, tzinfo=UTC)
+    with pytest.raises(UnreadableTime, match="This date could be"):
+        read_in(languages, read)
