@@ -6,7 +6,7 @@ import pytest
 from flowplane_engine.backup.contents import BACKUP_FORMAT
 from tests.backup.store import back_up
 from tests.cluster.client import Client
-from tests.formats.recorded import assert_orders_finish
+from tests.formats.recorded import assert_orders_finish, program_soon_after
 from tests.formats.recorded_backups import FIRST_RELEASES, archive_of, layout_of
 from tests.node.process import ROOT, NodeProcess
 from tests.view.client import ViewClient
@@ -22,8 +22,9 @@ def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version,
             prefix.write(member.name, archive.extractfile(member).read())
     assert prefix.manifest(2)["format"] == version
     view = "yes" if version >= 4 else "no"
+    options = *prefix.restoring(2), *layout_of(version), "--view", view
 
-    with NodeProcess(tmp_path / "data", *prefix.restoring(2), *layout_of(version), "--view", view) as node:
+    with NodeProcess(tmp_path / "data", *options, program=program_soon_after(archive_of(version))) as node:
         if view == "yes":
             with ViewClient(node.port) as client:
                 assert (len(read_settings(client)), len(read_files(node))) == (4, 5)

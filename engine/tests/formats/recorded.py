@@ -10,6 +10,7 @@ import tarfile
 import tempfile
 from pathlib import Path
 
+from flowplane_engine.support.clock import read_wall_ms
 from pyzeebe.proto import gateway_pb2 as pb
 from tests.bpmn.build import (
     ad_hoc,
@@ -71,6 +72,13 @@ ASKING = process(
     start(), TOOLS, service_task("tell"), [boundary("enough", "tools", condition("=stop")), service_task("stopped")],
     process_id="asking",
 )  # fmt: skip
+_WITH_EARLIER_CLOCK = """
+from flowplane_engine.__main__ import main
+from flowplane_engine.support import clock
+read_wall_ms = clock.read_wall_ms
+clock.read_wall_ms = lambda: read_wall_ms() - {behind_ms}
+main()
+"""
 
 
 def archive_of(version):
@@ -84,6 +92,17 @@ def check_out(commit, folder):
     # The node's view and backups are further processes, which must run that commit too.
     prepare = f"import os, sys; sys.path.insert(0, {str(folder)!r}); os.environ['PYTHONPATH'] = sys.path[0]"
     return "-P", "-c", f"{prepare}; from flowplane_engine.__main__ import main; main()"
+
+
+def program_soon_after(recording: Path) -> tuple[str, str]:
+    """Return the program of a node whose clock starts an hour after a recording was made.
+
+    On the real clock, the recorded history would one day outlive its retention, and the view would delete it.
+    """
+    with tarfile.open(recording) as archive:
+        starts_at = max(member.mtime for member in archive) + 3600
+    behind_ms = read_wall_ms() - round(starts_at * 1000)
+    return "-c", _WITH_EARLIER_CLOCK.format(behind_ms=behind_ms)
 
 
 def publish(node, name, number):

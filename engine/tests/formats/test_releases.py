@@ -6,7 +6,7 @@ import subprocess
 import pytest
 from tests.cluster.client import Client
 from tests.formats.application import INSTANCES, assert_application_finishes
-from tests.formats.recorded import assert_orders_finish
+from tests.formats.recorded import assert_orders_finish, program_soon_after
 from tests.formats.recorded_releases import RECORDED_RELEASES, archive_of, read_answers
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
@@ -19,8 +19,9 @@ def test_the_folder_of_a_release_opens_whole(tmp_path, release):
     subprocess.run(["tar", "-x", "--no-same-owner", "-f", archive_of(release), "-C", tmp_path], check=True)
     answers = json.loads((tmp_path / "answers.json").read_text())
     assert all(answers.values())
+    program = program_soon_after(archive_of(release))
 
-    with NodeProcess(tmp_path / "data", *OPTIONS) as node, ViewClient(node.port) as client:
+    with NodeProcess(tmp_path / "data", *OPTIONS, program=program) as node, ViewClient(node.port) as client:
         assert read_answers(client) == answers
         # The history has two further instances, which have ended.
         assert_orders_finish(Client({0: node}), other_instances=INSTANCES + 2)
