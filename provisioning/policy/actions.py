@@ -55,7 +55,7 @@ _PAUSE_MESSAGES = {
     PauseReason.DELETION_LIMIT: DeletionLimitReached.default_message,
 }
 _EARLY_EXIT = "The engine exited soon after it started."
-_DISCARDED_WORK = "Any work that the engine has accepted since its restart is discarded."
+DISCARDED_WORK = "Any work that the engine has accepted since its restart is discarded."
 
 
 @dataclass(frozen=True, slots=True)
@@ -314,11 +314,11 @@ def _rollout_error(known: Reconciliation, reason: str) -> Permanent:
     if rollout is None and known.resize:
         return ResizeFailed(reason)
     if known.situation.operation not in RELEASE_CHANGES or rollout is None:
-        return RestoreFailed(f"{reason} The cluster is rolled back to its previous data. {_DISCARDED_WORK}")
+        return RestoreFailed(f"{reason} The cluster is rolled back to its previous data. {DISCARDED_WORK}")
     rollback = f"{reason} The cluster is rolled back to {rollout.previous_release}"
     if known.observed.data_loss is not None:
         return UpgradeFailed(f"{rollback}.")
     # Only a single node's upgrade keeps a copy. Otherwise the previous release continues on the same data.
     has_copy = known.desired.size.replication_factor == 1 and known.situation.operation is OperationKind.UPGRADE
-    data = f"with its previous data. {_DISCARDED_WORK}" if has_copy else "and keeps its data."
+    data = f"with its previous data. {DISCARDED_WORK}" if has_copy else "and keeps its data."
     return UpgradeFailed(f"{rollback}, {data}")

@@ -68,7 +68,7 @@ def save_change(actor: Actor, row: Cluster, change: ValidatedChange) -> Operatio
     else:
         make_due(row)
     row.save(update_fields=[*change.fields, "spec_generation"])
-    operation = record_operation(actor, row, change.kind, change.steps, change.changes)
+    operation = record_operation(actor, row, change.kind, change.steps, change.changes, warning=change.warning)
     if change.backup is not None:
         request_backup(row, change.backup)
     return operation
@@ -127,7 +127,7 @@ def _lock_cluster(actor: Actor, cluster_id: UUID, expected_generation: int | Non
 
 
 def record_operation(
-    actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes
+    actor: Actor, row: Cluster, kind: OperationKind, steps: Sequence[StepKind], changes: Changes, *, warning: str = ""
 ) -> Operation:
     """Create the operation and the audit event for an accepted change."""
     # An update needs nothing from the region. It completes immediately, and any open operation continues.
@@ -136,7 +136,7 @@ def record_operation(
         ongoing = Operation.objects.filter(cluster=row, spec_generation=row.spec_generation - 1)
         ongoing.filter(state__in=(*OPEN_STATES, OperationState.FAILED)).update(spec_generation=row.spec_generation)
     elif kind is not OperationKind.CREATE:  # a new cluster has no operations to supersede
-        message = f"Superseded by a later change ({label_of(kind).lower()})."
+        message = f"Superseded by a later change ({label_of(kind).lower()}). {warning}".rstrip()
         supersede_operations(row, error_code="superseded", message=message)
     operation = open_operation(actor, row, kind, steps, changes, **completion)
     audit.record(actor, action=f"cluster.{kind.value}_requested", target=row, changes=changes)

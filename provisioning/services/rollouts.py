@@ -12,7 +12,7 @@ from provisioning.domain.enums import MOVE_KINDS, OperationKind, StepKind
 from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.policy.actions import has_known_fault
+from provisioning.policy.actions import DISCARDED_WORK, has_known_fault
 
 # A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
 # takes minutes.
@@ -56,6 +56,19 @@ def fields_before_deletion(row: Cluster) -> dict[str, Any]:
         return {}
     operation = find_undoable_rollout(row)
     return rolled_back_fields(operation) if operation else {"previous_release_id": None, **_END_FIELDS}
+
+
+def warn_of_discarded_work(row: Cluster) -> str:
+    """Return what `fields_before_deletion` costs, or "" if the cluster keeps all its work."""
+    operation = find_undoable_rollout(row)
+    if operation is None or row.rollout_deadline is None:
+        return ""
+    if operation.kind == OperationKind.RESTORE_BACKUP:
+        return f"The restore is rolled back. {DISCARDED_WORK}"
+    # Only a single node's upgrade goes back to a copy of its data.
+    if operation.kind == OperationKind.UPGRADE and row.size.replication_factor == 1:
+        return f"The upgrade is rolled back. {DISCARDED_WORK}"
+    return ""
 
 
 def find_undoable_rollout(row: Cluster) -> Operation | None:

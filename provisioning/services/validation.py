@@ -52,6 +52,7 @@ class ValidatedChange:
     """A validated change to one cluster, ready to be written. Empty `changes` means that there is nothing to do.
 
     `backup` is the reason for the backup that accompanies the change, or None if there is none.
+    `warning` is added to the message of the operation that this change supersedes.
     """
 
     kind: OperationKind
@@ -59,6 +60,7 @@ class ValidatedChange:
     changes: Changes
     steps: tuple[StepKind, ...]
     backup: BackupReason | None = None
+    warning: str = ""
 
 
 ChangeValidator = Callable[[Cluster], ValidatedChange]
@@ -388,7 +390,8 @@ def validate_deletion(purge: bool) -> ChangeValidator:
         changes = dict(describe_changes(row, deletion))
         if "lifecycle" in rollback:
             changes["lifecycle"] = [rollback["lifecycle"], Lifecycle.DELETED.value]
-        return ValidatedChange(OperationKind.DELETE, rollback | deletion, changes, steps)
+        warning = rollouts.warn_of_discarded_work(row)
+        return ValidatedChange(OperationKind.DELETE, rollback | deletion, changes, steps, warning=warning)
 
     return validate
 

@@ -15,6 +15,7 @@ from provisioning.domain.data_loss import DataLoss
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
+from tests.operator_site.operators import act
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import (
     create_backup,
@@ -195,3 +196,23 @@ def test_the_restart_of_a_crashed_node_does_not_complete_another_step(alice, reg
     region.clusters[cluster.pk].nodes[0].running = False
     reconcile_now(cluster)
     assert [step.state for step in latest_operation(cluster, alice).steps] == ["running"]
+
+
+@pytest.mark.parametrize(
+    ("change", "size", "is_deleted", "discards"),
+    [("restore", "small", False, True), ("upgrade", "small", True, True), ("upgrade", "resilient", False, False)],
+)
+def test_a_deletion_or_suspension_says_when_it_discards_a_rollouts_work(
+    alice, begin, change, size, is_deleted, discards
+):
+    cluster, operation = begin(change, size)
+    run_until_restart(cluster)
+
+    if is_deleted:
+        services.request_deletion(actor=alice.actor, cluster_id=cluster.pk)
+    else:
+        act("cluster_suspend", cluster)
+
+    operation.refresh_from_db()
+    assert operation.error_code == "superseded"
+    assert ("accepted since its restart is discarded" in operation.error_message) is discards

@@ -11,10 +11,11 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.errors import TemporaryCluster, Unmanaged
 from provisioning.models import Cluster, Operation
 from provisioning.policy import Change
+from provisioning.policy.actions import DISCARDED_WORK
 from provisioning.selectors.sleep import CLOSURE_SUSPENSION, OPERATOR_SUSPENSION
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.operator.run import ActionRun
-from provisioning.services.rollouts import fields_before_deletion, find_undoable_rollout
+from provisioning.services.rollouts import fields_before_deletion, find_undoable_rollout, warn_of_discarded_work
 from provisioning.services.validation import validate_resume, validate_suspend
 from tenants.actor import Actor
 from tenants.models import Membership, Organization
@@ -114,6 +115,8 @@ def _stop_if_running(run: ActionRun, row: Cluster, cause: str = OPERATOR_SUSPENS
             run.notes.append(
                 f"The change of release or restore of “{row.name}” is rolled back, as if it had been cancelled."
             )
+        if warn_of_discarded_work(row):
+            run.notes.append(DISCARDED_WORK)
         undo = "Lift the suspension" if cause == OPERATOR_SUSPENSION else "Undo the closure in its undo window"
         run.change(_stop, row, cause=cause, how_to_undo=f"{undo}. The cluster’s data is kept.")
     if is_managed(row.release_id) and (awaited := _awaited_by(row)):
@@ -141,7 +144,7 @@ def _stop(*, actor: Actor, cluster_id: UUID, cause: str) -> Operation:
     undone = {name: pair[::-1] for name, pair in rollout.changes.items()} if rollout else {}
     fields = {**rollback, **change.fields, "resumes_when_lifted": was_running}
     changes = {**undone, **change.changes, cause: [False, True]}
-    return save_change(actor, row, replace(change, fields=fields, changes=changes))
+    return save_change(actor, row, replace(change, fields=fields, changes=changes, warning=warn_of_discarded_work(row)))
 
 
 def _resume(*, actor: Actor, cluster_id: UUID, cause: str) -> Operation:
