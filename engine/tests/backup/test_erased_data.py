@@ -89,7 +89,9 @@ def test_an_idle_node_its_next_backup_and_a_restore_of_an_older_one_keep_no_byte
         NodeProcess(tmp_path / "new", "--view", "yes", *prefix.restoring(1), environment=SEALING) as node,
         ViewClient(node.port) as client,
     ):
-        assert client.http.get(f"documents/{scan['id']}").status_code == 404
+        # Downloads are refused until the view has repeated the erasure, which a busy machine delays.
+        statuses = wait_until(lambda: {client.http.get(f"documents/{scan['id']}").status_code} - {503})
+        assert statuses == {404}
         assert (client.keys(), client.keys("messages"), len(client.ask("events")["items"])) == ([other], [], 1)
         check_clean(client, node.folder, other)
         assert (client.download({"documentId": "kept"}), client.ask("documents")["total"]) == (SCAN, 1)
