@@ -167,7 +167,7 @@ def test_the_first_process_keeps_an_address_until_it_is_deleted(client):
 
     keys = {name: deploy(name[0], name) for name in ("a1", "b1", "a2")}
     problems = {it["process_id"]: it["problem"] for it in client.ask("connectors")["webhooks"]}
-    assert (problems["a"], "process a has" in problems["b"]) == (None, True)
+    assert (problems["a"], "process a already uses" in problems["b"]) == (None, True)
     for name in ("a2", "a1", "b1"):
         assert client.hook("shared").text == name
         client.post(f"resources/{keys[name]}/deletion")
