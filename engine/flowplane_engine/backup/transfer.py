@@ -21,20 +21,20 @@ _POLL_SECONDS: Final = 0.02
 _IMPORT_ROOT: Final = Path(__file__).parents[2]
 
 
-class FindNewest(msgspec.Struct, frozen=True, tag=True):
+class FindNewest(msgspec.Struct, frozen=True, tag="FindNewest"):
     """Fetch the newest manifest, if its chain is whole. `reads_content` also verifies the segments' checksums."""
 
     reads_content: bool
 
 
-class Append(msgspec.Struct, frozen=True, tag=True):
+class Append(msgspec.Struct, frozen=True, tag="Append"):
     """Upload a segment, and its manifest as the backup with this number, as a restore point, or as both."""
 
     number: int | None
     writes_point: bool
 
 
-class Download(msgspec.Struct, frozen=True, tag=True):
+class Download(msgspec.Struct, frozen=True, tag="Download"):
     """Download what a restore needs, leaving `spare_bytes` of the disk free.
 
     With `continues`, the folder has an earlier backup. The task waits for this one, and adds what is missing.
@@ -45,11 +45,11 @@ class Download(msgspec.Struct, frozen=True, tag=True):
     continues: bool = False
 
 
-class StoreErasures(msgspec.Struct, frozen=True, tag=True):
+class StoreErasures(msgspec.Struct, frozen=True, tag="StoreErasures"):
     """Upload the erasures."""
 
 
-class DownloadErasures(msgspec.Struct, frozen=True, tag=True):
+class DownloadErasures(msgspec.Struct, frozen=True, tag="DownloadErasures"):
     """Download the erasures, without any backup."""
 
 

@@ -52,7 +52,7 @@ class Replica(msgspec.Struct):
         return msgspec.msgpack.decode(contents[-1], type=Lease) if contents else None
 
 
-class ReadDocuments(msgspec.Struct, tag=True):
+class ReadDocuments(msgspec.Struct, tag="ReadDocuments"):
     """Asks for the `Replica`, which `creates` makes if there is none. An empty reply says that this has failed.
 
     The reply leaves out the documents up to `after`, unless that names another bucket.
@@ -62,7 +62,7 @@ class ReadDocuments(msgspec.Struct, tag=True):
     after: Mark | None = None
 
 
-class WriteDocuments(msgspec.Struct, tag=True):
+class WriteDocuments(msgspec.Struct, tag="WriteDocuments"):
     """Stores documents as the revisions after this one. An empty reply says that the outcome is not known."""
 
     contents: dict[str, bytes]

@@ -11,13 +11,13 @@ EVENT_STREAM: Final = "events"
 SPARE_BYTES_FOR_EVENTS: Final = 32 * 1024 * 1024
 
 
-class AppendEvents(msgspec.Struct, tag=True):
+class AppendEvents(msgspec.Struct, tag="AppendEvents"):
     """Asks the node to append a record. The reply is an `Appended` without the record, or why it was refused."""
 
     record: bytes
 
 
-class Appended(msgspec.Struct, tag=True):
+class Appended(msgspec.Struct, tag="Appended"):
     """A record that a majority has. The active view stores it and replies with `Counted`. Position 0 has no record."""
 
     stream: str = ""

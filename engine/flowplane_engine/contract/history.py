@@ -35,7 +35,7 @@ class Checkpoint(msgspec.Struct):
     lacks_events: bool = False
 
 
-class ReadCheckpoint(msgspec.Struct, tag=True):
+class ReadCheckpoint(msgspec.Struct, tag="ReadCheckpoint"):
     """Asks a node for a piece of a file, or without a name for a new `Checkpoint`. An empty reply is a refusal.
 
     Attributes:

@@ -11,7 +11,7 @@ OFF_BY_DEFAULT: Final = "connectors-off-by-default"
 NO_WEBHOOK: Final = "No deployed model has a webhook at this address, or the cluster's connectors are switched off."
 
 
-class ReadModels(msgspec.Struct, tag=True):
+class ReadModels(msgspec.Struct, tag="ReadModels"):
     """Asks for `Models`, with some of those that are not known yet."""
 
     known: list[int]

@@ -138,7 +138,7 @@ class ResourceUse(msgspec.Struct):
     documents_size: int = 0
 
 
-class Progress(msgspec.Struct, tag=True):
+class Progress(msgspec.Struct, tag="Progress"):
     """The state of the view's node.
 
     Attributes:
@@ -270,7 +270,7 @@ class ClientRequest(msgspec.Struct, tag="Question"):
         return f"{self.method} {self.target.partition('?')[0].strip('/')}" == EVENTS_ROUTE
 
 
-class InboundRequest(msgspec.Struct, tag=True):
+class InboundRequest(msgspec.Struct, tag="InboundRequest"):
     """A request to a model's webhook. `deadline` is as in `ClientRequest`."""
 
     method: str
@@ -281,7 +281,7 @@ class InboundRequest(msgspec.Struct, tag=True):
     progress: Progress | None = None
 
 
-class Command(msgspec.Struct, tag=True):
+class Command(msgspec.Struct, tag="Command"):
     """A request to the engine's REST interface, which the view makes for a route, a repair, a source or a connector."""
 
     method: str
@@ -291,7 +291,7 @@ class Command(msgspec.Struct, tag=True):
     idempotency_key: str = ""
 
 
-class ReadProgress(msgspec.Struct, tag=True):
+class ReadProgress(msgspec.Struct, tag="ReadProgress"):
     """Asks the node for a `Progress` that covers all acknowledged commands."""
 
 

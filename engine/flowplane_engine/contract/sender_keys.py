@@ -10,7 +10,7 @@ import msgspec
 KEY_PREFIX: Final = "fpe_"
 
 
-class ReadSenderKeys(msgspec.Struct, tag=True):
+class ReadSenderKeys(msgspec.Struct, tag="ReadSenderKeys"):
     """Asks for the `KeyDigests`."""
 
 
