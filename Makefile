@@ -94,9 +94,9 @@ contract: setup-development #: Export the routes that the engine declares below 
 	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file > build/contract.json
 	@mv build/contract.json provisioning/workflows/contract.json
 	cp engine/flowplane_engine/support/proxy.py common/
-	cp engine/flowplane_engine/queries/conditions.py provisioning/workflows/
-	cp engine/flowplane_engine/outbound/addresses.py engine/flowplane_engine/support/retry_after.py tenants/outbound/
-	cp engine/flowplane_engine/outbound/notices.py engine/flowplane_engine/outbound/access.py tenants/outbound/
+	cp engine/flowplane_engine/view/queries/conditions.py provisioning/workflows/
+	cp engine/flowplane_engine/view/outbound/addresses.py engine/flowplane_engine/support/retry_after.py tenants/outbound/
+	cp engine/flowplane_engine/view/outbound/notices.py engine/flowplane_engine/view/outbound/access.py tenants/outbound/
 
 shell: setup #: Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell
@@ -183,8 +183,8 @@ test-kubernetes-long: setup-kubernetes setup-servers #: Run the slow Kubernetes 
 	cd engine && "$(CURDIR)/$(BIN)/python" -c 'from tests.servers.kafka import provide_kafka; provide_kafka()'
 	$(if $(FLOWPLANE_TEST_KUBECONFIG),,$(TESTBED) around --product -- )$(PYTEST) \
 		-m "kubernetes and chaos" --ignore tests/provisioning/backends/faults \
-		--ignore tests/provisioning/backends/test_kubernetes_kills.py \
-		--ignore tests/provisioning/backends/test_kubernetes_histories.py $(ARGS)
+		--ignore tests/provisioning/backends/kubernetes/test_kubernetes_kills.py \
+		--ignore tests/provisioning/backends/kubernetes/test_kubernetes_histories.py $(ARGS)
 
 chaos-k8s: chaos-k8s-simulated chaos-k8s-engines chaos-k8s-histories #: Test region faults, worker crashes and the engine's faults, on the testbed (root; 40 minutes)
 
@@ -196,11 +196,11 @@ chaos-k8s-simulated: setup-kubernetes #: Run the first part of NAME=k8s: faults,
 		--timeout 1200 tests/provisioning/backends/faults $(ARGS)
 
 chaos-k8s-engines: setup-kubernetes #: Run the second part of NAME=k8s: killed workers, with real engines
-	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/test_kubernetes_kills.py \
-		tests/provisioning/backends/test_kubernetes_waves.py $(ARGS)
+	$(TESTBED) around -- $(PYTEST) tests/provisioning/backends/kubernetes/test_kubernetes_kills.py \
+		tests/provisioning/backends/kubernetes/test_kubernetes_waves.py $(ARGS)
 
 chaos-k8s-histories: setup-kubernetes setup-faults #: Run the third part of NAME=k8s: the engine's faults, in pods (SEED=1, KILLS=50)
-	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/test_kubernetes_histories.py $(ARGS)
+	$(TESTBED) around --tier node -- $(PYTEST) -s tests/provisioning/backends/kubernetes/test_kubernetes_histories.py $(ARGS)
 
 testbed-build: setup-kubernetes
 	$(TESTBED) build
@@ -233,10 +233,10 @@ chaos-kills: setup-development #: Kill a worker at every point of every reconcil
 chaos-cases: setup-faults setup-servers setup-browser #: Run the control plane's slow cases that have no name of their own
 	$(PYTEST) -n 2 -m "chaos and not kubernetes" \
 		$(patsubst %,--ignore tests/e2e/test_%.py,closing fleet_upgrade growth moves pairs releases samples) \
-		$(patsubst %,--ignore tests/provisioning/%.py,test_kills waves/test_crashes backends/test_local_replicated_engines) $(ARGS)
+		$(patsubst %,--ignore tests/provisioning/%.py,test_kills waves/test_crashes backends/local/test_local_replicated_engines) $(ARGS)
 
 chaos-nodes: setup-development #: Test local clusters of several nodes, their growth, and the closing of an organization
-	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/test_local_replicated_engines.py \
+	$(PYTEST) -m "chaos and not kubernetes" tests/provisioning/backends/local/test_local_replicated_engines.py \
 		tests/e2e/test_growth.py tests/e2e/test_closing.py $(ARGS)
 
 chaos-releases: setup-development #: Upgrade clusters from the engine's previous release and back, under load (needs git history)
@@ -334,4 +334,4 @@ lock: setup-development lock-programs #: Regenerate the lock files (UPGRADE=1: w
 	PATH="$(CURDIR)/$(BIN):$$PATH" $(BIN)/python -m tools.front_end
 
 lock-programs: setup-wheels #: Add what requirements/programs.lock lacks, such as a platform (UPGRADE=1: take the newest versions)
-	$(BIN)/python -m embedded.conda_forge $(if $(UPGRADE),upgrade,lock) requirements/programs.lock
+	$(BIN)/python -m embedded.installing.conda_forge $(if $(UPGRADE),upgrade,lock) requirements/programs.lock

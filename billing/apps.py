@@ -6,7 +6,10 @@ class BillingConfig(AppConfig):
 
     def ready(self) -> None:
         """Let the mail queue, which knows nothing of billing, write billing's mails."""
-        from billing.services import budget_evaluation, hold_mails, invoice_mails, payment_mails, price_mails  # noqa: PLC0415
+        from billing.services import budget_evaluation  # noqa: PLC0415
+        from billing.services.collecting import payment_mails  # noqa: PLC0415
+        from billing.services.invoicing import hold_mails, invoice_mails  # noqa: PLC0415
+        from billing.services.prices import price_mails  # noqa: PLC0415
 
         budget_evaluation.register_topics()
         hold_mails.register_topics()

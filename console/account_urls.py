@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from django.urls import include, path
 
-from console.views import provider_sign_in, sign_in
+from console.views.access import provider_sign_in, sign_in
 
 urlpatterns = [
     path("", include("allauth.account.urls")),

@@ -8,35 +8,12 @@ from console.billing import urls as billing
 from console.manual.views import manual
 from console.monitors import urls as monitors
 from console.notifications import views as notifications
-from console.views import (
-    access_review,
-    account,
-    archives,
-    audit,
-    backups,
-    changes,
-    closing,
-    clusters,
-    connect,
-    credentials,
-    finder,
-    groups,
-    identity_provider,
-    limits,
-    logins,
-    mailbox,
-    maintenance,
-    operations,
-    organization,
-    scim,
-    sleep,
-    support_access,
-    trust_rules,
-    webhooks,
-)
+from console.views import account, audit, closing, credentials, finder, mailbox, organization, trust_rules, webhooks
+from console.views.access import access_review, groups, identity_provider, limits, logins, scim, support_access
+from console.views.cluster import archives, backups, changes, clusters, connect, maintenance, operations, sleep
 from console.workflows import model_forms
 from console.workflows import urls as workflows
-from console.workflows.tasks import task_home
+from console.workflows.tasks.task_lists import task_home
 
 app_name = "console"
 

@@ -8,8 +8,6 @@ import sys
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded import binaries
-from embedded.engine import provide_engine
 from embedded.environment import (
     ROLES,
     chosen_ports,
@@ -19,7 +17,9 @@ from embedded.environment import (
 )
 from embedded.errors import SetupError
 from embedded.home import locate, prepare_cache, require_marker
-from embedded.log_server import ORIGINS, choose_log_server
+from embedded.installing import binaries
+from embedded.installing.engine import provide_engine
+from embedded.installing.log_server import ORIGINS, choose_log_server
 from embedded.processes import run_as_command
 
 if TYPE_CHECKING:

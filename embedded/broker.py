@@ -11,8 +11,8 @@ from embedded.files import write_atomically
 from embedded.processes import processes_inside, runs_inside, stop
 
 if TYPE_CHECKING:
-    from embedded.binaries import Binaries
     from embedded.home import Home
+    from embedded.installing.binaries import Binaries
 
 START_SECONDS = 30.0
 

@@ -14,15 +14,15 @@ from embedded.accounts import invoking_user
 from embedded.environment import ROLES, base_environment
 from embedded.errors import SetupError
 from embedded.files import write_atomically
+from embedded.installing.programs import POSTGRES, read_version
 from embedded.processes import OsProcess, processes_inside, run, runs_inside, stop
-from embedded.programs import POSTGRES, read_version
 from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from embedded.binaries import Binaries
     from embedded.home import Home
+    from embedded.installing.binaries import Binaries
 
 SUPERUSER = "postgres"
 START_SECONDS = 60.0

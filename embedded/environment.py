@@ -10,16 +10,16 @@ from urllib.parse import quote
 
 from common.client_variables import CLIENT_VARIABLES
 from embedded import certificates, store
-from embedded.engine import find_earlier_releases
 from embedded.errors import SetupError
+from embedded.installing.engine import find_earlier_releases
 from embedded.keyring import SECRETS, secret_file
 from embedded.setup import CHECKOUT
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from embedded.binaries import Binaries
     from embedded.home import Home
+    from embedded.installing.binaries import Binaries
 
 # Each kind of process has its own database role.
 ROLES = {"owner": "flowplane_owner", "app": "flowplane_app", "system": "flowplane_system"}

@@ -12,11 +12,12 @@ import time
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from embedded import binaries, broker, certificates, database, hints, keyring, store
+from embedded import broker, certificates, database, hints, keyring, store
 from embedded.environment import ServerPorts, base_environment, environment
 from embedded.errors import ProgramFailed, SetupError
 from embedded.files import file_lock
 from embedded.home import Home, prepare, purge, require_marker
+from embedded.installing import binaries
 from embedded.processes import (
     OsProcess,
     forward_interrupts,
@@ -39,7 +40,7 @@ from embedded.supervision import (
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterator, Sequence
 
-    from embedded.binaries import Binaries
+    from embedded.installing.binaries import Binaries
     from embedded.supervision import Program
 
 # Django starts in about 2 s, but takes longer on a busy machine.

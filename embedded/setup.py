@@ -80,7 +80,7 @@ JAVA_TOOLS = (
 
 @dataclass(frozen=True)
 class Needs:
-    """A lock file in requirements/, the tools of `embedded.programs`, and those that only a distribution has."""
+    """A lock file in requirements/, the tools of `installing.programs`, and those that only a distribution has."""
 
     lock: str = "development"
     linked: tuple[str, ...] = ("node", "rclone")
@@ -238,7 +238,11 @@ def link_tools(names: Sequence[str]) -> None:
     for name in names:
         stamp = VENV / f".linked-{name}"
         if not (is_current(stamp, lock) and (VENV / "bin" / name).exists()):
-            run([VENV / "bin" / "python", "-m", "embedded.programs", name], purpose=f"Providing {name}", cwd=CHECKOUT)
+            run(
+                [VENV / "bin" / "python", "-m", "embedded.installing.programs", name],
+                purpose=f"Providing {name}",
+                cwd=CHECKOUT,
+            )
             write_atomically(stamp, digest(lock.read_bytes()))
 
 

@@ -15,8 +15,8 @@ from embedded.processes import processes_inside, runs_inside, stop
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from embedded.binaries import Binaries
     from embedded.home import Home
+    from embedded.installing.binaries import Binaries
 
 START_SECONDS = 30.0
 REGION = "local"

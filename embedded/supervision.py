@@ -27,9 +27,9 @@ from embedded.setup import CHECKOUT
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from embedded.binaries import Binaries
     from embedded.environment import ServerPorts
     from embedded.home import Home
+    from embedded.installing.binaries import Binaries
 
 # Supervisor responds within milliseconds of starting. The margin is for a busy machine.
 START_SECONDS = 20.0

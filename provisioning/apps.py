@@ -8,8 +8,8 @@ class ProvisioningConfig(AppConfig):
         """Let the mail queue, which knows no clusters, write the mails about them, and billing name their sizes."""
         from billing.selectors import sizes  # noqa: PLC0415 - it imports models
         from provisioning.selectors.names import load_display_names  # noqa: PLC0415 - as above
-        from provisioning.services import alert_mails, notice_mails  # noqa: PLC0415 - as above
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
+        from provisioning.services.notifications import alert_mails, notice_mails  # noqa: PLC0415 - as above
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
         from tenants.services import closures  # noqa: PLC0415 - as above
 

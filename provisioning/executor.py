@@ -14,7 +14,7 @@ from django.utils.module_loading import import_string
 
 from common.errors import Temporary
 from provisioning.backends.base import ClusterBackend, DnsRecords
-from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget, read_values
 from provisioning.backends.local.backend import LocalBackend
 from provisioning.backends.local.settings import LocalSettings

@@ -32,7 +32,7 @@ demo, the tests in `e2e` and the benchmarks use its defaults.
 
 These guarantees have no test file of their own, and are covered by others in the suites:
 
-- data on a volume is swapped, copied and restored safely: `engine/tests/backup`, `charts/test_manual_install.py`.
+- data on a volume is swapped, copied and restored safely: `engine/tests/node/backup`, `charts/test_manual_install.py`.
 - an engine's responses are parsed correctly: `test_contract.py`, `test_kubernetes_observation.py`.
 - concurrent and killed invoice runs write the same invoices: `test_concurrent_runs.py`, with two batches.
 """

@@ -42,7 +42,7 @@ class ApiClient:
 
     def __init__(self, kubeconfig: Path) -> None:
         # Every run of pytest loads this module, and the `kubernetes` package is slow to import.
-        from provisioning.backends.kubernetes.connection import connect  # noqa: PLC0415
+        from provisioning.backends.kubernetes.client.connection import connect  # noqa: PLC0415
 
         self._connection = connect(kubeconfig)
         self._resources: dict[str, Resource] = {}

@@ -15,9 +15,9 @@ import pytest
 import requests
 from django.conf import settings
 
-from embedded.engine import provide_engine
 from embedded.home import locate
 from embedded.http_client import wait_for
+from embedded.installing.engine import provide_engine
 from provisioning.backends.engine import tls
 from provisioning.models import Cluster
 from tenants import tokens

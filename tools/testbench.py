@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING
 
 import psycopg
 
-from embedded import binaries, broker, certificates, database, keyring, store
+from embedded import broker, certificates, database, keyring, store
 from embedded.__main__ import strip_separator
 from embedded.accounts import service_account
 from embedded.environment import (
@@ -30,6 +30,8 @@ from embedded.environment import (
 from embedded.errors import SetupError
 from embedded.files import UNFINISHED, digest, drop_unfinished, file_lock
 from embedded.home import Home, locate, prepare
+from embedded.installing import binaries
+from embedded.installing.programs import postgres_of
 from embedded.processes import (
     forward_interrupts,
     ignore_interrupts,
@@ -41,7 +43,6 @@ from embedded.processes import (
     stop_session,
     user_arguments,
 )
-from embedded.programs import postgres_of
 from embedded.setup import CHECKOUT, VENV
 from embedded.supervision import SKIP_CHECKS
 from tools.scratch import delete_abandoned_folders, engine_ports, free_port, temporary_folder

@@ -20,9 +20,9 @@ from billing.pricing.periods import Period
 from billing.pricing.tax import is_in_eu
 from billing.selectors.accounts import load_seller
 from billing.services import accounts
-from billing.services.drafts import refresh_drafts
-from billing.services.numbers import lock_invoices
-from billing.services.price_notice import giving_notice
+from billing.services.invoicing.drafts import refresh_drafts
+from billing.services.invoicing.numbers import lock_invoices
+from billing.services.prices.price_notice import giving_notice
 from common.errors import InvalidRequest
 from tenants.admin.base import ChangeForm, OperatorAdmin
 from tenants.admin.impact import Impact, on_everyone

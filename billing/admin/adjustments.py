@@ -13,7 +13,7 @@ from django.http import HttpRequest
 from billing.models import Adjustment
 from billing.pricing.money import format_money
 from billing.selectors.adjustments import find_month_to_adjust
-from billing.services.corrections import add_adjustment, check_adjustment
+from billing.services.invoicing.corrections import add_adjustment, check_adjustment
 from billing.typed_money import read_money
 from common.errors import InvalidRequest
 from tenants.admin.base import OperatorAdmin, operator_of

@@ -12,7 +12,7 @@ from django.http import HttpRequest
 from billing.admin.fields import AmountField, CurrencyField
 from billing.models import Coupon, Redemption
 from billing.pricing.descriptions import describe_coupon
-from billing.services.coupons import CODE, normalize_code
+from billing.services.prices.coupons import CODE, normalize_code
 from tenants.admin.base import ChangeForm, OperatorAdmin, ReadOnlyInline
 
 

@@ -25,7 +25,7 @@ from billing.pricing.exchange import choose_tax_currency
 from billing.pricing.holds import HoldReason
 from billing.pricing.money import format_money
 from billing.selectors.holds import IS_HELD
-from billing.services import corrections
+from billing.services.invoicing import corrections
 from billing.typed_money import read_money
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.display import link, list_of, page_of

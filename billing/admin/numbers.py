@@ -13,7 +13,7 @@ from django.utils.html import format_html
 
 from billing.enums import InvoiceKind
 from billing.models import NumberSeries
-from billing.services.numbers import resume_numbers
+from billing.services.invoicing.numbers import resume_numbers
 from tenants.admin.base import OperatorAdmin, operator_of
 
 

@@ -14,7 +14,7 @@ from billing.enums import PaymentOutcome
 from billing.models import Payer, Payment
 from billing.pricing.money import format_money
 from billing.selectors.charges import is_followed
-from billing.services import payments
+from billing.services.collecting import payments
 from billing.typed_money import read_money
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link

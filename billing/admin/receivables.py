@@ -21,7 +21,7 @@ from billing.models import Payment, Receivable
 from billing.pricing.money import format_money
 from billing.selectors.balances import query_balances
 from billing.selectors.charges import is_card_refund_due
-from billing.services import arrears, payments
+from billing.services.collecting import arrears, payments
 from billing.typed_money import read_money
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link, list_of

@@ -15,7 +15,7 @@ from django.utils.html import format_html_join
 
 from billing.models import BillingAccount
 from billing.models.invoices import MAX_REASON_LENGTH
-from billing.services import vat_checks
+from billing.services.invoicing import vat_checks
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import link
 from tenants.db_time import database_now

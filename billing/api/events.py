@@ -6,7 +6,7 @@ from django.http import HttpRequest, HttpResponse, JsonResponse
 from django.views.decorators.csrf import csrf_exempt
 from django.views.decorators.http import require_POST
 
-from billing.services.collection import receive_event
+from billing.services.collecting.collection import receive_event
 from common.errors import ControlPlaneError
 from tenants.db_time import database_now
 

@@ -12,7 +12,7 @@ from rest_framework.response import Response
 
 from billing.providers import has_provider
 from billing.selectors.charges import OpenInvoice, PaymentOverview, list_payments, load_payment_overview
-from billing.services import cards
+from billing.services.collecting import cards
 from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import TimeRangeQuery

@@ -12,7 +12,7 @@ from rest_framework.response import Response
 from billing.pricing.descriptions import describe_prices
 from billing.pricing.usage import UNITS
 from billing.selectors.prices import get_prices
-from billing.services.coupons import redeem_coupon
+from billing.services.prices.coupons import redeem_coupon
 from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.serializers import Shape

@@ -12,7 +12,7 @@ import yaml
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 
-from provisioning.backends.kubernetes.values import RETIRED_INGRESS, is_set, uses_retired_ingress
+from provisioning.backends.kubernetes.objects.values import RETIRED_INGRESS, is_set, uses_retired_ingress
 
 logger = logging.getLogger(__name__)
 

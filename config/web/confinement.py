@@ -18,7 +18,7 @@ from django.shortcuts import render
 from config.web.problems import HttpProblem, to_json
 from tenants.auth import gate
 from tenants.errors import SessionConfined
-from tenants.services.identity_providers import are_providers_allowed
+from tenants.services.federation.identity_providers import are_providers_allowed
 
 # Beside every view that is made with `organization_page`.
 _PAGES = frozenset(

@@ -17,7 +17,7 @@ from console.billing.budget_form import BudgetForm
 from console.context import reader_zone
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning.selectors import sleep
-from provisioning.services.sleep_requests import answer_budget
+from provisioning.services.cluster.sleep_requests import answer_budget
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.roles import Permission

@@ -13,7 +13,7 @@ from django.views.decorators.http import require_GET, require_POST
 
 from billing.errors import ProviderUnavailable
 from billing.selectors.charges import list_payments, load_payment_overview
-from billing.services import cards, checkouts
+from billing.services.collecting import cards, checkouts
 from common.errors import Conflict
 from console.navigation import organization_url
 from console.views.common import organization_page

@@ -12,7 +12,7 @@ from django.views.decorators.http import require_http_methods
 
 from billing.pricing.descriptions import describe_prices
 from billing.selectors.prices import get_prices
-from billing.services.coupons import redeem_coupon
+from billing.services.prices.coupons import redeem_coupon
 from console.views.common import call_service, organization_page, status_of
 from provisioning.selectors.names import load_display_names
 from tenants.actor import Actor

@@ -14,7 +14,7 @@ from console.labels import label_for
 from tenants.limits import Limits
 from tenants.naming import fold_name
 from tenants.roles import Role
-from tenants.services.identity_providers import FIELDS_OF_PROTOCOL
+from tenants.services.federation.identity_providers import FIELDS_OF_PROTOCOL
 
 
 def _lines(help_text: str) -> forms.CharField:

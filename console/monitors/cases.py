@@ -6,8 +6,8 @@ from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
 from common.errors import InvalidRequest
+from console.workflows.instances.timeline import draw_waits
 from console.workflows.page import ViewPage, view_page
-from console.workflows.timeline import draw_waits
 from tenants.roles import Permission
 
 _FILTERS = ("key", "activity", "last_activity", "variant", "stall")

@@ -10,8 +10,8 @@ from django.views.decorators.http import require_http_methods
 from common.errors import ControlPlaneError
 from console.monitors.forms import MonitorForm
 from console.views.common import status_of
-from console.workflows.business_keys import find_other_spelling, list_names
 from console.workflows.editing import explain, read_etag
+from console.workflows.instances.business_keys import find_other_spelling, list_names
 from console.workflows.page import Json, ViewPage, view_page
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission

@@ -5,36 +5,13 @@ from __future__ import annotations
 from django.urls import path
 
 from console.views import finder
-from console.workflows import (
-    alerts,
-    business_keys,
-    connectors,
-    controls,
-    counts,
-    decisions,
-    decoder,
-    deployments,
-    drafts,
-    erasures,
-    exports,
-    instance_download,
-    instances,
-    lists,
-    model_forms,
-    overview,
-    publishing,
-    repairs,
-    resources,
-    sample_shop,
-    sender_keys,
-    sources,
-    starts,
-    summaries,
-    task_page,
-    tasks,
-    uploads,
-    waiting_steps,
-)
+from console.workflows import controls, counts, erasures, model_forms, overview, summaries, uploads
+from console.workflows.instances import business_keys, decoder, instance_download, instances, lists
+from console.workflows.integrations import alerts, connectors, exports, sender_keys, sources
+from console.workflows.manual_actions import publishing, sample_shop, starts, waiting_steps
+from console.workflows.modelling import decisions, deployments, drafts, resources
+from console.workflows.repairs import repairs
+from console.workflows.tasks import task_lists, task_page
 
 _VIEW = "clusters/<uuid:cluster_id>/view"
 
@@ -57,13 +34,13 @@ urlpatterns = [
     path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/rotate", alerts.webhook_rotate, name="view_webhook_rotate"),
     path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/delete", alerts.webhook_delete, name="view_webhook_delete"),
     path(f"{_VIEW}/alerts/deliveries/<int:delivery_id>/replay", alerts.replay, name="view_delivery_replay"),
-    path(f"{_VIEW}/tasks", tasks.task_list, name="view_tasks"),
-    path(f"{_VIEW}/tasks/waiting", tasks.waiting_tasks, name="view_tasks_waiting"),
+    path(f"{_VIEW}/tasks", task_lists.task_list, name="view_tasks"),
+    path(f"{_VIEW}/tasks/waiting", task_lists.waiting_tasks, name="view_tasks_waiting"),
     path(f"{_VIEW}/tasks/<int:key>", task_page.task, name="view_task"),
     path(f"{_VIEW}/tasks/<int:key>/documents", model_forms.task_documents, name="view_task_documents"),
     path(f"{_VIEW}/start/documents", model_forms.start_documents, name="view_start_documents"),
-    path(f"{_VIEW}/tasks/<int:key>/act", tasks.task_act, name="view_task_act"),
-    path(f"{_VIEW}/tasks/<int:key>/change", tasks.task_change, name="view_task_change"),
+    path(f"{_VIEW}/tasks/<int:key>/act", task_lists.task_act, name="view_task_act"),
+    path(f"{_VIEW}/tasks/<int:key>/change", task_lists.task_change, name="view_task_change"),
     path(f"{_VIEW}/editor", drafts.editor, name="view_editor"),
     path(f"{_VIEW}/drafts", drafts.draft_list, name="view_drafts"),
     path(f"{_VIEW}/drafts/<slug:draft_id>/save", drafts.draft_save, name="view_draft_save"),

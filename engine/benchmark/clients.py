@@ -12,9 +12,9 @@ from urllib.parse import unquote
 
 import grpc
 import hpack
-from flowplane_engine.rpc import frames
-from flowplane_engine.rpc.headers import OK_TRAILERS
-from flowplane_engine.rpc.messages import PREFIX
+from flowplane_engine.node.server import frames
+from flowplane_engine.node.server.headers import OK_TRAILERS
+from flowplane_engine.node.server.messages import PREFIX
 from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 

@@ -10,7 +10,7 @@ from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
+from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
 from tests.node.process import UnixConnection
 
 from benchmark.events.client import ViewClient

@@ -18,7 +18,7 @@ from typing import Any
 
 import grpc
 import uvloop
-from flowplane_engine.rpc import CertificateFiles, Method, RpcServer
+from flowplane_engine.node.server import CertificateFiles, Method, RpcServer
 from pyzeebe.proto import gateway_pb2 as messages
 from pyzeebe.proto.gateway_pb2_grpc import GatewayServicer, GatewayStub, add_GatewayServicer_to_server
 

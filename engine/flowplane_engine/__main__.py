@@ -8,11 +8,11 @@ import os
 import signal
 import sys
 
-from flowplane_engine.app.startup import open_data
-from flowplane_engine.log.program import choose_program
-from flowplane_engine.log.server import PrivateLogServer
 from flowplane_engine.node.settings import Settings, read_settings
+from flowplane_engine.node.startup.data import open_data
 from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.log.program import choose_program
+from flowplane_engine.storage.log.server import PrivateLogServer
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.redaction import start_logging
 from flowplane_engine.testing.command import serve_tests
@@ -57,7 +57,7 @@ def _serve(settings: Settings, folder: DataFolder) -> None:
     # These imports take as long as the log server's startup, so run both in parallel.
     import uvloop  # noqa: PLC0415
 
-    from flowplane_engine.app.process import serve  # noqa: PLC0415
+    from flowplane_engine.node.process import serve  # noqa: PLC0415
 
     uvloop.run(serve(settings, folder, server))
 

@@ -9,15 +9,15 @@ from http import HTTPStatus
 from types import NoneType, UnionType
 from typing import TYPE_CHECKING, Any, get_args
 
-from flowplane_engine.app import control_routes
-from flowplane_engine.contract.changes import FIRST_CHANGES
-from flowplane_engine.contract.schemas import Schemas
-from flowplane_engine.contract.types import Freshness
+from flowplane_engine.node.routes import control_routes
+from flowplane_engine.protocol.routes.changes import FIRST_CHANGES
+from flowplane_engine.protocol.routes.schemas import Schemas
+from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.view.routes import ROUTES
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.routes import Route
-    from flowplane_engine.contract.types import Json
+    from flowplane_engine.protocol.routes.declaration import Route
+    from flowplane_engine.protocol.types import Json
 
 
 def build_contract() -> Json:

@@ -8,8 +8,8 @@ from benchmark.costs import Cost
 from benchmark.credentials import write_credentials
 from benchmark.figures import table
 from benchmark.scaling import list_figures
-from flowplane_engine.rpc import CertificateFiles, Method, RpcServer
-from flowplane_engine.rpc.status import RpcError, RpcStatus
+from flowplane_engine.node.server import CertificateFiles, Method, RpcServer
+from flowplane_engine.node.server.status import RpcError, RpcStatus
 from pyzeebe.proto.gateway_pb2 import ActivatedJob, CompleteJobRequest
 
 

@@ -3,8 +3,8 @@
 import json
 from pathlib import Path
 
-from flowplane_engine.contract.protocol import ClientRequest, Presence, encode
 from flowplane_engine.contract_file import build_contract
+from flowplane_engine.protocol.messages import ClientRequest, Presence, encode
 from msgspec.msgpack import decode
 
 

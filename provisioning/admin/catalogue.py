@@ -31,7 +31,7 @@ from provisioning.monitoring.survey import load_survey
 from provisioning.reconciler import LEASE_TTL
 from provisioning.services import regions
 from provisioning.services.operator.draining import list_relocations
-from provisioning.services.release_checks import request_checks
+from provisioning.services.releases.release_checks import request_checks
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.display import yes_or_no
 from tenants.admin.impact import Impact

@@ -22,7 +22,7 @@ from billing.selectors.accounts import load_currencies
 from billing.selectors.price_changes import query_organizations_on
 from billing.selectors.prices import load_current_prices
 from billing.services import accounts
-from billing.services.price_notice import giving_notice
+from billing.services.prices.price_notice import giving_notice
 from common.errors import InvalidRequest
 from provisioning.admin.impacts import find_excesses, title_of_limit
 from tenants.admin.base import ChangeForm, OperatorAdmin

@@ -22,7 +22,7 @@ from billing.pricing.descriptions import describe_prices
 from billing.pricing.money import format_money
 from billing.selectors.price_changes import estimate_months
 from billing.selectors.terms import read_book
-from billing.services import price_books
+from billing.services.prices import price_books
 from common.errors import ControlPlaneError
 from provisioning.admin.price_book_forms import PriceBookForm, PriceForm, PriceFormSet
 from provisioning.domain.placement import format_minute

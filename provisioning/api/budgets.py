@@ -11,7 +11,7 @@ from billing.api.budgets import BudgetShape, BudgetThresholdShape, budget_respon
 from billing.selectors.budgets import get_budget
 from provisioning.api.base import ActorView
 from provisioning.selectors import sleep
-from provisioning.services.sleep_requests import answer_budget
+from provisioning.services.cluster.sleep_requests import answer_budget
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.serializers import Shape

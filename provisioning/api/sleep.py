@@ -16,7 +16,7 @@ from provisioning import selectors
 from provisioning.api.base import ActorView
 from provisioning.api.queries import DryRunQuery
 from provisioning.selectors import sleep as read
-from provisioning.services import sleep_requests
+from provisioning.services.cluster import sleep_requests
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent

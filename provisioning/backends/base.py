@@ -8,11 +8,11 @@ from datetime import datetime
 from typing import Any, Protocol
 from uuid import UUID
 
-from provisioning.backends.engine.archive import LogArchive
-from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.figures import NodeFigures
-from provisioning.backends.engine.store_access import StoreAccess
+from provisioning.backends.engine.stores.archive import LogArchive
+from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.store_access import StoreAccess
 from provisioning.domain.former import FormerEngines
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, ObservedCluster, ObservedUsage
 

@@ -8,8 +8,8 @@ from uuid import UUID
 
 from common.errors import Temporary
 from provisioning.backends.kubernetes import fence
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.kinds import (
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.objects.kinds import (
     CLAIM,
     DEPLOYMENT,
     DISRUPTION_BUDGET,
@@ -21,7 +21,7 @@ from provisioning.backends.kubernetes.kinds import (
     meta,
     name_in,
 )
-from provisioning.backends.kubernetes.names import (
+from provisioning.backends.kubernetes.objects.names import (
     COMPONENT,
     ENGINE,
     ENGINE_CLAIM,
@@ -32,7 +32,7 @@ from provisioning.backends.kubernetes.names import (
     namespace_of,
     selector_of,
 )
-from provisioning.backends.kubernetes.pods import Pod
+from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.domain.former import FormerEngine
 
 # The kinds that run a former engine. The new engine takes over or prunes the rest. The Service keeps the endpoint.

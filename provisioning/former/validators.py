@@ -11,8 +11,8 @@ from provisioning.domain.enums import FormerState, OperationKind, StepKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.errors import InvalidSpec
 from provisioning.models import Cluster, Size
-from provisioning.services import limits, validation
-from provisioning.services.validation import ChangeValidator, ValidatedChange
+from provisioning.services.validating import limits, validation
+from provisioning.services.validating.validation import ChangeValidator, ValidatedChange
 from tenants.services.organizations import lock_organization
 
 # An upgrade or restore of the former engine is neither completed nor rolled back.

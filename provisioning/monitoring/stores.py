@@ -17,7 +17,8 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Region
 from provisioning.models.stores import FolderRole, StoredFolder
 from provisioning.monitoring import kept
-from provisioning.services import store_folders, store_keys
+from provisioning.services import store_folders
+from provisioning.services.stores import store_keys
 
 NAME = "stores"
 MAX_PROBE_AGE = timedelta(hours=1)

@@ -39,8 +39,8 @@ from provisioning.planner import (
 from provisioning.policy.actions import may_skip_repair
 from provisioning.reconciler import delays, engine_access, metering, moving, observing, results
 from provisioning.services import ReconcileResult, retained_volumes
-from provisioning.services.resizes import begin_growth
-from provisioning.services.store_imports import provide_backup
+from provisioning.services.stores.store_imports import provide_backup
+from provisioning.services.validating.resizes import begin_growth
 from provisioning.sql import MAX_WORKER_CRASHES, is_unavailable
 
 logger = logging.getLogger(__package__)

@@ -12,7 +12,7 @@ from itertools import islice
 
 from billing.pricing.counts import Reading
 from billing.pricing.periods import Period
-from billing.services.readings import record_reading
+from billing.services.usage.readings import record_reading
 from common.errors import Permanent, Temporary
 from provisioning import conditions
 from provisioning import selectors as read

@@ -17,10 +17,10 @@ from common.errors import Permanent, Temporary
 from provisioning import executor, planner, policy, services
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
-from provisioning.backends.engine.archive import LogArchive, RestorePoint
-from provisioning.backends.engine.bucket import Bucket
-from provisioning.backends.engine.copying import copy_backup, copy_cluster
-from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.backends.engine.stores.archive import LogArchive, RestorePoint
+from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.copying import copy_backup, copy_cluster
+from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.domain.availability import MAX_KNOWN_FAULT
 from provisioning.domain.enums import MOVE_KINDS, OrphanKind, OrphanState, StepKind
 from provisioning.domain.operator_notes import as_final, with_note, word_error
@@ -40,8 +40,8 @@ from provisioning.selectors.moves import (
     target_refusal,
 )
 from provisioning.services import ReconcileResult
+from provisioning.services.cluster.points_in_time import choose_pinned_number
 from provisioning.services.moves import address, progress
-from provisioning.services.points_in_time import choose_pinned_number
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.store_folders import is_changing_store
 from tenants.db_time import database_now

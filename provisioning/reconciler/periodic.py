@@ -20,13 +20,14 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import executor, reconciler, workqueue
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend, FoundCluster
-from provisioning.backends.engine.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
-from provisioning.backends.engine.store import NoBackupStore, StoreClient
+from provisioning.backends.engine.stores.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
+from provisioning.backends.engine.stores.store import NoBackupStore, StoreClient
 from provisioning.domain.enums import OrphanKind
 from provisioning.domain.spec import BackupRef
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Backup, Cluster, Orphan, Region
-from provisioning.services import backups, orphans, regions, retained_volumes, stale_database, store_cleanup
+from provisioning.services import backups, orphans, regions, retained_volumes, stale_database
+from provisioning.services.stores import store_cleanup
 from provisioning.sql import is_unavailable
 from tenants import tokens
 

@@ -18,8 +18,8 @@ from django.db.models.functions import Now
 from common.errors import NotFound, Permanent, Temporary
 from common.pools.errors import ShareUsedUp
 from provisioning import executor, policy
-from provisioning.backends.engine.archive import Counts, DamagedManifest, LogArchive, NearestTimes, RestorePoint
-from provisioning.backends.engine.manifests import MILLISECOND
+from provisioning.backends.engine.stores.archive import Counts, DamagedManifest, LogArchive, NearestTimes, RestorePoint
+from provisioning.backends.engine.stores.manifests import MILLISECOND
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.situation import Situation
 from provisioning.errors import BackupNotUsable

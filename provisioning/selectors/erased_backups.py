@@ -9,8 +9,8 @@ from uuid import UUID
 
 from common.errors import Permanent, Temporary
 from provisioning import executor
-from provisioning.backends.engine.archive import LogArchive
-from provisioning.backends.engine.manifests import EPOCH
+from provisioning.backends.engine.stores.archive import LogArchive
+from provisioning.backends.engine.stores.manifests import EPOCH
 from provisioning.domain.enums import BackupReason, BackupState
 from provisioning.domain.releases import Feature, supports
 from provisioning.models import IS_MANAGED, Backup, Cluster

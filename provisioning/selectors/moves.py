@@ -14,9 +14,9 @@ from django.db.models import Count
 
 from common.errors import Temporary
 from provisioning import executor
-from provisioning.backends.engine.archive import LogArchive, RestorePoint
-from provisioning.backends.engine.bucket import Bucket
-from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.backends.engine.stores.archive import LogArchive, RestorePoint
+from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.domain import placement
 from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.errors import NoRegionAvailable

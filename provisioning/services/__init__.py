@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from provisioning.services.alert_mails import set_alert_mails
 from provisioning.services.backups import delete_backup
-from provisioning.services.clusters import (
+from provisioning.services.cluster.clusters import (
     back_up_cluster,
     create_cluster,
     downgrade_cluster,
@@ -18,11 +17,12 @@ from provisioning.services.clusters import (
     update_cluster,
     upgrade_cluster,
 )
+from provisioning.services.cluster.operation_requests import cancel_operation, force_operation, retry_operation
+from provisioning.services.cluster.points_in_time import create_cluster_as_of, restore_to_time
+from provisioning.services.cluster.previews import Preview, preview, preview_backup_deletion
 from provisioning.services.deletion_reports import record_deletion_report
 from provisioning.services.drills import drill_backup
-from provisioning.services.operation_requests import cancel_operation, force_operation, retry_operation
-from provisioning.services.points_in_time import create_cluster_as_of, restore_to_time
-from provisioning.services.previews import Preview, preview, preview_backup_deletion
+from provisioning.services.notifications.alert_mails import set_alert_mails
 from provisioning.services.reconcile_results import ReconcileResult, record_reconciliation
 from provisioning.services.rollouts import commit_rollout
 from provisioning.services.stale_database import record_action

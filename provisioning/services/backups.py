@@ -18,8 +18,8 @@ from provisioning.domain.releases import is_managed
 from provisioning.models import IS_RESTORING, Backup, Cluster, Orphan
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services import orphans, store_usage
-from provisioning.services.validation import next_backup_number
-from provisioning.services.webhook_events import announce_backup
+from provisioning.services.notifications.webhook_events import announce_backup
+from provisioning.services.validating.validation import next_backup_number
 from tenants import audit
 from tenants.actor import Actor
 

@@ -24,7 +24,7 @@ from provisioning.models import Cluster, Operation
 from provisioning.policy import Change
 from provisioning.services.backups import request_backup
 from provisioning.services.operations import Changes, make_due, open_operation, supersede_operations
-from provisioning.services.validation import (
+from provisioning.services.validating.validation import (
     ChangeValidator,
     ValidatedChange,
     now_of,

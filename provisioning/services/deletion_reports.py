@@ -14,8 +14,8 @@ from django.db import transaction
 from django.db.models import QuerySet
 
 from provisioning import selectors as read
-from provisioning.backends.engine.expiry import RETENTION_MARGIN
-from provisioning.backends.engine.store import LOCKED
+from provisioning.backends.engine.stores.expiry import RETENTION_MARGIN
+from provisioning.backends.engine.stores.store import LOCKED
 from provisioning.domain.enums import BackupState, OperationKind, OperationState, StepKind
 from provisioning.domain.placement import format_minute
 from provisioning.models import Backup, Cluster, Operation, OperationStep

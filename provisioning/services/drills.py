@@ -19,8 +19,8 @@ from provisioning.errors import UpgradeFailed
 from provisioning.models import Backup, Cluster, Operation, Region, Release, WaveMember
 from provisioning.services import backups
 from provisioning.services.operations import make_due, open_operation, supersede_operations
-from provisioning.services.region_choice import require_capacity, require_labels_of
-from provisioning.services.validation import choose_erasing_release, simulate_creation
+from provisioning.services.validating.region_choice import require_capacity, require_labels_of
+from provisioning.services.validating.validation import choose_erasing_release, simulate_creation
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM, Actor

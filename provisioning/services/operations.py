@@ -13,7 +13,7 @@ from provisioning.conditions import from_json, to_json
 from provisioning.domain.enums import OPEN_STATES, ConditionType, OperationKind, OperationState, StepKind, StepState
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups
-from provisioning.services.webhook_events import announce_operation, announce_request
+from provisioning.services.notifications.webhook_events import announce_operation, announce_request
 from provisioning.sql import insert
 from tenants.actor import Actor
 

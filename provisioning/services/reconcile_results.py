@@ -39,10 +39,12 @@ from provisioning.domain.enums import (
 from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
 from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.services import backup_damage, backups, drills, resizes
+from provisioning.services import backups, drills
+from provisioning.services.notifications.webhook_events import announce_health, announce_operation
 from provisioning.services.operations import open_operation
 from provisioning.services.rollouts import ROLLOUT_TIMEOUT, find_start_of_fault, rolled_back_fields
-from provisioning.services.webhook_events import announce_health, announce_operation
+from provisioning.services.stores import backup_damage
+from provisioning.services.validating import resizes
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM

@@ -11,7 +11,7 @@ from django.db import transaction
 from django.db.models import BigIntegerField, F, Subquery
 from django.db.models.functions import Cast, Extract, Greatest, Now
 
-from billing.services.numbers import hold_numbers
+from billing.services.invoicing.numbers import hold_numbers
 from provisioning.domain.enums import OPEN_STATES, OperationKind, PauseReason, StepKind
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Installation, Move, Orphan, Region

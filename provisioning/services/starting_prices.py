@@ -7,7 +7,7 @@ from billing.models import Price, PriceBook
 from billing.plans import FREE, TEAM
 from billing.pricing.estimates import MONTH_HOURS
 from billing.pricing.rating import Tier
-from billing.services.price_books import publish_book
+from billing.services.prices.price_books import publish_book
 from tenants.actor import SYSTEM
 
 # In minor units of any currency. The size "" covers those that an operator adds.

@@ -16,7 +16,7 @@ from django.db.models.functions import Now
 
 from common.errors import ControlPlaneError
 from provisioning import executor
-from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.models import IS_RESTORING, Backup, Cluster, Move, Region
 from provisioning.models.stores import FolderRole, StoredFolder

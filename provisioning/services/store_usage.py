@@ -6,11 +6,11 @@ import logging
 from datetime import timedelta
 from uuid import UUID
 
-from billing.services import backup_storage
+from billing.services.usage import backup_storage
 from common.errors import Permanent, Temporary
 from provisioning import executor
-from provisioning.backends.engine.cleanup import StoreFolder
-from provisioning.backends.engine.store import NoBackupStore
+from provisioning.backends.engine.stores.cleanup import StoreFolder
+from provisioning.backends.engine.stores.store import NoBackupStore
 from provisioning.models import IS_MANAGED, Backup, Region
 
 logger = logging.getLogger(__name__)

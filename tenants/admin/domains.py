@@ -13,7 +13,7 @@ from django.urls import URLPattern, path
 from tenants.admin.base import OperatorAdmin, operator_of
 from tenants.admin.forms import ReasonForm
 from tenants.models import Domain
-from tenants.services.domains import set_verified
+from tenants.services.federation.domains import set_verified
 
 
 @admin.register(Domain)

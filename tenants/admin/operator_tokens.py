@@ -16,7 +16,7 @@ from tenants.admin.display import list_of
 from tenants.admin.forms import RolesField
 from tenants.models import OperatorToken
 from tenants.naming import MAX_NAME_LENGTH
-from tenants.services.operator_tokens import MAX_DAYS, create_token
+from tenants.services.operator.operator_tokens import MAX_DAYS, create_token
 from tenants.typed_numbers import WholeNumberField
 
 

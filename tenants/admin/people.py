@@ -25,7 +25,8 @@ from tenants.admin.impact import Impact, on_one
 from tenants.auth import ORGANIZATION_KEY, support_session
 from tenants.models import Membership, Organization, User
 from tenants.roles import Role
-from tenants.services import accounts, operator_tokens, organizations, support, support_access
+from tenants.services import accounts, organizations, support_access
+from tenants.services.operator import operator_tokens, support
 
 
 class MembershipInline(ReadOnlyInline):

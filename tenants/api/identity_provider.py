@@ -18,7 +18,7 @@ from tenants.api.queries import NameQuery
 from tenants.api.serializers import EmptyBody, Shape
 from tenants.api.strict import StrictView, accepts
 from tenants.roles import Role
-from tenants.services import domains, identity_providers
+from tenants.services.federation import domains, identity_providers
 
 
 def _text(help_text: str) -> serializers.CharField:

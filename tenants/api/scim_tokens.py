@@ -18,7 +18,7 @@ from tenants.api.serializers import Shape
 from tenants.api.strict import StrictView, accepts
 from tenants.paging import slice_newest_first
 from tenants.roles import Role
-from tenants.services import scim_tokens
+from tenants.services.federation import scim_tokens
 
 
 class ScimTokenBody(StrictSerializer):

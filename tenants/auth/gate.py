@@ -11,8 +11,8 @@ from tenants.auth import required_factor
 from tenants.errors import ProviderRequired, RequirementUnmet, SignInNeeded
 from tenants.models import Membership
 from tenants.roles import Role
-from tenants.services.identity_providers import are_providers_allowed as are_providers_allowed
-from tenants.services.identity_providers import blank_provider
+from tenants.services.federation.identity_providers import are_providers_allowed as are_providers_allowed
+from tenants.services.federation.identity_providers import blank_provider
 
 PROVIDER_SESSION_KEY = "identity_provider"
 

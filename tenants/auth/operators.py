@@ -17,7 +17,7 @@ from tenants.federation.claims import MAX_ADDRESS_LENGTH
 from tenants.models import User
 from tenants.roles import OperatorRole
 from tenants.scoping import as_system
-from tenants.services.operator_tokens import use_token
+from tenants.services.operator.operator_tokens import use_token
 
 # How the names of the site's URLs begin, and the roles that may change something there. The longest beginning wins.
 # Without a role, it takes a superuser. Every operator may read.

@@ -21,7 +21,7 @@ from tenants.auth import ORGANIZATION_KEY, actor_for, gate, sign_up
 from tenants.federation import oidc, saml
 from tenants.federation.claims import address_in
 from tenants.models import IdentityProvider, Membership, User
-from tenants.services.admission import admit
+from tenants.services.federation.admission import admit
 from tenants.services.invitations import MemberLimit
 
 # Without SCIM, this is how long a user keeps a session after the provider has disabled them.

@@ -19,7 +19,7 @@ from provisioning.services import access
 from tenants import services as tenancy
 from tenants.models import Organization
 from tenants.services import groups
-from tenants.services.scim_tokens import create_token
+from tenants.services.federation.scim_tokens import create_token
 from tests.automation import make_login, make_rule, make_webhook
 from tests.billing.budget_rows import make_calendar, make_question
 from tests.billing.invoice_rows import make_invoice

@@ -13,8 +13,8 @@ from common.errors import InvalidRequest, NotPermitted
 from provisioning import services
 from provisioning.domain.enums import Stage
 from provisioning.models import Cluster
-from provisioning.services import alert_mails
 from provisioning.services.maintenance import mails as maintenance_mails
+from provisioning.services.notifications import alert_mails
 from provisioning.services.operator.actions import ACTIONS, perform
 from provisioning.workflows.task_people import check_assignee
 from tenants import mail, tokens

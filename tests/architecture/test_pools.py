@@ -12,7 +12,7 @@ from common.pools.request import PooledRequest
 from common.pools.scheduler import SlotScheduler
 from common.pools.sizes import GENERAL
 from provisioning.backends.engine import view
-from provisioning.backends.engine.store import BackupStore, StoreClient
+from provisioning.backends.engine.stores.store import BackupStore, StoreClient
 from provisioning.models import Cluster
 from tests.architecture.conftest import rolled_back
 from tests.architecture.route_requests import list_requests, send

@@ -20,10 +20,10 @@ FOR_OPERATORS = re.compile(
 OPERATORS_FILES = re.compile(r"/(admin|operator|management|migrations)/|billing/selectors/tax_sources\.py")
 # Their sentences are built apart from the region's error or the log line that carries them.
 INDIRECT = {
-    "provisioning/backends/engine/store.py",
+    "provisioning/backends/engine/stores/store.py",
     "provisioning/backends/kubernetes/chart_errors.py",
-    "provisioning/backends/kubernetes/errors.py",
-    "provisioning/backends/kubernetes/preflight.py",
+    "provisioning/backends/kubernetes/client/errors.py",
+    "provisioning/backends/kubernetes/checks/preflight.py",
     "provisioning/backends/kubernetes/settings.py",
 }
 INDIRECT_FUNCTIONS = {"_explain_missing", "_describe"}

@@ -58,8 +58,8 @@ BARE_NAME = re.compile(
 EXTERNAL_NAMES_IN = {
     "client/flowplane_client/cli/clusters.py": {"plan type"},
     "docs/run/terraform.md": {"plan type"},
-    "engine/flowplane_engine/node/background.py": {"wakeup"},
-    "engine/tests/bpmn/test_graph.py": {"lane"},
+    "engine/flowplane_engine/node/partitions/background.py": {"wakeup"},
+    "engine/tests/languages/bpmn/test_graph.py": {"lane"},
     "provisioning/sql.py": {"deaths"},
     "tests/e2e/test_terraform.py": {"plan type"},
     "tests/provisioning/sizes.py": {"brokers"},

@@ -6,7 +6,7 @@ from billing.enums import BudgetAction, BudgetBasis
 from billing.pricing.hours import WEEKDAYS, parse_hours
 from billing.pricing.thresholds import BudgetRules, Threshold
 from billing.services.budgets import arm_budget, save_budget
-from provisioning.services.sleep_requests import save_calendar
+from provisioning.services.cluster.sleep_requests import save_calendar
 from tenants.db_time import database_now
 
 OFFICE_HOURS = {"weekdays": list(WEEKDAYS[:5]), "starts": "08:00", "ends": "19:00", "time_zone": "Europe/Berlin"}

@@ -4,10 +4,10 @@ from datetime import timedelta
 
 from billing.enums import Meter
 from billing.models import PriceBook, Seller
-from billing.services.corrections import add_adjustment
-from billing.services.drafts import write_drafts
-from billing.services.invoices import DRAFT_DELAY, issue_invoices
-from billing.services.numbers import lock_invoices
+from billing.services.invoicing.corrections import add_adjustment
+from billing.services.invoicing.drafts import write_drafts
+from billing.services.invoicing.invoices import DRAFT_DELAY, issue_invoices
+from billing.services.invoicing.numbers import lock_invoices
 from tenants.actor import SYSTEM
 from tests.billing.rows import NOVEMBER, make_count, make_price_book, make_resource, make_span
 

@@ -10,7 +10,7 @@ from billing.pricing.periods import Period
 from billing.pricing.tax import Party
 from billing.selectors.accounts import load_buyers, load_currencies, load_seller
 from billing.selectors.statements import compute_statements
-from billing.services.invoices import draft_invoices
+from billing.services.invoicing.invoices import draft_invoices
 from tenants.db_time import database_now
 from tenants.models import AuditEvent
 from tenants.scoping import scope

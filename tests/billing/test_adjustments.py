@@ -8,9 +8,9 @@ from billing.models import Coupon, InstanceCount, Invoice, InvoiceLine, LateCoun
 from billing.pricing.descriptions import describe_charge
 from billing.selectors.invoices import sum_credit_notes
 from billing.selectors.statements import compute_statements
-from billing.services import corrections
-from billing.services.invoices import DRAFT_DELAY, run_invoices
-from billing.services.rollup import roll_up_final_periods
+from billing.services.invoicing import corrections
+from billing.services.invoicing.invoices import DRAFT_DELAY, run_invoices
+from billing.services.usage.rollup import roll_up_final_periods
 from common.errors import Conflict, InvalidRequest
 from tenants.actor import SYSTEM
 from tests.billing.invoice_rows import (

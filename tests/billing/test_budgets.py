@@ -12,7 +12,8 @@ from billing.enums import Meter
 from billing.models import BillingAccount, Budget, ClosedPeriod
 from billing.selectors.budgets import get_budget, list_organizations_over_budget
 from billing.selectors.simulations import simulate_last_month
-from billing.services import budget_evaluation, budgets, rollup
+from billing.services import budget_evaluation, budgets
+from billing.services.usage import rollup
 from common.errors import Conflict, NotPermitted
 from tenants import mail
 from tenants.models import AuditEvent, OutgoingMail

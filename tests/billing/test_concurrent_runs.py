@@ -5,7 +5,7 @@ import os
 import pytest
 from django.conf import settings
 
-from billing.services.invoices import BATCH
+from billing.services.invoicing.invoices import BATCH
 from embedded.home import Home, locate
 from tools.bench.billing_run import compare_runs
 

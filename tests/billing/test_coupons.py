@@ -7,7 +7,7 @@ from django.db import ProgrammingError, transaction
 
 from billing.errors import CouponNotUsable
 from billing.models import Coupon, Redemption
-from billing.services.coupons import add_months, redeem_coupon
+from billing.services.prices.coupons import add_months, redeem_coupon
 from tenants.db_time import database_now
 from tenants.scoping import scope
 from tests.billing.rows import LONG_AGO, make_price_book

@@ -16,8 +16,8 @@ from billing.documents.pdf import convert_html, write_pdf
 from billing.errors import NoElectronicInvoice, PdfUnavailable
 from billing.models import BillingAccount, ExchangeRate, Resource, Seller
 from billing.pricing.money import format_money
-from billing.services.corrections import add_adjustment, finalize_early, issue_credit_note
-from billing.services.receivables import take_in_invoices
+from billing.services.collecting.receivables import take_in_invoices
+from billing.services.invoicing.corrections import add_adjustment, finalize_early, issue_credit_note
 from tenants.actor import SYSTEM
 from tests.billing import mustang
 from tests.billing.invoice_rows import ADDRESS, make_draft, make_invoice

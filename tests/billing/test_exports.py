@@ -12,7 +12,7 @@ from billing.models import BillingAccount, Coupon, LateCount, Redemption, Resour
 from billing.pricing.money import to_decimal
 from billing.pricing.periods import Period
 from billing.selectors.statements import compute_statements
-from billing.services.corrections import add_adjustment, issue_credit_note
+from billing.services.invoicing.corrections import add_adjustment, issue_credit_note
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tests.billing.invoice_rows import FINAL_AT, make_invoice, make_taxing_seller, make_usage

@@ -19,9 +19,9 @@ from billing.pricing.periods import Period
 from billing.selectors.months import load_months
 from billing.selectors.revenue import sum_revenue
 from billing.services.accounts import change_details
-from billing.services.corrections import issue_credit_note
-from billing.services.invoices import run_invoices
-from billing.services.rollup import roll_up_final_periods
+from billing.services.invoicing.corrections import issue_credit_note
+from billing.services.invoicing.invoices import run_invoices
+from billing.services.usage.rollup import roll_up_final_periods
 from provisioning.models import KeptFigures
 from provisioning.monitoring.revenue import find_kept, keep_revenue
 from tenants.actor import SYSTEM

@@ -6,9 +6,9 @@ from django.urls import reverse
 
 from billing.documents.einvoice import write_xml
 from billing.models import BillingAccount, Invoice, Plan, Receivable, Resource, Seller, VatRate
-from billing.services.corrections import issue_credit_note
-from billing.services.drafts import refresh_drafts
-from billing.services.invoices import run_invoices
+from billing.services.invoicing.corrections import issue_credit_note
+from billing.services.invoicing.drafts import refresh_drafts
+from billing.services.invoicing.invoices import run_invoices
 from provisioning.models import Size
 from tenants.actor import SYSTEM
 from tenants.models import Organization

@@ -14,9 +14,10 @@ from billing.models import BillingAccount, ExchangeRate, Invoice, Seller, UsageS
 from billing.selectors.arrears import load_arrears_notice, refuse_if_in_arrears
 from billing.selectors.holds import select_for_operators
 from billing.selectors.tax_sources import list_advice
-from billing.services import corrections, exchange_rates, invoices, rollup, vat_checks
-from billing.services.invoices import finalize_invoices, run_invoices
-from billing.services.settlement import find_unsettled
+from billing.services.invoicing import corrections, exchange_rates, invoices, vat_checks
+from billing.services.invoicing.invoices import finalize_invoices, run_invoices
+from billing.services.invoicing.settlement import find_unsettled
+from billing.services.usage import rollup
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 from tenants.models import AuditEvent

@@ -7,8 +7,8 @@ from django.utils.html import strip_tags
 
 from billing.models import Adjustment, InstanceCount, Invoice, NumberSeries, UsageSpan
 from billing.selectors.invoices import list_invoices
-from billing.services.corrections import issue_credit_note
-from billing.services.numbers import hold_numbers
+from billing.services.invoicing.corrections import issue_credit_note
+from billing.services.invoicing.numbers import hold_numbers
 from tenants.actor import SYSTEM
 from tenants.models import AuditEvent
 from tenants.roles import Role

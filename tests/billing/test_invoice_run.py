@@ -10,11 +10,11 @@ from billing.enums import InvoiceKind
 from billing.errors import InvoiceFinal, NumbersHeld
 from billing.models import BillingAccount, ClosedPeriod, Invoice, InvoiceLine, NumberSeries, Subscription
 from billing.selectors.statements import compute_statements
-from billing.services import corrections, invoices
-from billing.services.invoice_mails import queue_due_mails
-from billing.services.invoices import has_due, run_invoices
-from billing.services.numbers import resume_numbers
-from billing.services.vat_checks import confirm_vat_id
+from billing.services.invoicing import corrections, invoices
+from billing.services.invoicing.invoice_mails import queue_due_mails
+from billing.services.invoicing.invoices import has_due, run_invoices
+from billing.services.invoicing.numbers import resume_numbers
+from billing.services.invoicing.vat_checks import confirm_vat_id
 from common.errors import Conflict, InvalidRequest
 from provisioning.management.commands.clock import are_invoices_due
 from provisioning.services import stale_database

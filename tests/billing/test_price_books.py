@@ -11,7 +11,7 @@ from billing.enums import Meter
 from billing.models import Plan, Price, PriceBook
 from billing.pricing.estimates import Footprint
 from billing.selectors.prices import get_prices
-from billing.services.price_books import draft_next_version, preview_publication, publish_book
+from billing.services.prices.price_books import draft_next_version, preview_publication, publish_book
 from common.errors import Conflict, InvalidRequest
 from provisioning.domain.catalogue import SIZES
 from tenants.actor import SYSTEM
@@ -72,7 +72,7 @@ def test_an_operator_drafts_publishes_and_copies_a_book(site, alice, settings):
 
 def test_a_preview_compares_with_a_book_of_the_same_second(acorn, monkeypatch):
     now = database_now().replace(microsecond=0)
-    monkeypatch.setattr("billing.services.price_books.database_now", lambda: now)
+    monkeypatch.setattr("billing.services.prices.price_books.database_now", lambda: now)
     second = draft_next_version(actor=SYSTEM, book_id=make_price_book(valid_from=now).pk)
 
     assert preview_publication(second.pk)[0][acorn.pk].before.title == "Free EUR, version 1"

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from billing.models import InstanceCount, InstanceCounter, InstanceGap, LateCount, Resource
 from billing.pricing.counts import Reading, hour_of
 from billing.selectors.usage import Gap, list_gaps
-from billing.services.periods import close_period
-from billing.services.readings import MAX_LAG, record_reading
+from billing.services.usage.periods import close_period
+from billing.services.usage.readings import MAX_LAG, record_reading
 from tests.billing.histories import PERIODS, measure, rolled_back, with_database
 from tests.billing.rows import NOVEMBER, make_resource
 

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from billing.enums import Meter
 from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, UsageSpan
-from billing.services import rollup
+from billing.services.usage import rollup
 from tests.billing.histories import PERIODS, TIME_ZONES, measure, rolled_back, with_database
 from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource, make_span
 from tools.bench.billing_storage import measure_cluster_year_bytes

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Any
 
-from provisioning.backends.kubernetes.drift import diff_object, key_of
-from provisioning.backends.kubernetes.kinds import POLICY_KINDS
+from provisioning.backends.kubernetes.objects.drift import diff_object, key_of
+from provisioning.backends.kubernetes.objects.kinds import POLICY_KINDS
 from tests.charts.cases import Object
 from tests.kubernetes import Kubernetes
 

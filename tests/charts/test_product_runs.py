@@ -25,7 +25,7 @@ from pyrage import x25519
 
 from common import __version__
 from embedded.http_client import UserClient, confirmation_path, wait_for
-from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.stores.store import BackupStore
 from tests.charts.cases import ARBITRARY_USER, EDGE, merged
 from tests.charts.images import check_pod
 from tests.charts.installations import NEW, OLD, fulfil_orders

@@ -15,11 +15,11 @@ from billing.models import Invoice, InvoiceLine, Plan
 from billing.pricing.periods import Period
 from billing.selectors.statements import compute_statements
 from billing.services.accounts import change_details
-from billing.services.invoice_mails import queue_due_mails
-from billing.services.invoices import run_invoices
-from billing.services.receivables import take_in_invoices
+from billing.services.collecting.receivables import take_in_invoices
+from billing.services.invoicing.invoice_mails import queue_due_mails
+from billing.services.invoicing.invoices import run_invoices
 from provisioning import services
-from provisioning.backends.engine.store import StoreClient
+from provisioning.backends.engine.stores.store import StoreClient
 from provisioning.domain.operator_notes import with_note
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Region

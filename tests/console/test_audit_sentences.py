@@ -12,9 +12,9 @@ from django.contrib import admin
 from console.audit_sentences import SENTENCES, sentence_for
 from provisioning.domain.enums import MOVE_KINDS, OperationKind
 from provisioning.reconciler.engine_access import CONTINUED_AFTER_LOSS, UNKNOWN_CHANGE
+from provisioning.services.cluster.undo import REVERTIBLE_KINDS
 from provisioning.services.maintenance.waves.controls import CONTROLS
 from provisioning.services.operator.actions import ACTIONS
-from provisioning.services.undo import REVERTIBLE_KINDS
 from provisioning.workflows.audit_rules import RULES
 from tenants import audit, mail
 

@@ -8,7 +8,7 @@ import pytest
 from billing.enums import Meter
 from billing.models import Budget
 from provisioning import services
-from provisioning.services import sleep
+from provisioning.services.cluster import sleep
 from tenants.db_time import database_now
 from tenants.roles import Role
 from tests.billing.budget_rows import OFFICE_HOURS, make_question

@@ -13,9 +13,9 @@ from django.test import RequestFactory
 from billing.admin.exchange import RateField
 from billing.admin.fields import AmountField
 from console.times import UnreadableTime, parse_time
-from console.workflows.export_forms import TracesForm
-from console.workflows.filters import InstanceFilterForm
-from console.workflows.repair_forms import RetryForm
+from console.workflows.instances.filters import InstanceFilterForm
+from console.workflows.integrations.export_forms import TracesForm
+from console.workflows.repairs.repair_forms import RetryForm
 from console.workflows.typed_variables import VariablesField, read_variables, write_variables
 from tenants.typed_numbers import NumberLocaleMiddleware, WholeNumberField
 

@@ -8,7 +8,7 @@ from pypdf import PdfReader
 INVOICE_NOW = """
 from billing.models import BillingAccount, Resource
 from billing.pricing.periods import Period
-from billing.services import corrections, drafts, invoices, numbers
+from billing.services.invoicing import corrections, drafts, invoices, numbers
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now
 

@@ -15,7 +15,7 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.local.client import node_of
 from provisioning.backends.local.layout import RegionFolder
 from provisioning.backends.local.record import find_running
-from provisioning.services import store_cleanup
+from provisioning.services.stores import store_cleanup
 from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS
 from tests.engine_releases import BROKEN_RELEASE, CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.backends.tokens import EngineClient

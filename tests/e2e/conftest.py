@@ -7,7 +7,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from embedded.engine import provide_engine
+from embedded.installing.engine import provide_engine
 from embedded.machine import running
 from tests.collector import collecting
 from tests.e2e.stack import Stack, temporary_machine

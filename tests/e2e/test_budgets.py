@@ -11,7 +11,7 @@ OVERSPEND = """
 from datetime import timedelta
 from types import SimpleNamespace
 from django.db.models import F
-from billing.services import corrections
+from billing.services.invoicing import corrections
 from provisioning.models import Cluster
 from tenants.actor import SYSTEM, Actor, PrincipalKind
 from tenants.db_time import database_now

@@ -14,10 +14,10 @@ import psycopg
 import pytest
 
 from embedded import database
-from embedded.binaries import Binaries
 from embedded.database import provide_roles, superuser_address
 from embedded.home import Home
 from embedded.http_client import wait_for
+from embedded.installing.binaries import Binaries
 from embedded.machine import running
 from tests.e2e.freezing import worker_frozen_mid_reconcile
 from tests.e2e.stack import Customer, Stack, temporary_machine

@@ -12,9 +12,9 @@ from django.conf import settings
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-from embedded.conda import provide_prefix
 from embedded.home import locate
 from embedded.http_client import wait_for
+from embedded.installing.conda import provide_prefix
 from tests.views import HOST, MODEL, view_engine, write_certificate
 from tools.scratch import free_port
 

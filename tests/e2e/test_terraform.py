@@ -8,8 +8,8 @@ import subprocess
 
 import pytest
 
-from embedded import conda
 from embedded.http_client import wait_for
+from embedded.installing import conda
 from embedded.setup import CHECKOUT
 from engine.tests.go_tools import build_go_tool
 from tenants.limits import KEPT_WHILE_LIMITED

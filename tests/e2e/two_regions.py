@@ -13,7 +13,7 @@ from embedded.http_client import wait_for
 from embedded.keyring import secret_file
 from embedded.machine import Machine, running
 from embedded.supervision import Supervisor
-from provisioning.backends.engine.store import BackupStore, StoreClient
+from provisioning.backends.engine.stores.store import BackupStore, StoreClient
 from tests.e2e.stack import POLL_SECONDS, TIMEOUT_SECONDS, Stack, temporary_machine
 from tools.scratch import reserve_ports
 
@@ -23,7 +23,7 @@ from billing.models import Plan
 from tenants.actor import Actor, PrincipalKind
 from tenants.models import User
 from tenants.roles import OperatorRole
-from tenants.services.operator_tokens import create_token
+from tenants.services.operator.operator_tokens import create_token
 Plan.objects.update(max_clusters=100, max_memory_mib=None)
 user = User.objects.get(is_staff=True)
 actor = Actor(PrincipalKind.OPERATOR, str(user.pk), user.email, operator_roles=frozenset(OperatorRole))

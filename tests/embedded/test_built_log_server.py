@@ -16,9 +16,9 @@ from typing import Any, NamedTuple
 import pytest
 import requests
 
-from embedded.engine import provide_engine
 from embedded.home import locate
-from embedded.log_server import VERSION
+from embedded.installing.engine import provide_engine
+from embedded.installing.log_server import VERSION
 from tools.scratch import free_port
 
 # The first test may have to compile the program.

@@ -11,9 +11,9 @@ from pathlib import Path
 
 import pytest
 
-from embedded import conda
 from embedded.accounts import service_account
 from embedded.errors import SetupError
+from embedded.installing import conda
 from embedded.processes import run
 from tests.embedded.helpers import write_script
 
@@ -41,7 +41,10 @@ def lock(tmp_path, monkeypatch):
         monkeypatch.setenv("CONDA_CHANNEL_ALIAS", f"http://127.0.0.1:{server.server_port}/")
         monkeypatch.setenv("RATTLER_CACHE_DIR", str(tmp_path / "cache"))
         monkeypatch.setenv("NO_PROXY", "127.0.0.1")
-        run([sys.executable, "-m", "embedded.conda_forge", "lock", tmp_path / "programs.lock"], purpose="Locking")
+        run(
+            [sys.executable, "-m", "embedded.installing.conda_forge", "lock", tmp_path / "programs.lock"],
+            purpose="Locking",
+        )
         yield tmp_path / "programs.lock"
         server.shutdown()
 

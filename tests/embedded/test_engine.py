@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import subprocess
 
-from embedded.engine import provide_engine
 from embedded.home import locate, service_account
+from embedded.installing.engine import provide_engine
 from embedded.processes import run
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 

@@ -7,7 +7,6 @@ from pathlib import Path
 
 import pytest
 
-from embedded.binaries import Binaries
 from embedded.environment import (
     TEST_KUBECONFIG,
     ServerPorts,
@@ -20,6 +19,7 @@ from embedded.environment import (
 )
 from embedded.errors import SetupError
 from embedded.home import Home
+from embedded.installing.binaries import Binaries
 from embedded.keyring import SECRETS, secret_file
 from embedded.setup import CHECKOUT
 from flowplane_client.environment import VARIABLES

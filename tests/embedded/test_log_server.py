@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from embedded import conda, log_server
 from embedded.errors import SetupError
-from embedded.log_server import MODULE, MODULE_HASH, VERSION, HashMismatch, choose_log_server
+from embedded.installing import conda, log_server
+from embedded.installing.log_server import MODULE, MODULE_HASH, VERSION, HashMismatch, choose_log_server
 from tests.embedded.helpers import write_script
 
 WARNING = "a power cut can lose acknowledged commands"

@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from embedded import binaries, conda, programs
 from embedded.environment import ServerPorts
 from embedded.errors import SetupError
 from embedded.home import locate, prepare
+from embedded.installing import binaries, conda, programs
+from embedded.installing.programs import POSTGRES, RCLONE, REDIS, TOOLS, find_on_system, provide_program, read_version
 from embedded.machine import take_down
 from embedded.processes import run
-from embedded.programs import POSTGRES, RCLONE, REDIS, TOOLS, find_on_system, provide_program, read_version
 from tests.embedded.helpers import write_script
 
 

@@ -17,7 +17,7 @@ from billing.models import (
     Subscription,
     VatRate,
 )
-from billing.services.receivables import take_in_invoices
+from billing.services.collecting.receivables import take_in_invoices
 from provisioning import services
 from provisioning.models import Announcement, Channel, Cluster
 from provisioning.services import access, stale_database

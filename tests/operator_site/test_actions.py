@@ -8,7 +8,8 @@ from django.urls import reverse
 
 from provisioning import services
 from provisioning.models import Announcement, Cluster
-from provisioning.services import access, orphans, regions, sleep
+from provisioning.services import access, orphans, regions
+from provisioning.services.cluster import sleep
 from provisioning.services.operator.actions import ACTIONS
 from tenants import mail
 from tenants.admin.display import page_of

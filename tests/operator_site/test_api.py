@@ -20,8 +20,8 @@ from provisioning.models import Announcement
 from tenants import mail
 from tenants.models import AuditEvent, OperatorToken, OutgoingMail, User
 from tenants.roles import API_SCOPES
-from tenants.services.operator_tokens import MAX_TOKENS
-from tenants.services.support import reset_second_factor
+from tenants.services.operator.operator_tokens import MAX_TOKENS
+from tenants.services.operator.support import reset_second_factor
 from tests.architecture.conftest import fingerprint_rows
 from tests.architecture.routes import all_routes
 from tests.billing.invoice_rows import make_invoice

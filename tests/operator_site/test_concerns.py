@@ -41,10 +41,10 @@ CALLS_FOR_OPERATOR = re.compile(r"\b(an operator (must|has to)|(until|when) an o
 # The modules with such messages, and the concerns under which an operator finds them.
 MESSAGES = {
     "billing/pricing/holds.py": {"drafts"},
-    "billing/services/numbers.py": {"numbers"},
+    "billing/services/invoicing/numbers.py": {"numbers"},
     "provisioning/backends/engine/endpoint.py": {"unhealthy"},
     "provisioning/backends/engine/node.py": {"unhealthy", "degraded", "backup_failed"},
-    "provisioning/backends/engine/store.py": {"cleanup", "removing"},
+    "provisioning/backends/engine/stores/store.py": {"cleanup", "removing"},
     "provisioning/backends/engine/tls.py": {"authority"},
     # Any other error of a backend is recorded in the cluster's conditions and in its operation.
     "provisioning/backends/": {"stalled", "failing", "operations"},

@@ -7,7 +7,7 @@ from django.db import connection
 from django.urls import reverse
 
 from billing.models import LimitException, Plan, PriceBook, Subscription
-from billing.services.price_books import draft_next_version
+from billing.services.prices.price_books import draft_next_version
 from provisioning.models import Cluster, Region
 from tenants import mail
 from tenants.admin.display import page_of

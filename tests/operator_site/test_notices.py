@@ -9,7 +9,7 @@ from django.db.models.functions import Now
 from django.urls import reverse
 
 from provisioning.models import Announcement, Cluster
-from provisioning.services import notice_mails
+from provisioning.services.notifications import notice_mails
 from provisioning.services.operator import notices
 from tenants import mail
 from tenants.admin.display import page_of

@@ -2,7 +2,7 @@
 
 from django.urls import reverse
 
-from provisioning.backends.engine.key_scope import KeyScope
+from provisioning.backends.engine.stores.key_scope import KeyScope
 from provisioning.models import Cluster, Region, Release
 from provisioning.monitoring.stores import StoreWatch
 from tests.provisioning.conftest import make_clusters

@@ -11,7 +11,7 @@ from common.errors import Conflict
 from provisioning import services
 from provisioning.domain.enums import PauseReason
 from provisioning.models import Cluster, ClusterReading, Region
-from provisioning.services import sleep
+from provisioning.services.cluster import sleep
 from tenants.admin.display import page_of
 from tenants.db_time import database_now
 from tenants.services import accept_invitation

@@ -9,11 +9,11 @@ import pytest
 
 from config.web.openapi import OPERATOR_API as API
 from provisioning import executor, services
-from provisioning.backends.kubernetes import image_checks
+from provisioning.backends.kubernetes.checks import image_checks
 from provisioning.errors import InvalidSpec
 from provisioning.models import Channel, FleetUpgrade, Region, Release
-from provisioning.services import release_checks
 from provisioning.services.maintenance.waves.controls import CONTROLS
+from provisioning.services.releases import release_checks
 from tenants.models import AuditEvent
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, patch_release
 from tests.operator_site.operators import token_client

@@ -17,7 +17,7 @@ import requests
 
 from embedded.machine import Machine
 from engine.tests.servers.relay import Relay
-from provisioning.backends.engine.store import BackupStore, StoreClient
+from provisioning.backends.engine.stores.store import BackupStore, StoreClient
 from tests.e2e.clusters import LATER_RELEASES
 from tests.e2e.conftest import later_releases
 from tests.e2e.two_regions import TwoRegions, two_regions

@@ -8,8 +8,8 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta
 from uuid import UUID
 
-from provisioning.backends.engine.bucket import PART_BYTES, Bucket, Version
-from provisioning.backends.engine.manifests import COUNTED, EPOCH, MILLISECOND
+from provisioning.backends.engine.stores.bucket import PART_BYTES, Bucket, Version
+from provisioning.backends.engine.stores.manifests import COUNTED, EPOCH, MILLISECOND
 from tests.engine_releases import CURRENT_RELEASE
 
 PAGE = 1000

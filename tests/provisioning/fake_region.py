@@ -13,11 +13,11 @@ from typing import Any
 from uuid import UUID
 
 from provisioning.backends.base import FoundCluster, FoundVolume
-from provisioning.backends.engine.archive import LogArchive
 from provisioning.backends.engine.cluster import with_loss
 from provisioning.backends.engine.figures import NodeFigures
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.backends.engine.store_access import StoreAccess
+from provisioning.backends.engine.stores.archive import LogArchive
+from provisioning.backends.engine.stores.store_access import StoreAccess
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import (

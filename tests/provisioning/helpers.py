@@ -21,8 +21,8 @@ from provisioning import reconciler, selectors, services
 from provisioning.domain.enums import OPEN_STATES, BackupState
 from provisioning.domain.releases import RELEASES
 from provisioning.models import Backup, Cluster, Operation
-from provisioning.services.new_releases import add_releases
 from provisioning.services.operator.actions import ACTIONS, perform
+from provisioning.services.releases.new_releases import add_releases
 from tenants.actor import Actor, PrincipalKind
 from tenants.roles import OperatorRole
 from tests.factories import Person

@@ -11,7 +11,7 @@ from provisioning import selectors, services
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.models import Cluster, Operation
 from provisioning.monitoring.concerns import CONCERNS
-from provisioning.services.clusters import restart_cluster
+from provisioning.services.cluster.clusters import restart_cluster
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, reconcile_now, reconcile_until_idle, reloaded
 

@@ -19,7 +19,8 @@ from provisioning.errors import BackupNotUsable, InvalidSpec, Unmanaged
 from provisioning.former.requests import delete_former_data, start_on_new_engine, stop_former_engine
 from provisioning.models import Backup, Cluster, Operation, Orphan, Size
 from provisioning.reconciler import periodic
-from provisioning.services import orphans, schedules, stale_database
+from provisioning.services import orphans, stale_database
+from provisioning.services.cluster import schedules
 from tenants.errors import NameTaken
 from tenants.paging import parse_page
 from tests.conftest import RestClient, WebClient

@@ -15,11 +15,11 @@ from django.urls import reverse
 from billing.models import InstanceCount, InstanceCounter, InstanceGap, Resource, UsageSpan
 from billing.pricing.counts import hour_of
 from billing.pricing.periods import Period
-from billing.services.backup_storage import CLAIM_TTL
-from billing.services.periods import close_period
+from billing.services.usage.backup_storage import CLAIM_TTL
+from billing.services.usage.periods import close_period
 from common.errors import Permanent, Temporary
 from provisioning import services
-from provisioning.backends.engine.store import NoBackupStore
+from provisioning.backends.engine.stores.store import NoBackupStore
 from provisioning.domain.spec import ObservedUsage
 from provisioning.former.requests import start_on_new_engine
 from provisioning.models import Cluster, Operation, Orphan, Release, Size

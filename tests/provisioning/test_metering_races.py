@@ -9,9 +9,9 @@ from django.db.models.functions import Now
 
 from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, LateCount, Resource
 from billing.pricing.counts import Reading, hour_of
-from billing.services import rollup
-from billing.services.periods import close_period
-from billing.services.readings import record_reading
+from billing.services.usage import rollup
+from billing.services.usage.periods import close_period
+from billing.services.usage.readings import record_reading
 from embedded.http_client import wait_for
 from tests.billing.rows import NOVEMBER, make_count, make_resource, make_span
 from tests.provisioning.helpers import race

@@ -6,8 +6,8 @@ from provisioning import selectors, services
 from provisioning.models import Channel, Cluster, Region
 from provisioning.reconciler import periodic
 from provisioning.services import regions
+from provisioning.services.cluster.undo import soft_delete_cluster
 from provisioning.services.operator.draining import list_relocations
-from provisioning.services.undo import soft_delete_cluster
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, expect_error, reloaded

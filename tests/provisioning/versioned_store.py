@@ -13,7 +13,7 @@ from uuid import uuid4
 from minio import Minio
 from minio.versioningconfig import VersioningConfig
 
-from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.stores.store import BackupStore
 
 DENIED = b"<Error><Code>AccessDenied</Code><Message>Access Denied</Message></Error>"
 

@@ -22,17 +22,17 @@ PROMISES = {
         "tests/released/test_account_data.py::test_every_stored_row_keeps_its_values",
         "engine/tests/formats/test_formats.py",
         "engine/tests/formats/test_releases.py",
-        "engine/tests/backup/test_recorded_backups.py",
+        "engine/tests/node/backup/test_recorded_backups.py",
     ),
     "Stock clients work unchanged.": (
         "engine/tests/clients/test_sdk_history.py",
         "engine/tests/testing/test_process_test.py",
     ),
     "Three nodes lose nothing when one is killed.": (
-        "engine/tests/cluster/test_faults.py::test_a_leader_is_killed_under_load_and_no_order_is_lost",
+        "engine/tests/node/cluster/test_faults.py::test_a_leader_is_killed_under_load_and_no_order_is_lost",
     ),
     "A cluster that has lost most of its disks never continues by itself.": (
-        "engine/tests/cluster/test_lost_majority.py::test_an_outdated_survivor_continues_only_after_a_decision",
+        "engine/tests/node/cluster/test_lost_majority.py::test_an_outdated_survivor_continues_only_after_a_decision",
     ),
     "A newcomer gets from sign-up to a completed instance in a browser.": (
         "tests/e2e/test_browser_work.py::test_from_sign_up_to_a_completed_instance_with_a_decision_and_a_user_task",

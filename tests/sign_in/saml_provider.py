@@ -14,7 +14,7 @@ from lxml import etree
 from signxml import XMLSigner
 
 from tenants.models import Domain
-from tenants.services.identity_providers import create_provider
+from tenants.services.federation.identity_providers import create_provider
 from tests.conftest import WebClient
 from tests.sign_in.identity_provider import self_signed_certificate
 

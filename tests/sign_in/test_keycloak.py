@@ -15,7 +15,8 @@ import requests
 from playwright.sync_api import expect
 
 from engine.tests.servers.maven import CHEAP, provide_program
-from tenants.services import domains, groups
+from tenants.services import groups
+from tenants.services.federation import domains
 from tests.e2e.page_checks import PageChecker
 from tests.factories import make_person
 from tests.sign_in.saml_provider import make_domain

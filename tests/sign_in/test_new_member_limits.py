@@ -10,7 +10,7 @@ from tenants.federation.claims import claims_refusal, omission_refusal
 from tenants.limits import Limits
 from tenants.models import AuditEvent, Invitation
 from tenants.services import groups
-from tenants.services.identity_providers import update_provider
+from tenants.services.federation.identity_providers import update_provider
 from tests.factories import make_invitation
 from tests.sign_in.saml_provider import enter, make_provider
 from tests.sign_in.visitor import has_account

@@ -11,7 +11,7 @@ from common.errors import InvalidRequest
 from tenants.federation import oidc
 from tenants.models import AuditEvent, IdentityProvider
 from tenants.services import groups
-from tenants.services.identity_providers import create_provider, update_provider
+from tenants.services.federation.identity_providers import create_provider, update_provider
 from tests.conftest import WebClient
 from tests.factories import make_organization, make_person
 from tests.sign_in.identity_provider import CLIENT_SECRET, ORGANIZATION_ID

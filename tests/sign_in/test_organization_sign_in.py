@@ -15,7 +15,7 @@ from provisioning.services.closing.erasure import erase_account
 from tenants import services
 from tenants.models import Domain, Membership, Organization, OutgoingMail, User
 from tenants.services import groups
-from tenants.services.identity_providers import delete_provider, update_provider
+from tenants.services.federation.identity_providers import delete_provider, update_provider
 from tests.architecture.routes import all_routes
 from tests.conftest import WebClient
 from tests.factories import make_closure, make_invitation, make_membership, make_person, make_user

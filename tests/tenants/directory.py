@@ -5,7 +5,7 @@ import json
 from django.utils import timezone
 
 from tenants.models import Domain, Membership
-from tenants.services import scim_tokens
+from tenants.services.federation import scim_tokens
 from tests.conftest import WebClient, set_role
 
 CORE = "urn:ietf:params:scim:schemas:core:2.0:"

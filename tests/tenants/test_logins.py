@@ -16,7 +16,7 @@ from tenants.models import AuditEvent, CacheEntry, Domain, Login, Membership, Or
 from tenants.scoping import acting_in
 from tenants.services import device_codes
 from tenants.services.accounts import end_all_sessions
-from tenants.services.domains import delete_domain
+from tenants.services.federation.domains import delete_domain
 from tests.conftest import RestClient, WebClient, web_role
 from tests.factories import make_credential, make_membership, sign_in_with_factor
 from tests.sign_in.saml_provider import enter, make_provider

@@ -87,7 +87,7 @@ def test_allauth_mail_without_a_template_is_dropped_and_logged(caplog: pytest.Lo
     assert not OutgoingMail.objects.exists()
 
 
-# The other kinds are about a cluster: tests/provisioning/test_alert_mails.py.
+# The other kinds are about a cluster: tests/provisioning/services/test_alert_mails.py.
 @pytest.mark.parametrize("kind", [kind for kind in MailKind if kind not in mail.TOPIC_FINDERS])
 def test_every_mail_has_a_subject_a_body_and_a_link(kind: MailKind, settings: Any) -> None:
     user = make_user(is_verified=False)

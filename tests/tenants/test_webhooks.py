@@ -9,8 +9,8 @@ import pytest
 from cryptography.fernet import Fernet
 from django.db.models.functions import Now
 from django.urls import resolve
-from flowplane_engine.outbound import access as engine_access
-from flowplane_engine.outbound import notices as engine_notices
+from flowplane_engine.view.outbound import access as engine_access
+from flowplane_engine.view.outbound import notices as engine_notices
 from standardwebhooks import WebhookVerificationError
 
 from provisioning import reconciler, services

@@ -11,7 +11,7 @@ import pytest
 from django.apps import apps
 from django.conf import settings
 
-from embedded.log_server import MODULE, MODULE_HASH, TOOLCHAIN, VERSION
+from embedded.installing.log_server import MODULE, MODULE_HASH, TOOLCHAIN, VERSION
 from embedded.setup import CHECKOUT
 from tests.sources import list_imports
 from tools.testbed import assembly, engine_image, product
@@ -24,7 +24,7 @@ OPTIONAL = {CHECKOUT / "flowplane/command": {"embedded"}, CHECKOUT / "flowplane/
 # The console only shows these programs. Customers run them.
 OPTIONAL[CHECKOUT / "console/sample_files"] = {"pyzeebe"}
 # An extra, which a build argument adds.
-OPTIONAL[CHECKOUT / "engine/flowplane_engine/monitors/comparison"] = {"r4pm"}
+OPTIONAL[CHECKOUT / "engine/flowplane_engine/view/monitors/comparison"] = {"r4pm"}
 # Only pytest itself loads its plugin.
 OPTIONAL[CHECKOUT / "engine/flowplane_engine/pytest_plugin"] = {"pytest"}
 

@@ -14,7 +14,7 @@ from billing.enums import Meter
 from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, InstanceCounter, Resource, UsageSpan
 from billing.pricing.counts import HighWaterMarks, hour_of
 from billing.pricing.periods import Period
-from billing.services.rollup import roll_up_period
+from billing.services.usage.rollup import roll_up_period
 from tenants.models import Organization
 
 # Long ago, so that no other rows lie in these periods.

@@ -20,14 +20,14 @@ import requests
 from pyzeebe.proto.gateway_pb2 import PublishMessageRequest
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
 
-from embedded.conda import provide_prefix
-from embedded.engine import SOURCE, provide_engine
 from embedded.environment import chosen_ports
 from embedded.home import prepare_cache
 from embedded.http_client import UserClient, wait_for
+from embedded.installing.conda import provide_prefix
+from embedded.installing.engine import SOURCE, provide_engine
+from embedded.installing.programs import POSTGRES, provide_program
 from embedded.machine import prepare_machine, running
 from embedded.processes import run
-from embedded.programs import POSTGRES, provide_program
 from embedded.setup import CHECKOUT, set_up
 from tools.bench.figures import CLUSTERS, create_cluster, remove_cluster, sign_up, temporary_home
 from tools.bench.first_demo import BASELINE

@@ -8,8 +8,8 @@ from __future__ import annotations
 import subprocess
 import sys
 
-from embedded.engine import SOURCE
 from embedded.environment import chosen_ports
+from embedded.installing.engine import SOURCE
 from embedded.machine import prepare_machine
 from tools.bench.figures import temporary_home
 

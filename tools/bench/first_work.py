@@ -7,7 +7,7 @@ import time
 
 from playwright.sync_api import expect
 
-from embedded.engine import SOURCE
+from embedded.installing.engine import SOURCE
 from embedded.processes import run_as_command
 from tools.screenshots.tour import BrowserUser, browser, temporary_installation
 
@@ -78,7 +78,7 @@ def describe_time(ada: BrowserUser) -> str:
 
 def _copy_sample() -> list[list[str]]:
     """Under other ids, the sample's files are the user's own."""
-    files = sorted((SOURCE / "flowplane_engine/running/sample").glob("sample-*"))
+    files = sorted((SOURCE / "flowplane_engine/view/actions/manual/sample").glob("sample-*"))
     return [[it.name, it.read_text().replace("flowplane-sample", "book").replace("Sample", "Book")] for it in files]
 
 

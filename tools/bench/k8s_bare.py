@@ -18,8 +18,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from uuid import UUID, uuid4
 
-from provisioning.backends.kubernetes.connection import connect
-from provisioning.backends.kubernetes.kinds import NAMESPACE, kind_of
+from provisioning.backends.kubernetes.client.connection import connect
+from provisioning.backends.kubernetes.objects.kinds import NAMESPACE, kind_of
 
 THREADS = 8
 # The cluster id in the template's objects.

@@ -17,12 +17,12 @@ from joserfc.jwk import ECKey
 
 from embedded.setup import CHECKOUT
 from provisioning.backends.engine.tls import KeyPair, ensure_key_pair, load_authority
-from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.apply import finalize, names_in_certificate
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets, RenderInput
+from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import namespace_for
-from provisioning.backends.kubernetes.kinds import Kind
-from provisioning.backends.kubernetes.names import CLUSTER, ENGINE, MANAGED_BY, MANAGER, namespace_of
+from provisioning.backends.kubernetes.objects.kinds import Kind
+from provisioning.backends.kubernetes.objects.names import CLUSTER, ENGINE, MANAGED_BY, MANAGER, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.catalogue import SIZES

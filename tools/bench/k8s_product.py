@@ -19,12 +19,12 @@ from redis import Redis
 
 from billing.models import Plan, Subscription
 from provisioning import services
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.connection import connect
-from provisioning.backends.kubernetes.kinds import POD, STATEFUL_SET
-from provisioning.backends.kubernetes.names import namespace_of
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.connection import connect
+from provisioning.backends.kubernetes.client.throttle import Throttle
+from provisioning.backends.kubernetes.objects.kinds import POD, STATEFUL_SET
+from provisioning.backends.kubernetes.objects.names import namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings, RequestBudget, read_values
-from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Operation, Region

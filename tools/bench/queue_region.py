@@ -19,11 +19,11 @@ from redis import Redis
 from config.celery import app
 from provisioning import executor
 from provisioning.backends.base import ClusterBackend, FoundCluster
-from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.figures import NodeFigures
-from provisioning.backends.engine.key_scope import KeyScope
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.backends.engine.store import StoreClient, require_store
+from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.key_scope import KeyScope
+from provisioning.backends.engine.stores.store import StoreClient, require_store
 from provisioning.domain.spec import DesiredCluster, Endpoint, ObservedCluster, ObservedNode, ReleaseState
 
 __all__ = ["app"]

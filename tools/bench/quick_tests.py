@@ -27,7 +27,11 @@ BASELINE = "6452211"
 GOAL = 0.5
 PR_SET_CHILD_SUBREAPER = 36
 DOWNLOAD = """
-from embedded import binaries, home
+from embedded import home
+try:
+    from embedded.installing import binaries
+except ModuleNotFoundError:  # in release 0.3.0
+    from embedded import binaries
 from tools.testbench import POSTGRES
 binaries.provide_binaries(home.locate().cache, POSTGRES)
 """

@@ -10,12 +10,19 @@ import sys
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from embedded.engine import SOURCE, provide_engine
+from embedded.installing.engine import SOURCE, provide_engine
 from embedded.setup import CHECKOUT
 from tools.bench.figures import temporary_home
 from tools.bench.first_demo import BASELINE
 
-_BUILD = "import pathlib, sys, embedded.engine; print(embedded.engine.provide_engine(pathlib.Path(sys.argv[1])))"
+_BUILD = """
+import pathlib, sys
+try:
+    from embedded.installing.engine import provide_engine
+except ModuleNotFoundError:  # up to release 0.3.0
+    from embedded.engine import provide_engine
+print(provide_engine(pathlib.Path(sys.argv[1])))
+"""
 
 
 def build_release(commit: str, cache: Path) -> Path:

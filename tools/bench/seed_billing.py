@@ -6,9 +6,9 @@ from typing import Any
 
 import psycopg
 
-# The month is the latest that `billing.services.invoices.DRAFT_DELAY` lets a run draft. An organization has one to
-# three clusters. A third of the clusters are resized, and their backups grow every week. A tenth start instances in
-# every hour, and the others once a day. A third of the organizations are on a plan with a fee and a discount.
+# The month is the latest that `billing.services.invoicing.invoices.DRAFT_DELAY` lets a run draft. An organization has
+# one to three clusters. A third of the clusters are resized, and their backups grow every week. A tenth start instances
+# in every hour, and the others once a day. A third of the organizations are on a plan with a fee and a discount.
 _FILL = """
 SET LOCAL timezone = 'UTC';
 -- These rows are consistent, and checking each key would take longer than the benchmark.

@@ -32,7 +32,8 @@ from django.urls import reverse  # noqa: E402
 from billing.enums import BudgetAction, BudgetBasis  # noqa: E402
 from billing.pricing.periods import Period  # noqa: E402
 from billing.pricing.thresholds import BudgetRules, Threshold  # noqa: E402
-from billing.services import budgets, corrections, drafts  # noqa: E402
+from billing.services import budgets  # noqa: E402
+from billing.services.invoicing import corrections, drafts  # noqa: E402
 from console.manual.pages import INDEX  # noqa: E402
 from console.urls import urlpatterns  # noqa: E402
 from provisioning.models import Backup, Cluster, Operation  # noqa: E402
@@ -44,9 +45,9 @@ from tenants.db_time import database_now  # noqa: E402
 from tenants.models import IdentityProvider, Membership, User  # noqa: E402
 from tenants.roles import Permission, Role, permissions_of  # noqa: E402
 from tenants.services import device_codes, trust_rules  # noqa: E402
-from tenants.services.domains import add_domain  # noqa: E402
+from tenants.services.federation.domains import add_domain  # noqa: E402
+from tenants.services.federation.scim_tokens import create_token  # noqa: E402
 from tenants.services.groups import create_group  # noqa: E402
-from tenants.services.scim_tokens import create_token  # noqa: E402
 from tenants.services.webhooks.subscriptions import create_webhook  # noqa: E402
 from tools.bench.api_inside.inputs import make_callers  # noqa: E402
 from tools.bench.seed_organization import fill  # noqa: E402

@@ -9,8 +9,8 @@ import json
 import subprocess
 import sys
 
-from embedded.engine import SOURCE
 from embedded.environment import chosen_ports
+from embedded.installing.engine import SOURCE
 from embedded.machine import prepare_machine
 from tools.bench.console_pages import measure_console
 from tools.bench.figures import temporary_home

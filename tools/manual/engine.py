@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from flowplane_engine.bpmn import elements, events, listeners
-from flowplane_engine.bpmn.warnings import MAX_WARNINGS, WarningCode
+from flowplane_engine.languages.bpmn.reading import elements, events, listeners
+from flowplane_engine.languages.bpmn.warnings import MAX_WARNINGS, WarningCode
 from flowplane_engine.node import settings
 
 from tools.manual.markup import code, plain, table

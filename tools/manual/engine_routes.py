@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from importlib.metadata import distribution
 from pathlib import Path
 
-from flowplane_engine.rest.service import ROUTES
+from flowplane_engine.node.rest.service import ROUTES
 
 from tools.manual.markup import code, table
 

@@ -29,7 +29,7 @@ def _with_subclasses(error: type[ControlPlaneError]) -> Iterator[type[ControlPla
 
 def describe_errors() -> Iterator[str]:
     """Yield the page of error codes."""
-    for module in (settings.ROOT_URLCONF, "provisioning.backends.kubernetes.errors"):
+    for module in (settings.ROOT_URLCONF, "provisioning.backends.kubernetes.client.errors"):
         import_module(module)
     fixed = [each for each in vars(problems).values() if isinstance(each, problems.HttpProblem)]
     of_requests = {each.code: (each.status, plain(each.detail)) for each in fixed}

@@ -6,9 +6,9 @@ import tomllib
 from collections.abc import Iterator
 from pathlib import Path
 
-from flowplane_engine.feel import Context, Expression
-from flowplane_engine.feel.functions import FUNCTIONS
-from flowplane_engine.feel.text import write_text
+from flowplane_engine.languages.feel import Context, Expression
+from flowplane_engine.languages.feel.functions import FUNCTIONS
+from flowplane_engine.languages.feel.text import write_text
 
 from tools.manual.markup import code, summary, table
 

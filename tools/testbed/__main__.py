@@ -10,10 +10,10 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from embedded import binaries
 from embedded.errors import SetupError
 from embedded.files import file_lock
 from embedded.home import locate
+from embedded.installing import binaries
 from embedded.processes import forward_interrupts, ignore_interrupts, run_as_command
 from tools import testbench
 from tools.testbed import build, control, definitions, images, node, plane, product, simulated, status

@@ -13,8 +13,8 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from embedded.conda import provide_prefix
 from embedded.errors import SetupError
+from embedded.installing.conda import provide_prefix
 from embedded.setup import Tool, find_python, provide_tools
 from tools.testbed.cache import build_cached, read_files
 from tools.testbed.steps import step

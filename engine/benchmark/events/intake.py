@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from typing import TYPE_CHECKING
 
-from flowplane_engine.contract.protocol import EVENTS_FILE
+from flowplane_engine.protocol.messages import EVENTS_FILE
 
 from benchmark.events.baselines import compute_edges, time_bare_inserts
 from benchmark.events.client import ViewClient

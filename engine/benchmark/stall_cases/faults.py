@@ -5,8 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from random import Random
 
-from flowplane_engine.core.instances import ElementInstance, Timer
-from flowplane_engine.core.state import State
+from flowplane_engine.core.state.state import State
+from flowplane_engine.core.tables.instances import ElementInstance, Timer
 
 from benchmark.stall_cases.case import Reason, Stall
 

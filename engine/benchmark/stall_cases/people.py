@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from functools import partial
 
-from flowplane_engine.core.instances import Job
+from flowplane_engine.core.tables.instances import Job
 
 from benchmark.stall_cases.durations import Durations
 from benchmark.stall_cases.faults import Fault

@@ -9,10 +9,10 @@ from functools import partial
 from itertools import count
 from random import Random
 
-from flowplane_engine.core import events as e
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.instances import ElementInstance, Job, MessageSubscription
-from flowplane_engine.core.room import Room
+from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.tables.instances import ElementInstance, Job, MessageSubscription
 from flowplane_engine.storage.records import StoredBatch
 
 from benchmark.stall_cases.case import Case, Reason, WorkerSpan

@@ -6,7 +6,7 @@ from enum import Enum, auto
 from functools import partial
 from typing import Final
 
-from flowplane_engine.core.instances import Job
+from flowplane_engine.core.tables.instances import Job
 
 from benchmark.stall_cases.case import WorkerSpan
 from benchmark.stall_cases.durations import Durations

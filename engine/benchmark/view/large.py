@@ -8,14 +8,14 @@ import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.projection.database import measure_bytes, open_database, transaction
-from flowplane_engine.projection.projection import Projection
+from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.support.times import HOUR, SECOND
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond
+from flowplane_engine.view.history.projection import Projection
+from flowplane_engine.view.history.tables.database import measure_bytes, open_database, transaction
 
 from benchmark.figures import Figure
 from benchmark.models import ORDER, model
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     import sqlite3
     from pathlib import Path
 
-    from flowplane_engine.contract.protocol import Command, Response
+    from flowplane_engine.protocol.messages import Command, Response
 
 SAMPLE = 1000
 COPIES = 1000

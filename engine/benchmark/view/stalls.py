@@ -6,12 +6,12 @@ from contextlib import closing
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from flowplane_engine.projection import retention
-from flowplane_engine.projection.aggregates import store_presence
-from flowplane_engine.projection.database import open_database, transaction
-from flowplane_engine.projection.projection import Projection
-from flowplane_engine.stalls.finder import StallFinder
-from flowplane_engine.stalls.stall import Reason
+from flowplane_engine.view.history import retention
+from flowplane_engine.view.history.aggregates import store_presence
+from flowplane_engine.view.history.projection import Projection
+from flowplane_engine.view.history.tables.database import open_database, transaction
+from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.stalls.stall import Reason
 
 from benchmark.stall_cases import FAMILIES, generate
 

@@ -8,15 +8,15 @@ import time
 from contextlib import closing
 from typing import TYPE_CHECKING
 
-from flowplane_engine.contract.protocol import ClientRequest
-from flowplane_engine.contract.requests import Scope
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.task_access import name_digest
-from flowplane_engine.projection.database import open_database
-from flowplane_engine.projection.projection import Projection
-from flowplane_engine.projection.task_inboxes import Inbox
+from flowplane_engine.core.tasks.task_access import name_digest
+from flowplane_engine.protocol.messages import ClientRequest
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.dispatch import respond
+from flowplane_engine.view.history.projection import Projection
+from flowplane_engine.view.history.tables.database import open_database
+from flowplane_engine.view.history.tables.task_inboxes import Inbox
 
 from benchmark.figures import Figure
 from benchmark.view.large import open_view

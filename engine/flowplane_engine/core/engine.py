@@ -11,52 +11,53 @@ from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
-from flowplane_engine.bpmn.graph import Process
-from flowplane_engine.core import attachments, task_work, user_tasks
-from flowplane_engine.core import variables as documents
-from flowplane_engine.core.causes import FROM_CLIENT
-from flowplane_engine.core.controls import change_controls, purge_log
-from flowplane_engine.core.deletions import delete_resource
-from flowplane_engine.core.deployments import CheckedFiles, Deployed, DeploymentPlan, Model
-from flowplane_engine.core.documents import NO_VARIABLES, join, merge
-from flowplane_engine.core.due_items import DueItemFailed
+from flowplane_engine.core.commands import attachments, task_work
+from flowplane_engine.core.commands.controls import change_controls, purge_log
+from flowplane_engine.core.commands.deletions import delete_resource
+from flowplane_engine.core.commands.deployments import CheckedFiles, Deployed, DeploymentPlan, Model
+from flowplane_engine.core.commands.due_items import DueItemFailed
+from flowplane_engine.core.commands.incidents import resolve_incident
+from flowplane_engine.core.commands.modification import Modification, check_can_end, find_element, find_element_instance
 from flowplane_engine.core.engine_base import EngineBase, ReceiptFailed
-from flowplane_engine.core.evaluations import record_evaluation
-from flowplane_engine.core.events import (
+from flowplane_engine.core.flow.command_limits import (
+    check_room,
+    start_slice,
+)
+from flowplane_engine.core.flow.evaluations import record_evaluation
+from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult, PendingChange
+from flowplane_engine.core.flow.tokens import FinishedInstance
+from flowplane_engine.core.records.causes import FROM_CLIENT
+from flowplane_engine.core.records.events import (
     MessageExpired,
     SealChanged,
     SignalBroadcast,
     Step,
 )
-from flowplane_engine.core.formats import CONTROLS_FORMAT, LATEST_FORMAT, require_format
-from flowplane_engine.core.incidents import resolve_incident
-from flowplane_engine.core.instances import (
+from flowplane_engine.core.records.freeze import Seal
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, LATEST_FORMAT, require_format
+from flowplane_engine.core.tables.instances import (
     Job,
 )
-from flowplane_engine.core.job_results import NO_RESULT, JobResult, PendingChange
-from flowplane_engine.core.limits import (
-    check_room,
-    start_slice,
-)
-from flowplane_engine.core.messages import Correlation
-from flowplane_engine.core.modification import Modification, check_can_end, find_element, find_element_instance
-from flowplane_engine.core.output_collections import fits_in_job
-from flowplane_engine.core.propagation import check_collections
-from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.seal import Seal
-from flowplane_engine.core.timers import find_waiting_timer
-from flowplane_engine.core.tokens import FinishedInstance
-from flowplane_engine.dmn.evaluation import evaluate
-from flowplane_engine.feel import Context, decode_json
+from flowplane_engine.core.tasks import user_tasks
+from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables.output_collections import fits_in_job
+from flowplane_engine.core.variables.propagation import check_collections
+from flowplane_engine.core.waits.messages import Correlation
+from flowplane_engine.core.waits.timers import find_waiting_timer
+from flowplane_engine.languages.bpmn.graph import Process
+from flowplane_engine.languages.dmn.evaluation import evaluate
+from flowplane_engine.languages.feel import Context, decode_json
+from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, MutableSequence, Sequence
 
-    from flowplane_engine.core.attachment_rows import Attachment
-    from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.migration.notices import Notice
-    from flowplane_engine.dmn.evaluation import Evaluation
-    from flowplane_engine.dmn.model import Decision
+    from flowplane_engine.core.records.attachment_rows import Attachment
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.dmn.evaluation import Evaluation
+    from flowplane_engine.languages.dmn.model import Decision
 
 __all__ = [
     "CommandRejected",
@@ -336,7 +337,7 @@ class Engine(EngineBase):
         only_if_unassigned: bool = False,
         action: str = "",
     ) -> PendingChange | None:
-        """Set attributes of a user task (`bpmn.assignments`); "" removes one."""
+        """Set attributes of a user task (`languages.bpmn.assignments`); "" removes one."""
         task = user_tasks.find_user_task(self.state, key)
         change = user_tasks.change_user_task(
             self._tokens, task, changes, max_format, only_if_unassigned=only_if_unassigned, action=action

@@ -5,39 +5,39 @@ from __future__ import annotations
 from io import BytesIO
 from typing import TYPE_CHECKING, Self, assert_never
 
-from flowplane_engine.core import requests
-from flowplane_engine.core.ad_hoc import AdHocSubprocesses
-from flowplane_engine.core.added_partitions import add_partition, adopt_partition
-from flowplane_engine.core.catching import EventCatcher
-from flowplane_engine.core.conditions import Conditions
-from flowplane_engine.core.controls import adopt_controls
-from flowplane_engine.core.deletions import adopt_deletion
-from flowplane_engine.core.deployments import Deployments
-from flowplane_engine.core.due_items import DueItemFailed, DueItems
-from flowplane_engine.core.events import (
+from flowplane_engine.core.commands.added_partitions import add_partition, adopt_partition
+from flowplane_engine.core.commands.controls import adopt_controls
+from flowplane_engine.core.commands.deletions import adopt_deletion
+from flowplane_engine.core.commands.deployments import Deployments
+from flowplane_engine.core.commands.due_items import DueItemFailed, DueItems
+from flowplane_engine.core.commands.jobs import Jobs
+from flowplane_engine.core.commands.modification import Modifier
+from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
+from flowplane_engine.core.execution.execution import Execution
+from flowplane_engine.core.flow.command_limits import (
+    start_slice,
+)
+from flowplane_engine.core.flow.tokens import FinishedInstance, Tokens
+from flowplane_engine.core.migration.migrator import Migrator
+from flowplane_engine.core.records import requests
+from flowplane_engine.core.records.events import (
     ClockSetBack,
     RequestReceived,
     RequestsDelivered,
 )
-from flowplane_engine.core.execution import Execution
-from flowplane_engine.core.jobs import Jobs
-from flowplane_engine.core.limits import (
-    start_slice,
-)
-from flowplane_engine.core.messages import MessageBroker
-from flowplane_engine.core.migration.migrator import Migrator
-from flowplane_engine.core.modification import Modifier
-from flowplane_engine.core.snapshot import list_tables, load_state
-from flowplane_engine.core.snapshot_rows import Tables, write_tables
-from flowplane_engine.core.state import State
-from flowplane_engine.core.tokens import FinishedInstance, Tokens
+from flowplane_engine.core.state.snapshot import list_tables, load_state
+from flowplane_engine.core.state.state import State
+from flowplane_engine.core.tables.snapshot_rows import Tables, write_tables
+from flowplane_engine.core.waits.catching import EventCatcher
+from flowplane_engine.core.waits.conditions import Conditions
+from flowplane_engine.core.waits.messages import MessageBroker
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
-    from flowplane_engine.core.events import Event
-    from flowplane_engine.core.room import Room
-    from flowplane_engine.core.tracing import Tracer
+    from flowplane_engine.core.flow.tracing import Tracer
+    from flowplane_engine.core.limits.memory_limits import Room
+    from flowplane_engine.core.records.events import Event
 
 
 class ReceiptFailed(Exception):
@@ -178,7 +178,7 @@ class EngineBase:
                     raise ReceiptFailed(sender, number) from error
 
     def recover(self, sender: int, number: int, repeated: Iterable[requests.PartitionRequest]) -> None:
-        """Do these requests in place of the lost ones up to a number (`core.recovery`)."""
+        """Do these requests in place of the lost ones up to a number (`core.commands.recovery`)."""
         self._tokens.emit(RequestReceived(sender, number))
         for request in repeated:
             self._fulfil(request)

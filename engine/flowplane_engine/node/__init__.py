@@ -1,1 +1,1 @@
-"""Runs partitions: commands, jobs, snapshots and the watch on memory."""
+"""The node process. It puts the node's parts together, and runs the view as its child."""

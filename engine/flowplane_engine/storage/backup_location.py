@@ -8,7 +8,7 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 BACKUP_PREFIX: Final = re.compile(r"[\w-][\w.-]*(?:/[\w-][\w.-]*)*", re.ASCII)
-# Each gives a process an identity, in place of an access key. `backup.identity` uses the first one that is set.
+# Each gives a process an identity, in place of an access key. `node.backup.identity` uses the first one that is set.
 IDENTITY_VARIABLES: Final = (
     "AWS_SHARED_CREDENTIALS_FILE",
     "AWS_ACCESS_KEY_ID",

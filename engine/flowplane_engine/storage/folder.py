@@ -9,9 +9,9 @@ import time
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.formats import CONTROLS_FORMAT
-from flowplane_engine.log.last_record import LastRecord, open_last_records
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT
 from flowplane_engine.storage.layout import FORMAT, Layout
+from flowplane_engine.storage.log.last_record import LastRecord, open_last_records
 from flowplane_engine.storage.snapshots import SnapshotFolder
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import sync, write_durably

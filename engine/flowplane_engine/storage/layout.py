@@ -6,7 +6,7 @@ import json
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.formats import LATEST_FORMAT
+from flowplane_engine.core.state.formats import LATEST_FORMAT
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import write_durably
 

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, NamedTuple
 
-from flowplane_engine.log.private import PrivateLogs
-from flowplane_engine.log.server import PrivateLogServer
+from flowplane_engine.storage.log.private import PrivateLogs
+from flowplane_engine.storage.log.server import PrivateLogServer
 from flowplane_engine.storage.records import RecordWriter
 
 if TYPE_CHECKING:

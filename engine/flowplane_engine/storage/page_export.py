@@ -9,8 +9,8 @@ from __future__ import annotations
 import sys
 from pathlib import Path
 
-from flowplane_engine.core.page_rows import add_pages
-from flowplane_engine.core.snapshot_rows import read_tables
+from flowplane_engine.core.paging.page_rows import add_pages
+from flowplane_engine.core.tables.snapshot_rows import read_tables
 from flowplane_engine.storage.page_file import PageFile
 from flowplane_engine.storage.paging import read_checkpoint
 from flowplane_engine.storage.snapshots import PAGES, SnapshotDamaged, SnapshotFolder

@@ -11,7 +11,7 @@ from contextlib import closing, suppress
 from typing import TYPE_CHECKING, Any, Final
 from zlib import crc32
 
-from flowplane_engine.core.page_rows import PagesFailed
+from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.storage.scrubbing import BLOCK_BYTES, scrub
 
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
     from pathlib import Path
 
-    from flowplane_engine.core.page_rows import Entry
+    from flowplane_engine.core.paging.page_rows import Entry
 
 logger = logging.getLogger(__name__)
 

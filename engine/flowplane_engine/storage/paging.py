@@ -14,10 +14,10 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.eviction import Eviction
-from flowplane_engine.core.page_rows import Totals
-from flowplane_engine.core.room import MEGABYTE
-from flowplane_engine.core.snapshot import list_memory
+from flowplane_engine.core.limits.eviction import Eviction
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.core.paging.page_rows import Totals
+from flowplane_engine.core.state.snapshot import list_memory
 from flowplane_engine.storage.page_file import CHECKPOINT_KEY, PageFile
 from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.snapshots import PAGES, Snapshot, SnapshotDamaged, read_snapshot, write_snapshot
@@ -25,7 +25,7 @@ from flowplane_engine.storage.snapshots import PAGES, Snapshot, SnapshotDamaged,
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from flowplane_engine.core.state import State
+    from flowplane_engine.core.state.state import State
     from flowplane_engine.storage.layout import Layout
     from flowplane_engine.storage.snapshots import SnapshotFolder
 

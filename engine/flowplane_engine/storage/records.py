@@ -10,7 +10,7 @@ from typing import Final, Union
 
 import msgspec
 
-from flowplane_engine.core.events import EVENTS, Event
+from flowplane_engine.core.records.events import EVENTS, Event
 
 # The log server takes 8 MB.
 MAX_PART_BYTES: Final = 4 * 1024 * 1024

@@ -6,19 +6,19 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.page_rows import PagesFailed
-from flowplane_engine.core.snapshot import Prepare, keep_in_memory, load_state
-from flowplane_engine.core.state import State
-from flowplane_engine.core.version_runs import VersionRun
-from flowplane_engine.log.errors import LogDamaged
+from flowplane_engine.core.paging.page_rows import PagesFailed
+from flowplane_engine.core.state.snapshot import Prepare, keep_in_memory, load_state
+from flowplane_engine.core.state.state import State
+from flowplane_engine.core.state.version_runs import VersionRun
 from flowplane_engine.storage.layout import FORMAT
+from flowplane_engine.storage.log.errors import LogDamaged
 from flowplane_engine.storage.records import RecordReader, UnknownRecord
 from flowplane_engine.support.redaction import describe_failure
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.log.stream import Log
+    from flowplane_engine.storage.log.stream import Log
     from flowplane_engine.storage.records import StoredBatch
     from flowplane_engine.storage.snapshots import Snapshot
 

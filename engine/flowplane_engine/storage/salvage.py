@@ -10,12 +10,12 @@ import os
 import time
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.log.errors import LogDamaged, LogUnavailable
-from flowplane_engine.log.frames import find_records
-from flowplane_engine.log.private import PrivateLogs
-from flowplane_engine.log.server import PrivateLogServer
-from flowplane_engine.log.stream import stream_name
 from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.storage.log.frames import find_records
+from flowplane_engine.storage.log.private import PrivateLogs
+from flowplane_engine.storage.log.server import PrivateLogServer
+from flowplane_engine.storage.log.stream import stream_name
 from flowplane_engine.storage.new_log import SavedState, create_logs
 from flowplane_engine.storage.paging import Paging
 from flowplane_engine.storage.records import UnknownRecord

@@ -17,7 +17,7 @@ from io import BytesIO
 from pathlib import Path
 from typing import Any, BinaryIO, Final
 
-from flowplane_engine.core.snapshot_rows import Tables, write_tables
+from flowplane_engine.core.tables.snapshot_rows import Tables, write_tables
 from flowplane_engine.storage.disk import FULL_BYTES
 from flowplane_engine.storage.layout import FORMAT
 from flowplane_engine.support.exit_codes import CannotRun, Problem

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable
     from pathlib import Path
 
-    from flowplane_engine.core.state import State
+    from flowplane_engine.core.state.state import State
 
 INHERITED_FILE: Final = "inherited_usage.json"
 

@@ -4,7 +4,7 @@ import json
 from contextlib import suppress
 from typing import Any
 
-from flowplane_engine.core.attachment_rows import REFERENCE_MARK
+from flowplane_engine.core.records.attachment_rows import REFERENCE_MARK
 
 
 def find_references(variables: bytes) -> dict[str, str]:

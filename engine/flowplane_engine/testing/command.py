@@ -20,7 +20,7 @@ def serve_tests(settings: Settings) -> None:
     views = ViewForks()
     import uvloop  # noqa: PLC0415
 
-    from flowplane_engine.app.process import watch_signals  # noqa: PLC0415
+    from flowplane_engine.node.process import watch_signals  # noqa: PLC0415
     from flowplane_engine.testing.engine import PurgeableEngine  # noqa: PLC0415
 
     async def serve() -> None:

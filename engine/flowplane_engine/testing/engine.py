@@ -8,8 +8,8 @@ import sys
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from flowplane_engine.app.client_port import ClientPort
-from flowplane_engine.rpc import Method, RpcServer
+from flowplane_engine.node.moves.client_port import ClientPort
+from flowplane_engine.node.server import Method, RpcServer
 from flowplane_engine.testing.node import TemporaryNode
 from flowplane_engine.testing.routes import RoutesForTests
 

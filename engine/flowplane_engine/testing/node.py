@@ -9,13 +9,13 @@ from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.app.process import connect_parts, run_parts
 from flowplane_engine.core.partitioning import FIRST_PARTITION
-from flowplane_engine.log.server import PrivateLogServer
+from flowplane_engine.node.process import connect_parts, run_parts
+from flowplane_engine.node.server import RpcServer
+from flowplane_engine.node.server.http import HttpError, HttpHead, HttpResponse, Responder
 from flowplane_engine.node.settings import Address
-from flowplane_engine.rpc import RpcServer
-from flowplane_engine.rpc.http import HttpError, HttpHead, HttpResponse, Responder
 from flowplane_engine.storage.folder import DataFolder, explaining_errors
+from flowplane_engine.storage.log.server import PrivateLogServer
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.testing.clock import MovableClock
 

@@ -10,17 +10,17 @@ from typing import TYPE_CHECKING, Any, Final, Protocol
 
 import msgspec
 
-from flowplane_engine.rest.problems import describe_error
-from flowplane_engine.rest.service import check_access
-from flowplane_engine.rpc import RpcError, RpcStatus
-from flowplane_engine.rpc.http import HttpError, HttpHead, HttpResponse
+from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.rest.service import check_access
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.node.server.http import HttpError, HttpHead, HttpResponse
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from flowplane_engine.rpc.http import Responder
+    from flowplane_engine.node.server.http import Responder
     from flowplane_engine.testing.node import TemporaryNode
 
 # The year 9000. Dates have four digits, and timers need room after this.

@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.contract.protocol import EVENTS_FILE, FOLDER, ViewSettings
-from flowplane_engine.contract.roles import Generation
-from flowplane_engine.events.file import EventsDamaged
-from flowplane_engine.projection.database import is_damage
-from flowplane_engine.settings.damaged_files import set_aside, set_view_aside
+from flowplane_engine.protocol.messages import EVENTS_FILE, FOLDER, ViewSettings
+from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.support.redaction import describe_failure, start_logging
+from flowplane_engine.view.events.file import EventsDamaged
+from flowplane_engine.view.history.tables.database import is_damage
+from flowplane_engine.view.settings.damaged_files import set_aside, set_view_aside
 
 if TYPE_CHECKING:
     from flowplane_engine.view.process import ViewProcess

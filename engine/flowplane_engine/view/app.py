@@ -6,48 +6,48 @@ import asyncio
 from pathlib import Path
 from typing import TYPE_CHECKING
 
-from flowplane_engine.alerts.alerts import Alerts
-from flowplane_engine.contract.key_variables import KeyVariable
-from flowplane_engine.contract.protocol import FOLDER, Section
-from flowplane_engine.drafts.store import DraftStore
-from flowplane_engine.erasure.erasures import Erasures
-from flowplane_engine.events.follower import EventFollower
-from flowplane_engine.events.store import EventStore
-from flowplane_engine.exports.exports import Exports
-from flowplane_engine.http_connectors.catalogue import ConnectorCatalogue
-from flowplane_engine.http_connectors.maskings import Maskings
-from flowplane_engine.http_connectors.runtime import HttpConnectors
-from flowplane_engine.http_connectors.settings import ConnectorSettings
-from flowplane_engine.monitors.comparison.comparisons import Comparisons
-from flowplane_engine.monitors.monitors import Monitors
-from flowplane_engine.projection.follower import Follower, ViewState
-from flowplane_engine.queries.commands import NodeCommands
-from flowplane_engine.repairs.previews import Previews
-from flowplane_engine.repairs.runner import RepairRunner
-from flowplane_engine.replication.replicator import RETRY_SECONDS
-from flowplane_engine.running.first_attempts import FirstAttempts
-from flowplane_engine.senders.keys import SenderKeys
-from flowplane_engine.settings.damaged_files import was_set_aside
-from flowplane_engine.settings.retention import Retention
-from flowplane_engine.settings.store import SettingsStore
-from flowplane_engine.sources.dependencies import Dependencies
-from flowplane_engine.sources.sources import Sources
-from flowplane_engine.stalls.early_deletions import find_early_deletions
-from flowplane_engine.stalls.finder import StallFinder
-from flowplane_engine.stalls.holds import Holds
-from flowplane_engine.stalls.missing_nodes import find_missing_nodes
-from flowplane_engine.stalls.own_lag import find_own_lag
-from flowplane_engine.stalls.shortages import Shortages
+from flowplane_engine.protocol.key_variables import KeyVariable
+from flowplane_engine.protocol.messages import FOLDER, Section
+from flowplane_engine.view.actions.erasure.erasures import Erasures
+from flowplane_engine.view.actions.manual.first_attempts import FirstAttempts
+from flowplane_engine.view.actions.repairs.previews import Previews
+from flowplane_engine.view.actions.repairs.runner import RepairRunner
+from flowplane_engine.view.alerts.alerts import Alerts
+from flowplane_engine.view.connectors.catalogue import ConnectorCatalogue
+from flowplane_engine.view.connectors.maskings import Maskings
+from flowplane_engine.view.connectors.runtime import HttpConnectors
+from flowplane_engine.view.connectors.settings import ConnectorSettings
+from flowplane_engine.view.drafts.store import DraftStore
+from flowplane_engine.view.events.follower import EventFollower
+from flowplane_engine.view.events.store import EventStore
+from flowplane_engine.view.exports.exports import Exports
+from flowplane_engine.view.history.follower import Follower, ViewState
+from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
+from flowplane_engine.view.monitors.monitors import Monitors
+from flowplane_engine.view.queries.commands import NodeCommands
+from flowplane_engine.view.sender_keys.keys import SenderKeys
+from flowplane_engine.view.settings.damaged_files import was_set_aside
+from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS
+from flowplane_engine.view.settings.retention import Retention
+from flowplane_engine.view.settings.store import SettingsStore
+from flowplane_engine.view.sources.dependencies import Dependencies
+from flowplane_engine.view.sources.sources import Sources
+from flowplane_engine.view.stalls.early_deletions import find_early_deletions
+from flowplane_engine.view.stalls.finder import StallFinder
+from flowplane_engine.view.stalls.holds import Holds
+from flowplane_engine.view.stalls.missing_nodes import find_missing_nodes
+from flowplane_engine.view.stalls.own_lag import find_own_lag
+from flowplane_engine.view.stalls.shortages import Shortages
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable
 
-    from flowplane_engine.contract.events import Appended
-    from flowplane_engine.contract.http_connectors import Models
-    from flowplane_engine.contract.protocol import Command, Progress, Response, ViewSettings
-    from flowplane_engine.replication.replicator import Replicator
-    from flowplane_engine.stalls.stall import Stall
+    from flowplane_engine.protocol.connectors import Models
+    from flowplane_engine.protocol.events.event_log import Appended
+    from flowplane_engine.protocol.messages import Command, Progress, Response, ViewSettings
+    from flowplane_engine.view.settings.replication.replicator import Replicator
+    from flowplane_engine.view.stalls.stall import Stall
 
 
 class View:

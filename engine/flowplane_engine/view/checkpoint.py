@@ -15,9 +15,9 @@ from typing import Any
 
 import msgspec
 
-from flowplane_engine.contract.history import EVENTS_COPY, HISTORY_COPY, ORIGINALS, Checkpoint
-from flowplane_engine.projection.database import is_damage, read_origin
+from flowplane_engine.protocol.history import EVENTS_COPY, HISTORY_COPY, ORIGINALS, Checkpoint
 from flowplane_engine.support.redaction import start_logging
+from flowplane_engine.view.history.tables.database import is_damage, read_origin
 
 
 def take_checkpoint(data: Path, origin: str, target: Path) -> Checkpoint:

@@ -8,17 +8,17 @@ from __future__ import annotations
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.contract.history import ORIGINALS
-from flowplane_engine.contract.losses import LossCause
-from flowplane_engine.events.retention import delete_events, share_disk
-from flowplane_engine.projection import retention
-from flowplane_engine.projection.database import measure_bytes, release_unused, shrink_file
-from flowplane_engine.projection.deletable import measure_deletable
-from flowplane_engine.projection.follower import MIN_SPARE_BYTES
-from flowplane_engine.projection.large_trees import LargeTrees
-from flowplane_engine.projection.losses import LossCounter
-from flowplane_engine.settings.damaged_files import measure_damaged_view, release_damaged_view
+from flowplane_engine.protocol.history import ORIGINALS
+from flowplane_engine.protocol.losses import LossCause
 from flowplane_engine.support.times import DAY
+from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.history import retention
+from flowplane_engine.view.history.deletable import measure_deletable
+from flowplane_engine.view.history.follower import MIN_SPARE_BYTES
+from flowplane_engine.view.history.large_trees import LargeTrees
+from flowplane_engine.view.history.losses import LossCounter
+from flowplane_engine.view.history.tables.database import measure_bytes, release_unused, shrink_file
+from flowplane_engine.view.settings.damaged_files import measure_damaged_view, release_damaged_view
 
 if TYPE_CHECKING:
     from collections.abc import Generator, Iterator

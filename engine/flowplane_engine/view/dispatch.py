@@ -15,26 +15,26 @@ from urllib.parse import parse_qs, unquote
 
 import msgspec
 
-from flowplane_engine.contract.events import Appended, Counted
-from flowplane_engine.contract.protocol import EVENTS_ROUTE, REST_TARGET, Response
-from flowplane_engine.contract.requests import Refused
-from flowplane_engine.contract.routes import Route, match_path
-from flowplane_engine.contract.types import Freshness
-from flowplane_engine.events.file import LaterFormat
-from flowplane_engine.projection.database import is_damage
-from flowplane_engine.queries.gaps import with_gaps
-from flowplane_engine.queries.request import FeatureRequest, not_found
-from flowplane_engine.running.repeats import ReplayedResult
+from flowplane_engine.protocol.events.event_log import Appended, Counted
+from flowplane_engine.protocol.messages import EVENTS_ROUTE, REST_TARGET, Response
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.routes.declaration import Route, match_path
+from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
+from flowplane_engine.view.actions.manual.repeats import ReplayedResult
+from flowplane_engine.view.events.file import LaterFormat
+from flowplane_engine.view.history.tables.database import is_damage
+from flowplane_engine.view.queries.gaps import with_gaps
+from flowplane_engine.view.queries.request import FeatureRequest, not_found
 from flowplane_engine.view.rest_routes import REST_ROUTES
 from flowplane_engine.view.routes import ROUTES
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Generator, Iterator
 
-    from flowplane_engine.contract.protocol import ClientRequest
-    from flowplane_engine.contract.types import Json
+    from flowplane_engine.protocol.messages import ClientRequest
+    from flowplane_engine.protocol.types import Json
     from flowplane_engine.view.app import View
 
 logger = logging.getLogger(__name__)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Any
 
-from flowplane_engine.alerts.retired import RetiredChannel
-from flowplane_engine.connectors.registry import CHANNELS, EXPORTS
-from flowplane_engine.contract.protocol import Section
-from flowplane_engine.http_connectors.settings import Switch
-from flowplane_engine.sources.source import Source
+from flowplane_engine.protocol.messages import Section
+from flowplane_engine.view.alerts.retired import RetiredChannel
+from flowplane_engine.view.connectors.settings import Switch
+from flowplane_engine.view.destinations.registry import CHANNELS, EXPORTS
+from flowplane_engine.view.sources.source import Source
 
 if TYPE_CHECKING:
-    from flowplane_engine.settings.store import Entries, SettingsStore
+    from flowplane_engine.view.settings.store import Entries, SettingsStore
 
 
 def pause_outbound(store: SettingsStore) -> None:

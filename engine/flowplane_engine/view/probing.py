@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from flowplane_engine.contract.routes import match_path
-from flowplane_engine.outbound.probes import run_probe
+from flowplane_engine.protocol.routes.declaration import match_path
+from flowplane_engine.view.outbound.probes import run_probe
 from flowplane_engine.view.routes import ROUTES
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.protocol import ClientRequest, Response
+    from flowplane_engine.protocol.messages import ClientRequest, Response
     from flowplane_engine.view.app import View
 
 

@@ -11,34 +11,34 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.connectors.traces.export import find_tracing
-from flowplane_engine.contract import protocol
-from flowplane_engine.contract.events import Appended, AppendEvents
-from flowplane_engine.contract.http_connectors import Models, ReadModels
-from flowplane_engine.contract.protocol import ClientRequest, Command, Presence, Progress, Response, Stored
-from flowplane_engine.contract.requests import Refused
-from flowplane_engine.contract.sender_keys import ReadSenderKeys
-from flowplane_engine.core.seal import SEALED_REASON
-from flowplane_engine.projection.aggregates import store_presence
-from flowplane_engine.projection.database import transaction
-from flowplane_engine.projection.follower import MIN_SPARE_BYTES, ViewState
-from flowplane_engine.projection.losses import list_losses
-from flowplane_engine.replication.replicator import RETRY_SECONDS
+from flowplane_engine.core.records.freeze import SEALED_REASON
+from flowplane_engine.protocol import messages
+from flowplane_engine.protocol.connectors import Models, ReadModels
+from flowplane_engine.protocol.events.event_log import Appended, AppendEvents
+from flowplane_engine.protocol.messages import ClientRequest, Command, Presence, Progress, Response, Stored
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all
 from flowplane_engine.view.app import View
+from flowplane_engine.view.destinations.traces.export import find_tracing
 from flowplane_engine.view.disk_use import delete_expired, end_disk_shortage, is_disk_short, keep_within_limit
 from flowplane_engine.view.dispatch import count_events, respond_later, sends_commands
+from flowplane_engine.view.history.aggregates import store_presence
+from flowplane_engine.view.history.follower import MIN_SPARE_BYTES, ViewState
+from flowplane_engine.view.history.losses import list_losses
+from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.probing import add_probe
 from flowplane_engine.view.restored_history import open_history
+from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS
 from flowplane_engine.view.startup import PATIENCE_SECONDS, start_view
 
 if TYPE_CHECKING:
     import socket
     from collections.abc import Iterator
 
-    from flowplane_engine.contract.documents import ReadDocuments, Replica, WriteDocuments
-    from flowplane_engine.replication.replicator import Replicator
+    from flowplane_engine.protocol.entries import ReadDocuments, Replica, WriteDocuments
+    from flowplane_engine.view.settings.replication.replicator import Replicator
 
 # A request waits this long for the view to read what was acknowledged before it.
 _CATCH_UP_SECONDS: Final = 2.0
@@ -60,7 +60,7 @@ _UNCONFIRMED: Final = "The engine has not confirmed the request, which may have 
 class ViewProcess:
     """Everything runs in one thread, on one connection to the file."""
 
-    def __init__(self, settings: protocol.ViewSettings) -> None:
+    def __init__(self, settings: messages.ViewSettings) -> None:
         self._settings = settings
         self._quiet_for = 0
 
@@ -172,28 +172,28 @@ class ViewProcess:
         return progress
 
     async def _reply(self, content: bytes) -> bytes:
-        match request := protocol.read_request(content):
+        match request := messages.read_request(content):
             case Progress():
                 self._follow(request)
                 if not self._started.done():
                     await asyncio.wait([self._started], timeout=_REPORT_SECONDS)
-                return protocol.encode(self._report(self._started.result()) if self._started.done() else Stored())
+                return messages.encode(self._report(self._started.result()) if self._started.done() else Stored())
             case Presence():
                 progress = self._follow(request.progress)
                 await self._started
                 self._store_presence(request, progress)
-                return protocol.encode(Response(HTTPStatus.OK))
-            case protocol.InboundRequest():
+                return messages.encode(Response(HTTPStatus.OK))
+            case messages.InboundRequest():
                 self._follow(request.progress)
                 await self._is_active.wait()
-                return protocol.encode(await self._started.result().connectors.inbound.respond(request))
+                return messages.encode(await self._started.result().connectors.inbound.respond(request))
             case ReadSenderKeys():
                 await self._is_active.wait()
-                return protocol.encode(self._started.result().sender_keys.list_digests())
+                return messages.encode(self._started.result().sender_keys.list_digests())
             case Appended():
-                return protocol.encode(await count_events(await self._started, request))
+                return messages.encode(await count_events(await self._started, request))
         assert isinstance(request, ClientRequest)
-        return protocol.encode(await self._serve(request, self._follow(request.progress)))
+        return messages.encode(await self._serve(request, self._follow(request.progress)))
 
     def _report(self, view: View) -> Stored:
         follower, replicator, events = view.follower, self._replicator, self._progress.events
@@ -277,22 +277,22 @@ class ViewProcess:
             await asyncio.wait_for(self._catch_up(), min(_CATCH_UP_SECONDS, request.deadline - time.monotonic() - 1))
 
     async def _catch_up(self) -> None:
-        reply = await self._channel.request(protocol.encode(protocol.ReadProgress()))
+        reply = await self._channel.request(messages.encode(messages.ReadProgress()))
         self._follow(msgspec.msgpack.decode(reply, type=Progress))
         await self._started.result().follower.catch_up()
 
     async def _ask_for_documents(self, request: ReadDocuments | WriteDocuments) -> Replica | None:
-        reply = await self._channel.request(protocol.encode(request))
-        return protocol.read_replica(reply) if reply else None
+        reply = await self._channel.request(messages.encode(request))
+        return messages.read_replica(reply) if reply else None
 
     async def _send_command(self, command: Command) -> Response:
-        return protocol.read_response(await self._channel.request(protocol.encode(command)))
+        return messages.read_response(await self._channel.request(messages.encode(command)))
 
     async def _read_models(self, known: list[int]) -> Models:
-        return msgspec.msgpack.decode(await self._channel.request(protocol.encode(ReadModels(known))), type=Models)
+        return msgspec.msgpack.decode(await self._channel.request(messages.encode(ReadModels(known))), type=Models)
 
     async def _append_events(self, record: bytes) -> Appended:
-        reply = await self._channel.request(protocol.encode(AppendEvents(record)))
+        reply = await self._channel.request(messages.encode(AppendEvents(record)))
         appended: Appended | str = msgspec.msgpack.decode(reply, type=Appended | str)
         if isinstance(appended, str):
             raise Refused(appended)

@@ -15,35 +15,35 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.contract.documents import EXPORTED
-from flowplane_engine.contract.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
-from flowplane_engine.contract.losses import LossCause, LossKind
-from flowplane_engine.events.restoring import restore_events
-from flowplane_engine.events.store import EventStore
-from flowplane_engine.exports.exports import Exports
-from flowplane_engine.log import frames
-from flowplane_engine.log.errors import LogDamaged
-from flowplane_engine.projection import database as tables
-from flowplane_engine.projection.database import HISTORY_TABLES, open_database, read_origin, transaction
-from flowplane_engine.projection.follower import Follower
-from flowplane_engine.projection.gaps import add_gap
-from flowplane_engine.projection.losses import LossCounter, list_losses
-from flowplane_engine.projection.projection import OtherLog, Projection
-from flowplane_engine.replication.files import Files
-from flowplane_engine.replication.part import Origin, write_documents
-from flowplane_engine.replication.positions import Positions
-from flowplane_engine.settings.store import SettingsStore
+from flowplane_engine.protocol.entries import EXPORTED
+from flowplane_engine.protocol.history import HISTORY_COPY, ORIGINALS, REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.protocol.losses import LossCause, LossKind
+from flowplane_engine.storage.log import frames
+from flowplane_engine.storage.log.errors import LogDamaged
 from flowplane_engine.storage.records import RecordReader, StoredBatch
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.versions import RESTORED_HISTORY
 from flowplane_engine.support.files import rename_durably
 from flowplane_engine.support.redaction import describe_failure
+from flowplane_engine.view.events.restoring import restore_events
+from flowplane_engine.view.events.store import EventStore
+from flowplane_engine.view.exports.exports import Exports
+from flowplane_engine.view.history.follower import Follower
+from flowplane_engine.view.history.losses import LossCounter, list_losses
+from flowplane_engine.view.history.projection import OtherLog, Projection
+from flowplane_engine.view.history.tables import database as tables
+from flowplane_engine.view.history.tables.database import HISTORY_TABLES, open_database, read_origin, transaction
+from flowplane_engine.view.history.tables.gaps import add_gap
+from flowplane_engine.view.settings.replication.files import Files
+from flowplane_engine.view.settings.replication.part import Origin, write_documents
+from flowplane_engine.view.settings.replication.positions import Positions
+from flowplane_engine.view.settings.store import SettingsStore
 from flowplane_engine.view.startup import REPLICATED_TABLES, read_restored
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.contract.protocol import Progress, ViewSettings
+    from flowplane_engine.protocol.messages import Progress, ViewSettings
 
 logger = logging.getLogger(__name__)
 

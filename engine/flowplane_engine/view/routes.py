@@ -4,16 +4,22 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.alerts import routes as alerts
-from flowplane_engine.drafts import routes as drafts
-from flowplane_engine.erasure import routes as erasure
-from flowplane_engine.events import routes as events
-from flowplane_engine.exports import routes as exports
-from flowplane_engine.http_connectors import routes as http_connectors
-from flowplane_engine.monitors import case_routes, comparison_routes, key_routes
-from flowplane_engine.monitors import routes as monitors
-from flowplane_engine.queries import (
+from flowplane_engine.view.actions.erasure import routes as erasure
+from flowplane_engine.view.actions.manual import events as sent_events
+from flowplane_engine.view.actions.manual import starts
+from flowplane_engine.view.actions.manual import steps as waiting_steps
+from flowplane_engine.view.actions.manual.sample import routes as sample
+from flowplane_engine.view.actions.repairs import routes as repairs
+from flowplane_engine.view.alerts import routes as alerts
+from flowplane_engine.view.connectors import routes as http_connectors
+from flowplane_engine.view.drafts import routes as drafts
+from flowplane_engine.view.events import routes as events
+from flowplane_engine.view.exports import routes as exports
+from flowplane_engine.view.monitors import case_routes, comparison_routes, key_routes
+from flowplane_engine.view.monitors import routes as monitors
+from flowplane_engine.view.queries import (
     attachments,
+    diagram,
     instance,
     instances,
     overview,
@@ -25,22 +31,16 @@ from flowplane_engine.queries import (
     variable_names,
     waits,
 )
-from flowplane_engine.queries.decisions import results as decision_results
-from flowplane_engine.queries.decisions import versions as decision_versions
-from flowplane_engine.queries.diagram import routes as diagram
-from flowplane_engine.queries.story import routes as story
-from flowplane_engine.repairs import routes as repairs
-from flowplane_engine.running import events as sent_events
-from flowplane_engine.running import starts
-from flowplane_engine.running import steps as waiting_steps
-from flowplane_engine.running.sample import routes as sample
-from flowplane_engine.senders import routes as senders
-from flowplane_engine.sources import routes as sources
+from flowplane_engine.view.queries.decisions import results as decision_results
+from flowplane_engine.view.queries.decisions import versions as decision_versions
+from flowplane_engine.view.queries.step_details import routes as story
+from flowplane_engine.view.sender_keys import routes as senders
+from flowplane_engine.view.sources import routes as sources
 
 if TYPE_CHECKING:
-    from flowplane_engine.contract.routes import Router
-    from flowplane_engine.queries.request import FeatureRequest
+    from flowplane_engine.protocol.routes.declaration import Router
     from flowplane_engine.view.app import View
+    from flowplane_engine.view.queries.request import FeatureRequest
 
 _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     overview.route,

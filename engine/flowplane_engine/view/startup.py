@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.contract.documents import (
+from flowplane_engine.protocol.entries import (
     EXPORTED,
     OFFSETS,
     Document,
@@ -18,24 +18,24 @@ from flowplane_engine.contract.documents import (
     Restored,
     WriteDocuments,
 )
-from flowplane_engine.projection.database import count_rebuilds
-from flowplane_engine.replication.files import Files
-from flowplane_engine.replication.part import Origin, Part, write_documents
-from flowplane_engine.replication.positions import Positions
-from flowplane_engine.replication.replicator import RETRY_SECONDS, Replicator
-from flowplane_engine.replication.rows import Rows, Table
-from flowplane_engine.senders.keys import SenderKeys
-from flowplane_engine.settings.damaged_files import set_aside
-from flowplane_engine.settings.store import SettingsStore
 from flowplane_engine.storage.versions import RESTORED_SETTINGS
 from flowplane_engine.support.files import sync
+from flowplane_engine.view.history.tables.database import count_rebuilds
 from flowplane_engine.view.pausing import pause_outbound
+from flowplane_engine.view.sender_keys.keys import SenderKeys
+from flowplane_engine.view.settings.damaged_files import set_aside
+from flowplane_engine.view.settings.replication.files import Files
+from flowplane_engine.view.settings.replication.part import Origin, Part, write_documents
+from flowplane_engine.view.settings.replication.positions import Positions
+from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS, Replicator
+from flowplane_engine.view.settings.replication.rows import Rows, Table
+from flowplane_engine.view.settings.store import SettingsStore
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable
 
-    from flowplane_engine.contract.protocol import ViewSettings
+    from flowplane_engine.protocol.messages import ViewSettings
     from flowplane_engine.view.app import View
 
 # After this, a view that has its own files begins without the log servers, so that it can report their problem.

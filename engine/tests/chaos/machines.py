@@ -5,9 +5,9 @@ from contextlib import suppress
 
 import httpx
 import psutil
-from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
 from tests.chaos.network import Network, Router
-from tests.cluster.nodes import SECRET, Cluster
+from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
+from tests.node.cluster.nodes import SECRET, Cluster
 from tests.node.process import NodeProcess, with_page_budget
 from tests.view.receiver import Receiver
 

@@ -9,7 +9,6 @@ import time
 from collections import Counter
 from pathlib import Path
 
-from tests.backup.store import back_up
 from tests.chaos.faults import Faults, ViewFaults
 from tests.chaos.history import Outcome, find_violations
 from tests.chaos.machines import NODES, Machines
@@ -17,6 +16,7 @@ from tests.chaos.pods import Pods
 from tests.chaos.view_history import compare_restored, describe_pause, find_view_violations
 from tests.chaos.view_workload import ViewWorkload
 from tests.chaos.workload import Workload
+from tests.node.backup.store import back_up
 
 
 def choose_faults(faults, arguments, chance):

@@ -6,9 +6,9 @@ import time
 from itertools import count
 
 import httpx
-from tests.bpmn.build import end, process, service_task, start
 from tests.chaos.history import Outcome
 from tests.chaos.view_history import Change, ViewHistory
+from tests.languages.bpmn.build import end, process, service_task, start
 from tests.view.events.sending import event
 
 BRIEF = process(start(), end(), process_id="brief")

@@ -12,8 +12,8 @@ from itertools import count
 import grpc
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
-from tests.bpmn.build import catch, end, event_subprocess, message, process, service_task, start, timer
 from tests.chaos.history import LOCK_SECONDS, FinalOrder, History, Operation, Outcome
+from tests.languages.bpmn.build import catch, end, event_subprocess, message, process, service_task, start, timer
 
 # An order keeps the name of each completion and message that takes effect, and stays at its last task.
 ORDER = process(

@@ -2,11 +2,11 @@
 
 import camunda_orchestration_sdk as sdk
 import pytest
-from tests.bpmn.build import process, start
 from tests.clients.issuer import CLIENT_ID, CLIENT_SECRET, TokenServer
-from tests.gateway.tokens import AUDIENCE
+from tests.languages.bpmn.build import process, start
+from tests.node.gateway.tokens import AUDIENCE
 from tests.node.process import NodeProcess
-from tests.rpc.certificates import issue
+from tests.node.server.certificates import issue
 
 
 @pytest.fixture(scope="package")

@@ -7,7 +7,7 @@ import ssl
 import threading
 from urllib.parse import parse_qs
 
-from tests.gateway.tokens import Issuer
+from tests.node.gateway.tokens import Issuer
 
 CLIENT_ID, CLIENT_SECRET = "fpc_client", "fps_secret"
 

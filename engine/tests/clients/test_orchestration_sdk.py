@@ -12,7 +12,7 @@ import pytest
 from camunda_orchestration_sdk import errors, models
 from camunda_orchestration_sdk.types import File
 from flowplane_engine import __version__
-from tests.bpmn.build import (
+from tests.languages.bpmn.build import (
     ad_hoc,
     boundary,
     call,
@@ -29,8 +29,8 @@ from tests.bpmn.build import (
     throw,
     user_task,
 )
-from tests.dmn.build import DISCOUNT
-from tests.rest.client import SCAN
+from tests.languages.dmn.build import DISCOUNT
+from tests.node.rest.client import SCAN
 
 
 def creation(name, **members):

@@ -14,7 +14,7 @@ from pyzeebe.errors import (
     ProcessInvalidError,
     ProcessTimeoutError,
 )
-from tests.bpmn.build import boundary, catch, end, error, message, process, service_task, signal, start
+from tests.languages.bpmn.build import boundary, catch, end, error, message, process, service_task, signal, start
 
 TIMEOUT_MS = 20_000
 

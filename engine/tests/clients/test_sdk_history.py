@@ -4,9 +4,9 @@ import json
 
 import pytest
 from camunda_orchestration_sdk import errors, models
-from tests.bpmn.build import call, end, exclusive, loop, service_task, user_task, when
-from tests.cluster.client import wait_until
-from tests.dmn.build import decision, decision_task, decisions, literal, table
+from tests.languages.bpmn.build import call, end, exclusive, loop, service_task, user_task, when
+from tests.languages.dmn.build import decision, decision_task, decisions, literal, table
+from tests.node.cluster.client import wait_until
 
 
 def begin(client, name, **variables):

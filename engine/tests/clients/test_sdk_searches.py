@@ -9,7 +9,7 @@ from types import SimpleNamespace
 import camunda_orchestration_sdk as sdk
 import pytest
 from camunda_orchestration_sdk import errors, models
-from tests.bpmn.build import call, catch, end, message, process, service_task, start, tag
+from tests.languages.bpmn.build import call, catch, end, message, process, service_task, start, tag
 
 LARGE = "é" * 100_000
 FORM = tag("zeebe:userTaskForm", '{"components": []}', id="own") + tag("zeebe:versionTag", value="blue")

@@ -4,7 +4,7 @@ import json
 import subprocess
 
 import pytest
-from tests.bpmn.build import catch, end, message, process, service_task, start
+from tests.languages.bpmn.build import catch, end, message, process, service_task, start
 from tests.npm_tools import provide_zbctl
 
 pytestmark = pytest.mark.servers

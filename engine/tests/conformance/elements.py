@@ -3,10 +3,10 @@
 import json
 
 import pytest
-from flowplane_engine.bpmn.reader import find_warnings
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
+from flowplane_engine.languages.bpmn.reader import find_warnings
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
 
 WORK = b.service_task("work")
 NEXT = b.service_task("next")

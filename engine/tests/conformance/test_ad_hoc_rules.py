@@ -2,9 +2,9 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
-from tests.bpmn.build import service_task
 from tests.conformance.variable_models import on_signal, play
+from tests.languages.bpmn import build as b
+from tests.languages.bpmn.build import service_task
 
 BOTH = '=["a", "b"]'
 CHOSEN = [("a", b"{}"), ("b", b"{}")]

@@ -1,10 +1,10 @@
 """The rules of Camunda 8's documentation: modeler/bpmn/compensation-events and compensation-handler."""
 
 import pytest
-from tests.bpmn import build as b
-from tests.bpmn.build import service_task
 from tests.conformance.variable_models import on_signal, part, play, undo
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
+from tests.languages.bpmn.build import service_task
 
 REGRET = b.throw("regret", b.compensation())
 

@@ -6,7 +6,6 @@ Pages: conditional-events in components/modeler/bpmn, and conditionals in compon
 import json
 
 import pytest
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -22,6 +21,7 @@ from tests.conformance.elements import (
 )
 from tests.core.scenario import Scenario
 from tests.core.versions import deploy
+from tests.languages.bpmn import build as b
 
 HIGH = b.condition("=x > 10")
 

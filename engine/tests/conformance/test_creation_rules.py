@@ -2,10 +2,10 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
-from tests.bpmn.build import service_task
 from tests.conformance.variable_models import part, play
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
+from tests.languages.bpmn.build import service_task
 
 
 def test_a_process_is_named_by_its_id_or_its_key():

@@ -5,7 +5,6 @@ Pages: error-events and escalation-events in components/modeler/bpmn.
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -19,6 +18,7 @@ from tests.conformance.elements import (
     scope,
     throw_error,
 )
+from tests.languages.bpmn import build as b
 
 BOTH_KINDS = pytest.mark.parametrize("event", [b.error, b.escalation])
 

@@ -3,9 +3,9 @@
 Pages: events, none-events, link-events and terminate-events in components/modeler/bpmn.
 """
 
-from tests.bpmn import build as b
 from tests.conformance.elements import NEXT, WORK, assert_refused, attach, begin, called, scope
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
 
 TERMINATING = b.parallel("fork"), WORK, b.end("stop", b.terminate()), ["fork", b.service_task("other")]
 

@@ -7,7 +7,6 @@ import json
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -19,6 +18,7 @@ from tests.conformance.elements import (
     scope,
     throw_error,
 )
+from tests.languages.bpmn import build as b
 
 START = {"start": "before"}
 END = {"end": "after"}

@@ -4,8 +4,8 @@ Pages: exclusive-gateways, parallel-gateways, inclusive-gateways and event-based
 """
 
 import pytest
-from tests.bpmn import build as b
 from tests.conformance.elements import NEXT, WORK, assert_refused, assert_warned, begin, list_blocked, scope
+from tests.languages.bpmn import build as b
 
 A, B, C = (b.service_task(name) for name in "abc")
 DECIDING = pytest.mark.parametrize("gateway", [b.exclusive, b.inclusive])

@@ -7,7 +7,6 @@ import json
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -15,6 +14,7 @@ from tests.conformance.elements import (
     fail,
     list_blocked,
 )
+from tests.languages.bpmn import build as b
 
 
 def test_a_job_goes_to_one_worker_at_a_time():

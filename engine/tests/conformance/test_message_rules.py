@@ -5,7 +5,6 @@ Pages: message-events and receive-tasks in components/modeler/bpmn, and messages
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -20,6 +19,7 @@ from tests.conformance.elements import (
 )
 from tests.core.scenario import Scenario
 from tests.core.versions import deploy
+from tests.languages.bpmn import build as b
 
 PAID = b.message("paid", '="key"')
 STARTED = started_by(b.message("paid"))

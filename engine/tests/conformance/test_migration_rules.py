@@ -1,16 +1,16 @@
 """The rules of Camunda 8.8's page components/concepts/process-instance-migration.
 
-That a source is mapped only once is a rule of the request, which tests/gateway/test_instances.py checks.
+That a source is mapped only once is a rule of the request, which tests/node/gateway/test_instances.py checks.
 """
 
 import json
 
 import pytest
-from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
-from flowplane_engine.bpmn.assignments import read_attribute
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
-from tests.bpmn import build as b
+from flowplane_engine.languages.bpmn.assignments import read_attribute
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from tests.core.migrating import Migrating, compensating, forked, guarded, line
+from tests.languages.bpmn import build as b
 
 MINUTE = b.timer("PT60S")
 HOUR = b.timer("PT1H")

@@ -1,11 +1,11 @@
 """The rules of Camunda 8's documentation: concepts/process-instance-modification."""
 
 import pytest
+from flowplane_engine.core.commands.modification import Activation, Move
 from flowplane_engine.core.engine import CommandRejected
-from flowplane_engine.core.modification import Activation, Move
-from tests.bpmn import build as b
-from tests.bpmn.build import service_task
 from tests.conformance.variable_models import keys_of, modify, on_signal, part, play
+from tests.languages.bpmn import build as b
+from tests.languages.bpmn.build import service_task
 
 
 def test_an_activated_element_begins_as_usual():

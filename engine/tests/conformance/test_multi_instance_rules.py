@@ -1,9 +1,9 @@
 """The rules of Camunda 8's documentation: modeler/bpmn/multi-instance."""
 
 import pytest
-from tests.bpmn import build as b
-from tests.bpmn.build import service_task
 from tests.conformance.variable_models import keys_of, modify, play
+from tests.languages.bpmn import build as b
+from tests.languages.bpmn.build import service_task
 
 
 def vote(items="=[5, 6]", *, sequential=False, until=None, result="=answer", **options):

@@ -10,10 +10,10 @@ from base64 import b64encode
 from urllib.parse import parse_qs
 
 import pytest
-from flowplane_engine.http_connectors.rest_request import make_request
-from flowplane_engine.outbound import sender
-from tests.view.http_connectors.parts import EchoServer, rest_task
-from tests.view.http_connectors.scenario import ConnectorScenario
+from flowplane_engine.view.connectors.rest_request import make_request
+from flowplane_engine.view.outbound import http_client
+from tests.view.connectors.parts import EchoServer, rest_task
+from tests.view.connectors.scenario import ConnectorScenario
 
 KEY = "{{secrets.KEY}}"
 FILE = {"camunda.document.type": "camunda", "documentId": "d", "metadata": {"fileName": "a.txt"}}
@@ -157,7 +157,7 @@ def test_both_timeouts_are_20_seconds_by_default():
 
 def test_connecting_may_take_as_long_as_the_connection_timeout(send, monkeypatch):
     # Every connection now takes longer than the sender's own limit for one address.
-    monkeypatch.setattr(sender, "_CONNECT_SECONDS", 0)
+    monkeypatch.setattr(http_client, "_CONNECT_SECONDS", 0)
     assert send({"connectionTimeoutInSeconds": "=600"})
 
 

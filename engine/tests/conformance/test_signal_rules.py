@@ -4,7 +4,6 @@ Pages: signal-events in components/modeler/bpmn, and signals in components/conce
 """
 
 import pytest
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -19,6 +18,7 @@ from tests.conformance.elements import (
 from tests.core.partitions import Partitions
 from tests.core.scenario import Scenario
 from tests.core.versions import deploy
+from tests.languages.bpmn import build as b
 
 GO = b.signal("go")
 WAIT = b.catch("wait", GO)

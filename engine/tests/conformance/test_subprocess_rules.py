@@ -4,7 +4,6 @@ Pages: embedded-subprocesses, event-subprocesses and call-activities in componen
 """
 
 import pytest
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -19,6 +18,7 @@ from tests.conformance.elements import (
 )
 from tests.core.scenario import Scenario
 from tests.core.versions import child, deploy
+from tests.languages.bpmn import build as b
 
 GO = b.signal("go")
 CALL = b.call("call", "child")

@@ -8,7 +8,6 @@ from datetime import datetime
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     assert_refused,
@@ -17,6 +16,7 @@ from tests.conformance.elements import (
     fail,
     throw_error,
 )
+from tests.languages.bpmn import build as b
 
 DATE = "2030-01-01T00:00:00Z"
 CHANGES = pytest.mark.parametrize("event", ["assigning", "updating", "completing"])

@@ -6,7 +6,6 @@ Pages: service-tasks, send-tasks, script-tasks, business-rule-tasks and manual-t
 import json
 
 import pytest
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -19,7 +18,8 @@ from tests.conformance.elements import (
     set_local,
 )
 from tests.core.versions import deploy, rule
-from tests.dmn.build import DISCOUNT, decision_task
+from tests.languages.bpmn import build as b
+from tests.languages.dmn.build import DISCOUNT, decision_task
 
 WORKER_TASKS = pytest.mark.parametrize("kind", ["serviceTask", "sendTask", "scriptTask", "businessRuleTask"])
 

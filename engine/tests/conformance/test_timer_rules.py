@@ -6,7 +6,6 @@ Pages: timer-events in components/modeler/bpmn.
 from datetime import datetime
 
 import pytest
-from tests.bpmn import build as b
 from tests.conformance.elements import (
     NEXT,
     WORK,
@@ -19,6 +18,7 @@ from tests.conformance.elements import (
     started_by,
 )
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
 
 NINE = "2027-01-15T09:00:00Z"
 

@@ -3,11 +3,11 @@
 import json
 
 import pytest
-from flowplane_engine.bpmn.activities import USER_TASK_TYPE
-from flowplane_engine.bpmn.assignments import read_attribute
-from tests.bpmn import build as b
+from flowplane_engine.languages.bpmn.assignments import read_attribute
+from flowplane_engine.languages.bpmn.reading.activities import USER_TASK_TYPE
 from tests.conformance.variable_models import play
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
 
 
 def approve(native=True, **options):

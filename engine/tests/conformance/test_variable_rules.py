@@ -1,9 +1,9 @@
 """The rules of Camunda 8's documentation: concepts/variables and modeler/bpmn/data-flow."""
 
 import pytest
-from tests.bpmn import build as b
-from tests.bpmn.build import service_task
 from tests.conformance.variable_models import keys_of, on_signal, part, play, set_local
+from tests.languages.bpmn import build as b
+from tests.languages.bpmn.build import service_task
 
 
 def test_names_are_case_sensitive():

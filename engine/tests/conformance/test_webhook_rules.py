@@ -10,9 +10,9 @@ from base64 import b64encode
 
 import pytest
 from joserfc import jwk, jwt
-from tests.bpmn.build import boundary, catch, end, event_subprocess, message, service_task, start
-from tests.view.http_connectors.parts import EchoServer, webhook
-from tests.view.http_connectors.scenario import ConnectorScenario
+from tests.languages.bpmn.build import boundary, catch, end, event_subprocess, message, service_task, start
+from tests.view.connectors.parts import EchoServer, webhook
+from tests.view.connectors.scenario import ConnectorScenario
 
 KEY = "{{secrets.KEY}}"
 URL = "https://shop.example/inbound/orders"

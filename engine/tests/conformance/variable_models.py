@@ -2,9 +2,9 @@
 
 import json
 
-from flowplane_engine.core.modification import Modification
-from tests.bpmn import build as b
+from flowplane_engine.core.commands.modification import Modification
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
 
 CHILD = b.process(b.start(), b.service_task("child"), process_id="called")
 

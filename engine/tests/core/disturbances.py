@@ -3,18 +3,18 @@
 from contextlib import nullcontext, suppress
 
 import pytest
-from flowplane_engine.bpmn.graph import Behavior
-from flowplane_engine.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.core.commands.modification import Activation, Modification
 from flowplane_engine.core.engine import CommandRejected
-from flowplane_engine.core.instances import (
+from flowplane_engine.core.flow.job_results import JobResult
+from flowplane_engine.core.tables.instances import (
     ConditionSubscription,
     Incident,
     Job,
     MessageSubscription,
     SignalSubscription,
 )
-from flowplane_engine.core.job_results import JobResult
-from flowplane_engine.core.modification import Activation, Modification
+from flowplane_engine.languages.bpmn.graph import Behavior
+from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from tests.core.random_models import CALLED
 
 

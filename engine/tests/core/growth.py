@@ -2,11 +2,11 @@
 
 import json
 
+from flowplane_engine.core.commands.modification import Activation, Modification
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.modification import Activation, Modification
-from tests.bpmn import build as b
 from tests.core.partitions import Partitions, key_at
 from tests.core.scenario import NOON
+from tests.languages.bpmn import build as b
 
 DAY_MS = 86_400_000
 PAY = b.service_task("pay")

@@ -2,8 +2,8 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from tests.bpmn import build as b
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
 
 
 class Migrating(Scenario):

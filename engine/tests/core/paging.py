@@ -3,8 +3,8 @@
 from contextlib import ExitStack
 from itertools import count
 
-from flowplane_engine.core import snapshot_rows as rows
-from flowplane_engine.core.listings import list_roots
+from flowplane_engine.core.state.listings import list_roots
+from flowplane_engine.core.tables import snapshot_rows as rows
 from flowplane_engine.storage.page_file import PageFile
 
 

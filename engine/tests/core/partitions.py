@@ -6,7 +6,7 @@ from itertools import count, permutations
 import msgspec
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.partitioning import partition_of_message
-from flowplane_engine.core.state import State
+from flowplane_engine.core.state.state import State
 from flowplane_engine.storage.records import RecordWriter
 from flowplane_engine.storage.replay import Replay
 from tests.core.scenario import NOON

@@ -2,7 +2,7 @@
 
 import json
 
-from tests.bpmn.build import (
+from tests.languages.bpmn.build import (
     ad_hoc,
     boundary,
     call,

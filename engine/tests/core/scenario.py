@@ -3,13 +3,13 @@
 import json
 from math import inf
 
-from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
-from flowplane_engine.bpmn.graph import Behavior
+from flowplane_engine.core.commands.modification import Activation, Modification
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.events import Step
-from flowplane_engine.core.instances import Incident, Job
-from flowplane_engine.core.job_results import JobResult
-from flowplane_engine.core.modification import Activation, Modification
+from flowplane_engine.core.flow.job_results import JobResult
+from flowplane_engine.core.records.events import Step
+from flowplane_engine.core.tables.instances import Incident, Job
+from flowplane_engine.languages.bpmn.graph import Behavior
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 
 NOON = 1_800_000_000_000
 

@@ -1,11 +1,11 @@
 """Small cases in which two features meet. The generated models in `combined` cover the same rules at random."""
 
 import pytest
+from flowplane_engine.core.commands.modification import Modification
 from flowplane_engine.core.engine import CommandRejected
-from flowplane_engine.core.modification import Modification
-from tests.bpmn import build as b
 from tests.core.scenario import Scenario
 from tests.core.versions import deploy
+from tests.languages.bpmn import build as b
 
 
 def test_the_variables_of_an_uncaught_error_do_not_absorb_the_results_of_the_next_attempt():

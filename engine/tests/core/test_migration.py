@@ -2,8 +2,8 @@
 
 import pytest
 from flowplane_engine.core.engine import RejectionCode
-from tests.bpmn import build as b
 from tests.core.migrating import Migrating, compensating, forked, guarded, line, read_mappings, undoable
+from tests.languages.bpmn import build as b
 
 
 def notices(scenario, file, mappings=""):

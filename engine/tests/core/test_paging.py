@@ -7,19 +7,20 @@ from contextlib import suppress
 from random import Random
 
 import pytest
-from flowplane_engine.core import catching, listings
+from flowplane_engine.core.commands.recovery import repeat_requests
 from flowplane_engine.core.engine import CommandRejected, Engine
-from flowplane_engine.core.events import SignalContinued
-from flowplane_engine.core.limits import MAX_LOADED_PAGES
+from flowplane_engine.core.flow.command_limits import MAX_LOADED_PAGES
 from flowplane_engine.core.partitioning import partition_of_message
-from flowplane_engine.core.recovery import repeat_requests
-from flowplane_engine.core.snapshot import load_state
-from tests.bpmn import build as b
+from flowplane_engine.core.records.events import SignalContinued
+from flowplane_engine.core.state import listings
+from flowplane_engine.core.state.snapshot import load_state
+from flowplane_engine.core.waits import catching
 from tests.core.disturbances import disturb
 from tests.core.paging import Stores, page_out, read_rows
 from tests.core.partitions import Partitions
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
 from tests.seeds import seeds
 
 SEEDS = seeds(int(os.environ.get("RANDOM_MODELS", "100")))
@@ -98,7 +99,7 @@ def describe(engine):
 @pytest.mark.parametrize("seed", SEEDS)
 def test_random_models_give_the_same_events(stores, monkeypatch, seed, pages_all):
     if seed % 4 == 0:
-        monkeypatch.setattr("flowplane_engine.core.execution.MAX_STEPS", 3)
+        monkeypatch.setattr("flowplane_engine.core.execution.execution.MAX_STEPS", 3)
     random = Random(seed)
     model = RandomModel(random, ALL_RULES).draw(random.randint(1, 2))
     twins = Twins(stores, None if pages_all else Random(seed), CALLED, model)
@@ -116,7 +117,7 @@ def test_random_models_give_the_same_events(stores, monkeypatch, seed, pages_all
 
 @pytest.mark.parametrize("seed", seeds(int(os.environ.get("RANDOM_MODELS", "100")) // 10))
 def test_crowds_of_messages_and_subscriptions_give_the_same_records_on_all_partitions(stores, monkeypatch, seed):
-    monkeypatch.setattr("flowplane_engine.core.pages._PORTION", 3)
+    monkeypatch.setattr("flowplane_engine.core.paging.pages._PORTION", 3)
     plain, paged = clusters = Partitions(*MODELS, partitions=2), Partitions(*MODELS, partitions=2)
     followers = [it.engine for it in paged.followers.values()]
     engines = [stores.attach(it) for it in (*paged.leaders.values(), *followers)]

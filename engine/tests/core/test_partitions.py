@@ -3,13 +3,14 @@
 from random import Random
 
 import pytest
-from flowplane_engine.backup.cut import read_batches, replay_together
 from flowplane_engine.core.engine import ReceiptFailed
-from flowplane_engine.core.instances import Incident
-from flowplane_engine.core.messages import MessageBroker
 from flowplane_engine.core.partitioning import partition_of_key, partition_of_message
+from flowplane_engine.core.tables.instances import Incident
+from flowplane_engine.core.waits.messages import MessageBroker
+from flowplane_engine.node.backup.cut import read_batches, replay_together
 from flowplane_engine.storage.replay import Replay
-from tests.bpmn.build import (
+from tests.core.partitions import Partitions, key_at
+from tests.languages.bpmn.build import (
     boundary,
     catch,
     end,
@@ -22,7 +23,6 @@ from tests.bpmn.build import (
     throw,
     timer,
 )
-from tests.core.partitions import Partitions, key_at
 from tests.seeds import seeds
 
 RECEIVE = process(start(), receive_task("pay", message("paid", "=order")), service_task("send"), end())

@@ -6,14 +6,14 @@ from random import Random
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from flowplane_engine.core.instances import (
+from flowplane_engine.core.flow.job_results import JobResult
+from flowplane_engine.core.tables.instances import (
     ConditionSubscription,
     Incident,
     Job,
     MessageSubscription,
     SignalSubscription,
 )
-from flowplane_engine.core.job_results import JobResult
 from tests.core.disturbances import disturb, find_ad_hoc_subprocesses, is_workable
 from tests.core.random_models import ALL_RULES, BASIC_RULES, CALLED, VARIABLES, RandomModel
 from tests.core.scenario import Scenario
@@ -97,7 +97,7 @@ def test_a_disturbed_instance_still_ends(seed):
 
 @pytest.mark.parametrize("seed", SEEDS)
 def test_an_instance_can_be_disturbed_between_any_two_steps(seed, monkeypatch):
-    monkeypatch.setattr("flowplane_engine.core.execution.MAX_STEPS", 1 + seed % 3)
+    monkeypatch.setattr("flowplane_engine.core.execution.execution.MAX_STEPS", 1 + seed % 3)
     random = Random(seed)
     scenario = start_scenario(RandomModel(random, ALL_RULES).draw(random.randint(1, 2)))
     for _ in range(40):

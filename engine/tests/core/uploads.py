@@ -1,6 +1,6 @@
 """Uploads attachments as the gateway does."""
 
-from flowplane_engine.core.attachment_rows import PIECE_BYTES, Attachment
+from flowplane_engine.core.records.attachment_rows import PIECE_BYTES, Attachment
 
 
 def upload(scenario, name, content=b"content", pieces=None, **members):

@@ -2,8 +2,8 @@
 
 import json
 
-from tests.bpmn import build as b
-from tests.dmn import build as d
+from tests.languages.bpmn import build as b
+from tests.languages.dmn import build as d
 
 
 def tagged(tag):

@@ -12,7 +12,8 @@ from pathlib import Path
 
 from flowplane_engine.support.clock import read_wall_ms
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.bpmn.build import (
+from tests.formats.application import HALVES, leave_application
+from tests.languages.bpmn.build import (
     ad_hoc,
     boundary,
     catch,
@@ -27,11 +28,10 @@ from tests.bpmn.build import (
     timer,
     user_task,
 )
-from tests.cluster.nodes import Cluster
-from tests.dmn.build import DISCOUNT, decision_task
-from tests.formats.application import HALVES, leave_application
+from tests.languages.dmn.build import DISCOUNT, decision_task
+from tests.node.cluster.nodes import Cluster
 from tests.node.process import ROOT, NodeProcess
-from tests.rest.client import Rest
+from tests.node.rest.client import Rest
 from tests.view.client import ViewClient
 
 # The commit that first wrote each data format.

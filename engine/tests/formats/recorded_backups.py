@@ -6,8 +6,8 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from tests.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
 from tests.formats.recorded import check_out, leave_orders
+from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, back_up, serving
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send

@@ -10,10 +10,10 @@ import tarfile
 import tempfile
 from pathlib import Path
 
-from tests.bpmn.build import end, process, service_task, start
-from tests.cluster.client import wait_until
 from tests.formats.application import HALVES, leave_application
 from tests.formats.recorded import LAST_COMMITS, check_out, leave_orders
+from tests.languages.bpmn.build import end, process, service_task, start
+from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.events.sending import event, send

@@ -7,10 +7,6 @@ import pytest
 from flowplane_engine import __version__
 from flowplane_engine.storage.layout import FORMAT
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.cluster.client import Client
-from tests.cluster.load import Load
-from tests.cluster.nodes import Cluster
-from tests.dmn.build import DISCOUNT
 from tests.formats.application import INSTANCES, assert_application_finishes
 from tests.formats.recorded import (
     ASKING,
@@ -26,8 +22,12 @@ from tests.formats.recorded import (
     leave_orders,
     publish,
 )
+from tests.languages.dmn.build import DISCOUNT
+from tests.node.cluster.client import Client
+from tests.node.cluster.load import Load
+from tests.node.cluster.nodes import Cluster
 from tests.node.process import ROOT, NodeProcess
-from tests.rest.client import Rest
+from tests.node.rest.client import Rest
 from tests.servers.collector import Backend
 from tests.view.client import ViewClient
 from tests.view.receiver import NETWORK

@@ -4,10 +4,10 @@ import json
 import subprocess
 
 import pytest
-from tests.cluster.client import Client
 from tests.formats.application import INSTANCES, assert_application_finishes
 from tests.formats.recorded import assert_orders_finish, program_soon_after
 from tests.formats.recorded_releases import RECORDED_RELEASES, archive_of, read_answers
+from tests.node.cluster.client import Client
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.settings import OPTIONS

@@ -23,7 +23,12 @@ from flowplane_engine.support import process_use
 from flowplane_engine.support.children import exit_with_parent
 
 ROOT = Path(__file__).parents[2]
-_IMPORTED = "uvloop", "flowplane_engine.app.startup", "flowplane_engine.app.process", "flowplane_engine.cluster.node"
+_IMPORTED = (
+    "uvloop",
+    "flowplane_engine.node.startup.data",
+    "flowplane_engine.node.process",
+    "flowplane_engine.node.cluster.node",
+)
 # Other programs may change a module before the rest imports from it, or be another release.
 _FORKED = ["-m", "flowplane_engine"], ["-m", "tests.node.killing"]
 

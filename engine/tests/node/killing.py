@@ -11,11 +11,11 @@ from pathlib import Path
 
 import psutil
 from flowplane_engine.__main__ import main
-from flowplane_engine.log.client import Client, LogClient
-from flowplane_engine.log.private import PrivateLogs
-from flowplane_engine.log.stream import Log
-from flowplane_engine.node.partition import Partition
+from flowplane_engine.node.partitions.partition import Partition
 from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.log.client import Client, LogClient
+from flowplane_engine.storage.log.private import PrivateLogs
+from flowplane_engine.storage.log.stream import Log
 from flowplane_engine.storage.page_file import PageFile
 from flowplane_engine.storage.records import RecordWriter
 from flowplane_engine.storage.snapshots import SnapshotFolder

@@ -16,7 +16,7 @@ import grpc
 import psutil
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto import gateway_pb2_grpc
-from tests.bpmn.build import end, process, service_task, start
+from tests.languages.bpmn.build import end, process, service_task, start
 from tests.node.forks import ROOT, Child
 
 ONE_TASK = process(start(), service_task("pay"), end())

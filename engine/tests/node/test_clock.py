@@ -4,7 +4,7 @@ import json
 import time
 
 import pytest
-from tests.bpmn.build import catch, end, process, script_task, service_task, start, timer
+from tests.languages.bpmn.build import catch, end, process, script_task, service_task, start, timer
 from tests.node.process import NodeProcess
 
 pytestmark = pytest.mark.faults

@@ -2,9 +2,9 @@
 
 from unittest.mock import Mock
 
-from flowplane_engine.app.client_port import ClientPort
-from flowplane_engine.app.seal_keeper import SealKeeper
-from flowplane_engine.core.seal import Seal
+from flowplane_engine.core.records.freeze import Seal
+from flowplane_engine.node.moves.client_port import ClientPort
+from flowplane_engine.node.moves.freeze_keeper import SealKeeper
 from flowplane_engine.node.settings import read_settings
 
 

@@ -74,7 +74,7 @@ def test_a_folder_with_a_long_and_unusual_name(tmp_path):
 
 def test_a_log_server_that_does_not_wait_for_the_disk_is_not_used(tmp_path):
     program = (
-        "from flowplane_engine.log import server; from flowplane_engine.__main__ import main;"
+        "from flowplane_engine.storage.log import server; from flowplane_engine.__main__ import main;"
         "server._CONFIGURATION = server._CONFIGURATION.replace('always', '2m'); main()"
     )
     with NodeProcess(tmp_path / "data") as node:

@@ -10,7 +10,7 @@ from itertools import product
 import grpc
 import pytest
 from flowplane_engine.storage.layout import FORMAT
-from tests.dmn.build import DISCOUNT
+from tests.languages.dmn.build import DISCOUNT
 from tests.node.damage import block, crash, cut_in_record, flip, flip_record, kill_node
 from tests.node.process import ROOT, run_command
 from tests.seeds import sample

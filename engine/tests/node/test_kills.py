@@ -2,8 +2,8 @@
 
 import grpc
 import pytest
-from tests.bpmn.build import end, process, script_task, service_task
-from tests.bpmn.build import start as start_event
+from tests.languages.bpmn.build import end, process, script_task, service_task
+from tests.languages.bpmn.build import start as start_event
 from tests.node.killing import COMMIT_POINTS, SNAPSHOT_POINTS, START_POINTS
 from tests.node.process import NodeProcess
 from tests.seeds import sample

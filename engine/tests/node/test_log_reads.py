@@ -4,8 +4,8 @@ import asyncio
 from contextlib import suppress
 
 import pytest
-from flowplane_engine.log.client import LogClient
-from flowplane_engine.log.server import USER, PrivateLogServer
+from flowplane_engine.storage.log.client import LogClient
+from flowplane_engine.storage.log.server import USER, PrivateLogServer
 
 pytestmark = pytest.mark.faults
 

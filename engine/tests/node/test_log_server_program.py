@@ -3,7 +3,7 @@
 import shutil
 
 import pytest
-from flowplane_engine.log.program import find_program
+from flowplane_engine.storage.log.program import find_program
 from tests.node.process import NodeProcess, run_command
 
 

@@ -7,7 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.bpmn.build import end, process, service_task, start
+from tests.languages.bpmn.build import end, process, service_task, start
 from tests.node.process import suspend
 
 

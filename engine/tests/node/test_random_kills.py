@@ -14,7 +14,7 @@ import grpc
 import pytest
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
-from tests.bpmn.build import end, process, service_task, start
+from tests.languages.bpmn.build import end, process, service_task, start
 
 pytestmark = pytest.mark.faults
 

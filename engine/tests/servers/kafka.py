@@ -14,7 +14,7 @@ from pathlib import Path
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
 from aiokafka.admin import AIOKafkaAdminClient, NewTopic
 from joserfc.jwk import ECKey
-from tests.rpc.certificates import issue
+from tests.node.server.certificates import issue
 from tests.servers.maven import java, provide_program
 from tests.servers.processes import reserve_port
 

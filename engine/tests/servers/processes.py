@@ -4,7 +4,7 @@ import socket
 import subprocess
 from contextlib import contextmanager
 
-from tests.cluster.client import wait_until
+from tests.node.cluster.client import wait_until
 
 
 @contextmanager

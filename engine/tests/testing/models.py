@@ -1,7 +1,7 @@
 """A claim, with a decision, a job, a user task, a message, a timer and a called process."""
 
-from tests.bpmn import build as b
-from tests.dmn.build import DISCOUNT, decision_task
+from tests.languages.bpmn import build as b
+from tests.languages.dmn.build import DISCOUNT, decision_task
 
 CLAIM = b.process(
     b.start(),

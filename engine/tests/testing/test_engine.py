@@ -16,7 +16,7 @@ from flowplane_engine.pytest_plugin.client import EngineRefused
 from flowplane_engine.pytest_plugin.driver import EngineDriver
 from pyzeebe.proto import gateway_pb2 as pb
 from pyzeebe.proto.gateway_pb2_grpc import GatewayStub
-from tests.bpmn.build import end, loop, process, start, task
+from tests.languages.bpmn.build import end, loop, process, start, task
 from tests.node.process import ROOT
 from tests.testing.models import VARIABLES, write_models
 

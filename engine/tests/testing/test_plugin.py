@@ -9,7 +9,7 @@ from importlib import import_module
 from unittest.mock import patch
 
 import pytest
-from tests.bpmn import build as b
+from tests.languages.bpmn import build as b
 from tests.node.process import ROOT
 from tests.testing.models import VARIABLES, write_models
 

@@ -6,7 +6,7 @@ import sys
 
 import psutil
 from flowplane_engine.pytest_plugin.process import running_engine
-from tests.cluster.client import wait_until
+from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT
 from tests.view.client import has_ended
 

@@ -1,7 +1,7 @@
 """The requests of Desktop Modeler's task testing and of c8ctl 4.1, and what these tools read of the answers."""
 
 from camunda_orchestration_sdk.models import ElementInstanceWaitStateResult
-from tests.bpmn import build as b
+from tests.languages.bpmn import build as b
 from tests.testing.models import VARIABLES
 
 TENANT = {"tenantId": "<default>"}

@@ -3,8 +3,8 @@
 from contextlib import suppress
 
 import psutil
-from tests.cluster.client import wait_until
-from tests.rest.client import Rest, result_of
+from tests.node.cluster.client import wait_until
+from tests.node.rest.client import Rest, result_of
 
 
 class ViewClient(Rest):

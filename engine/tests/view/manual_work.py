@@ -1,6 +1,6 @@
 """Does what a person does in the console, and reads back what a lost node must not take with it."""
 
-from tests.bpmn.build import end, process, start, user_task
+from tests.languages.bpmn.build import end, process, start, user_task
 from tests.view.settings import change
 
 APPROVAL = process(start(), user_task("approve", native=True), end(), process_id="approval")

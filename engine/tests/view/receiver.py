@@ -6,7 +6,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from typing import NamedTuple
 
 from standardwebhooks import Webhook
-from tests.rpc.certificates import issue
+from tests.node.server.certificates import issue
 
 NETWORK = "127.0.0.1/32"
 

@@ -8,17 +8,17 @@ from unittest.mock import patch
 from urllib.parse import urlencode
 
 import msgspec
-from flowplane_engine.contract.losses import LossCause
-from flowplane_engine.contract.protocol import ClientRequest, LogRange, Progress, ViewSettings
-from flowplane_engine.contract.routes import match_path
-from flowplane_engine.outbound import probes
-from flowplane_engine.projection.aggregates import store_presence
-from flowplane_engine.projection.database import connect, open_database
-from flowplane_engine.projection.losses import LossCounter, list_losses
-from flowplane_engine.projection.projection import Projection
+from flowplane_engine.protocol.losses import LossCause
+from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, ViewSettings
+from flowplane_engine.protocol.routes.declaration import match_path
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond, respond_later, sends_commands
+from flowplane_engine.view.history.aggregates import store_presence
+from flowplane_engine.view.history.losses import LossCounter, list_losses
+from flowplane_engine.view.history.projection import Projection
+from flowplane_engine.view.history.tables.database import connect, open_database
+from flowplane_engine.view.outbound import probes
 from flowplane_engine.view.probing import add_probe
 from flowplane_engine.view.routes import ROUTES
 from tests.core.scenario import NOON, Scenario

@@ -3,9 +3,9 @@
 import base64
 import json
 
-from tests.cluster.client import wait_until
+from tests.node.cluster.client import wait_until
 from tests.node.process import ONE_TASK
-from tests.rest.client import result_of
+from tests.node.rest.client import result_of
 from tests.view.receiver import NETWORK
 
 OPTIONS = "--view", "yes", "--alert-delay", "1", "--webhook-networks", NETWORK

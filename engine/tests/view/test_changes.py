@@ -5,12 +5,12 @@ import json
 from contextlib import closing
 
 import pytest
-from flowplane_engine.contract.protocol import ClientRequest
-from flowplane_engine.settings.store import SettingsStore
+from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond
 from flowplane_engine.view.pausing import pause_outbound
-from tests.view.events_out.scenario import ONE_TASK, EventsScenario
+from flowplane_engine.view.settings.store import SettingsStore
+from tests.view.destinations.events.scenario import ONE_TASK, EventsScenario
 from tests.view.receiver import Receiver
 
 # No view with these addresses runs, so nothing connects to them.

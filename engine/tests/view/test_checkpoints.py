@@ -3,9 +3,9 @@
 import sqlite3
 from contextlib import closing
 
-from flowplane_engine.contract.protocol import EVENTS_FILE
-from flowplane_engine.projection.database import open_database, shrink_file
+from flowplane_engine.protocol.messages import EVENTS_FILE
 from flowplane_engine.view.checkpoint import take_checkpoint
+from flowplane_engine.view.history.tables.database import open_database, shrink_file
 
 
 def test_a_file_with_a_damaged_page_that_nothing_has_read_is_left_out(tmp_path):

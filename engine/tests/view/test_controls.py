@@ -3,12 +3,12 @@
 from base64 import b64encode
 
 import pytest
-from tests.bpmn import build as b
-from tests.cluster.client import wait_until
-from tests.cluster.nodes import Cluster
 from tests.core.growth import AWAIT, PAY
+from tests.languages.bpmn import build as b
+from tests.node.cluster.client import wait_until
+from tests.node.cluster.nodes import Cluster
 from tests.node.process import WITHOUT_PAGING, NodeProcess, suspend
-from tests.rest.client import assert_refused, result_of
+from tests.node.rest.client import assert_refused, result_of
 from tests.view.client import ViewClient, find_view
 from tests.view.scenario import ViewScenario
 

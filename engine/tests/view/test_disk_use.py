@@ -4,12 +4,12 @@ import asyncio
 from types import SimpleNamespace
 
 import pytest
-from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.log.stream import Log
-from flowplane_engine.node.view_lag import keeps_unviewed
-from flowplane_engine.projection.database import measure_bytes
+from flowplane_engine.node.partitions.view_lag import keeps_unviewed
+from flowplane_engine.protocol.messages import ViewSettings
+from flowplane_engine.storage.log.stream import Log
 from flowplane_engine.support.times import DAY
 from flowplane_engine.view.disk_use import delete_expired, end_disk_shortage, keep_within_limit
+from flowplane_engine.view.history.tables.database import measure_bytes
 from tests.node.process import ONE_TASK
 from tests.view.scenario import ViewScenario
 

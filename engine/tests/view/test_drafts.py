@@ -4,10 +4,10 @@ import json
 from base64 import b64encode
 
 import pytest
-from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.drafts import routes, schemas
-from flowplane_engine.replication.files import Files
-from flowplane_engine.replication.part import Origin
+from flowplane_engine.protocol.messages import ViewSettings
+from flowplane_engine.view.drafts import routes, schemas
+from flowplane_engine.view.settings.replication.files import Files
+from flowplane_engine.view.settings.replication.part import Origin
 from tests.view.scenario import ViewScenario
 
 

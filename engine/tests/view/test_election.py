@@ -4,12 +4,12 @@ import asyncio
 from contextlib import closing
 
 import pytest
-from flowplane_engine.app.view_election import Election
-from flowplane_engine.contract.protocol import LogRange, Progress
-from flowplane_engine.contract.roles import Fitness, ViewReport
-from flowplane_engine.projection.database import open_database
-from flowplane_engine.projection.follower import Follower
+from flowplane_engine.node.view_host.view_election import Election
+from flowplane_engine.protocol.messages import LogRange, Progress
+from flowplane_engine.protocol.roles import Fitness, ViewReport
 from flowplane_engine.storage.layout import Layout
+from flowplane_engine.view.history.follower import Follower
+from flowplane_engine.view.history.tables.database import open_database
 
 DOWN, EARLIER = "down", None
 

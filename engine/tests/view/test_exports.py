@@ -5,12 +5,12 @@ import subprocess
 import sys
 
 import pytest
-from flowplane_engine.connectors.search.server import SearchServer
-from flowplane_engine.exports import exporter
-from flowplane_engine.outbound.errors import RemoteFailed
-from flowplane_engine.projection import retention
-from tests.view.opensearch.exported import ExportScenario
-from tests.view.opensearch.proxy import Proxy
+from flowplane_engine.view.destinations.search.server import SearchServer
+from flowplane_engine.view.exports import exporter
+from flowplane_engine.view.history import retention
+from flowplane_engine.view.outbound.errors import RemoteFailed
+from tests.view.destinations.opensearch.exported import ExportScenario
+from tests.view.destinations.opensearch.proxy import Proxy
 
 DESTINATION = {"url": "https://search.test", "username": "exporter", "password": "hidden"}
 

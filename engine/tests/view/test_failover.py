@@ -5,11 +5,11 @@ from contextlib import ExitStack
 
 import pytest
 from flowplane_engine.view.checkpoint import scrub
-from tests.backup.store import with_limit
-from tests.cluster.client import wait_until
-from tests.cluster.nodes import Cluster
+from tests.node.backup.store import with_limit
+from tests.node.cluster.client import wait_until
+from tests.node.cluster.nodes import Cluster
 from tests.node.process import ONE_TASK
-from tests.rest.client import SCAN
+from tests.node.rest.client import SCAN
 from tests.seeds import sample
 from tests.view.client import ViewClient
 from tests.view.damage import damage_unread_page

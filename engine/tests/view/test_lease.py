@@ -4,16 +4,16 @@ import asyncio
 from types import SimpleNamespace
 
 import pytest
-from flowplane_engine.contract.documents import ReadDocuments, WriteDocuments
-from flowplane_engine.contract.protocol import read_replica
-from flowplane_engine.log.client import RequestFailed
-from flowplane_engine.log.private import PrivateLogs
-from flowplane_engine.log.server import PrivateLogServer
-from flowplane_engine.node.documents import DocumentStore
-from flowplane_engine.replication.files import Files
-from flowplane_engine.replication.replicator import Outdated, Replicator
+from flowplane_engine.node.partitions.entries import DocumentStore
+from flowplane_engine.protocol.entries import ReadDocuments, WriteDocuments
+from flowplane_engine.protocol.messages import read_replica
 from flowplane_engine.storage.layout import Layout
-from flowplane_engine.support.sealing import Sealer
+from flowplane_engine.storage.log.client import RequestFailed
+from flowplane_engine.storage.log.private import PrivateLogs
+from flowplane_engine.storage.log.server import PrivateLogServer
+from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.view.settings.replication.files import Files
+from flowplane_engine.view.settings.replication.replicator import Outdated, Replicator
 from tests.view.settings import drop_record
 
 

@@ -6,13 +6,13 @@ import sqlite3
 from contextlib import closing
 
 import pytest
-from tests.bpmn.build import catch, end, message, process, service_task, start
-from tests.cluster.client import wait_until
-from tests.cluster.nodes import Cluster
-from tests.gateway.tokens import AUDIENCE, Issuer
+from tests.languages.bpmn.build import catch, end, message, process, service_task, start
+from tests.node.cluster.client import wait_until
+from tests.node.cluster.nodes import Cluster
+from tests.node.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import ONE_TASK, ROOT, NodeProcess
+from tests.node.rest.client import assert_refused
 from tests.node.small_disk import mounted
-from tests.rest.client import assert_refused
 from tests.view.client import ViewClient, find_view, has_ended
 from tests.view.events.sending import create_key, event, post, send, wait_for_status
 

@@ -4,7 +4,7 @@ import shutil
 
 import pytest
 from flowplane_engine.storage.versions import Origin
-from tests.cluster.client import wait_until
+from tests.node.cluster.client import wait_until
 from tests.node.process import NodeProcess, suspend
 from tests.view.client import ViewClient, find_view
 from tests.view.settings import change, read_settings

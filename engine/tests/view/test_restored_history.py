@@ -5,11 +5,11 @@ from contextlib import closing
 
 import msgspec
 import pytest
-from flowplane_engine.backup.contents import Chain
-from flowplane_engine.contract.history import HISTORY_COPY, REPLAY_PLAN, PartitionPlan, ReplayPlan
-from flowplane_engine.contract.protocol import FOLDER, LogRange, Progress, ViewSettings
-from flowplane_engine.projection.losses import list_losses
+from flowplane_engine.node.backup.contents import Chain
+from flowplane_engine.protocol.history import HISTORY_COPY, REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.protocol.messages import FOLDER, LogRange, Progress, ViewSettings
 from flowplane_engine.storage.versions import RESTORED_HISTORY
+from flowplane_engine.view.history.losses import list_losses
 from flowplane_engine.view.restored_history import open_history
 
 NOW = 1_800_000_000_000

@@ -5,20 +5,20 @@ from collections import defaultdict
 from types import SimpleNamespace
 
 import pytest
-from flowplane_engine.app import start_throttle
-from flowplane_engine.app.start_throttle import StartThrottle, find_deciding_lag
-from flowplane_engine.contract.roles import Fitness, ViewReport
-from flowplane_engine.gateway.protocol import gateway
-from flowplane_engine.log.stream import Log
-from flowplane_engine.node import view_lag
 from flowplane_engine.node.errors import Overloaded
-from flowplane_engine.node.node import Member
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.partitions import view_lag
+from flowplane_engine.node.partitions.node import Member
+from flowplane_engine.node.view_host import start_throttle
+from flowplane_engine.node.view_host.start_throttle import StartThrottle, find_deciding_lag
+from flowplane_engine.protocol.roles import Fitness, ViewReport
 from flowplane_engine.storage.disk import DataDisk
-from tests.bpmn import build as b
-from tests.cluster.client import wait_until
+from flowplane_engine.storage.log.stream import Log
+from tests.languages.bpmn import build as b
+from tests.node.cluster.client import wait_until
 from tests.node.process import ROOT, NodeProcess
+from tests.node.rest.client import assert_refused
 from tests.node.small_disk import mounted
-from tests.rest.client import assert_refused
 from tests.view.client import ViewClient, find_view
 
 ACTIVE = ViewReport(is_active=True, fitness=Fitness.BEHIND)

@@ -4,9 +4,9 @@ import json
 import time
 
 import pytest
-from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.settings.damaged_files import find_damaged_files, release_damaged_view, set_view_aside
-from tests.bpmn.build import end, process, start
+from flowplane_engine.protocol.messages import ViewSettings
+from flowplane_engine.view.settings.damaged_files import find_damaged_files, release_damaged_view, set_view_aside
+from tests.languages.bpmn.build import end, process, start
 from tests.view.scenario import ViewScenario
 
 FILES = {

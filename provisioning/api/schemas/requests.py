@@ -11,7 +11,7 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.placement import LABEL, MAX_LABELS
 from provisioning.policy import DEFAULT_ARCHIVE_DAYS
-from provisioning.services.validation import SCHEDULE_BOUNDS
+from provisioning.services.validating.validation import SCHEDULE_BOUNDS
 from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
 from tenants.api.serializers import CredentialChangeBody

@@ -7,7 +7,7 @@ from collections import Counter
 from collections.abc import Mapping
 from typing import Any
 
-from provisioning.backends.engine.manifests import MAX_NUMBER
+from provisioning.backends.engine.stores.manifests import MAX_NUMBER
 from provisioning.domain.history_losses import ALERTED_FOR, HistoryState
 
 _KINDS = {

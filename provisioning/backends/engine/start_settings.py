@@ -6,7 +6,7 @@ import json
 from collections.abc import Mapping
 from hashlib import sha256
 
-from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.stores.store import BackupStore
 
 
 def digest_settings(store: BackupStore | None, others: Mapping[str, object]) -> str:

@@ -12,11 +12,11 @@ import logging
 from collections.abc import Iterable, Mapping
 from hashlib import sha256
 
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.drift import Key, diff_object, key_of, without_version
+from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace
-from provisioning.backends.kubernetes.kinds import NAMESPACE, POLICY_KINDS, Object, meta
-from provisioning.backends.kubernetes.names import ADMITTED
+from provisioning.backends.kubernetes.objects.drift import Key, diff_object, key_of, without_version
+from provisioning.backends.kubernetes.objects.kinds import NAMESPACE, POLICY_KINDS, Object, meta
+from provisioning.backends.kubernetes.objects.names import ADMITTED
 
 logger = logging.getLogger(__name__)
 

@@ -9,12 +9,12 @@ from typing import Any, TypeVar
 from common.errors import Permanent, Temporary
 from provisioning.backends.engine.tls import Authority, KeyPair, ensure_key_pair
 from provisioning.backends.kubernetes import admission, system
-from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import ClusterSecrets
-from provisioning.backends.kubernetes.drift import Key, diff_object, diff_value, key_of
-from provisioning.backends.kubernetes.errors import ObjectChanged, ObjectMissing, explaining_unserved
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.errors import ObjectChanged, ObjectMissing, explaining_unserved
 from provisioning.backends.kubernetes.fence import ATTEMPTS, FencedNamespace, require_held
-from provisioning.backends.kubernetes.kinds import (
+from provisioning.backends.kubernetes.objects.drift import Key, diff_object, diff_value, key_of
+from provisioning.backends.kubernetes.objects.kinds import (
     POLICY_KINDS,
     SECRET,
     STATEFUL_SET,
@@ -27,7 +27,7 @@ from provisioning.backends.kubernetes.kinds import (
     name_in,
     secret_entry,
 )
-from provisioning.backends.kubernetes.names import (
+from provisioning.backends.kubernetes.objects.names import (
     ENGINE,
     KEYS_DIGEST,
     MANAGED_BY,

@@ -11,28 +11,33 @@ from uuid import UUID
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.base import FoundCluster, FoundVolume
-from provisioning.backends.engine.archive import LogArchive
-from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.figures import NodeFigures, read_figures
 from provisioning.backends.engine.log_excerpt import build_excerpt
 from provisioning.backends.engine.node import Node, find_restore_failure
-from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.backends.engine.stores.archive import LogArchive
+from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import Authority, KeyPair, load_authority
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.kubernetes import apply, copies, fence, reservation, system
-from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
+from provisioning.backends.kubernetes.checks.data_checks import require_safe_restart, require_safe_start
+from provisioning.backends.kubernetes.checks.image_checks import find_unverified
+from provisioning.backends.kubernetes.checks.preflight import check_management_port, check_region
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.connection import connect
+from provisioning.backends.kubernetes.client.errors import ObjectChanged
+from provisioning.backends.kubernetes.client.node_client import PodProxyClient
+from provisioning.backends.kubernetes.client.throttle import Throttle
+from provisioning.backends.kubernetes.client.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.cluster_secret import ensure_cluster_secret, lost_secret_error
-from provisioning.backends.kubernetes.connection import connect
-from provisioning.backends.kubernetes.data_checks import require_safe_restart, require_safe_start
-from provisioning.backends.kubernetes.drift import key_of
-from provisioning.backends.kubernetes.errors import ObjectChanged
 from provisioning.backends.kubernetes.fence import FencedNamespace
-from provisioning.backends.kubernetes.image_checks import find_unverified
 from provisioning.backends.kubernetes.inventory import list_cluster_resources, take_inventory
-from provisioning.backends.kubernetes.kinds import (
+from provisioning.backends.kubernetes.namespaces import extra_metadata
+from provisioning.backends.kubernetes.objects.drift import key_of
+from provisioning.backends.kubernetes.objects.kinds import (
     CLAIM,
     NAMESPACE,
     POD,
@@ -44,8 +49,8 @@ from provisioning.backends.kubernetes.kinds import (
     name_in,
     unused_kinds_in,
 )
-from provisioning.backends.kubernetes.manifest import encode_manifest
-from provisioning.backends.kubernetes.names import (
+from provisioning.backends.kubernetes.objects.manifest import encode_manifest
+from provisioning.backends.kubernetes.objects.names import (
     CLUSTER_SECRET,
     ENGINE,
     FORMER_STOPPED,
@@ -55,18 +60,13 @@ from provisioning.backends.kubernetes.names import (
     namespace_of,
     pod_of,
 )
-from provisioning.backends.kubernetes.namespaces import extra_metadata
-from provisioning.backends.kubernetes.node_client import PodProxyClient
+from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observer import ClusterObserver
-from provisioning.backends.kubernetes.pods import Pod
-from provisioning.backends.kubernetes.preflight import check_management_port, check_region
 from provisioning.backends.kubernetes.repair_limit import RepairLimit
 from provisioning.backends.kubernetes.retained_volumes import list_all_volumes, list_claimed_volumes
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.store_access import KubernetesStoreAccess
-from provisioning.backends.kubernetes.throttle import Throttle
 from provisioning.backends.kubernetes.volumes import VolumeGrowth
-from provisioning.backends.kubernetes.watch import ALWAYS_WATCHED, KubernetesWatch
 from provisioning.backends.kubernetes.workload import Workload, read_workload
 from provisioning.domain import layouts
 from provisioning.domain.former import FormerHook

@@ -9,8 +9,8 @@ from typing import Any
 import yaml
 
 from common.errors import Permanent
+from provisioning.backends.kubernetes.objects.values import is_set, value_at
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.backends.kubernetes.values import is_set, value_at
 
 _REGION = (
     "this region's values. Correct its file in FLOWPLANE_REGION_VALUES_DIR (region.values in Flowplane's chart); "

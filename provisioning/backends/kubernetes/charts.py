@@ -24,11 +24,11 @@ from kubernetes.utils import parse_quantity
 
 from common.errors import Permanent
 from provisioning.backends.engine.node import restore_from
-from provisioning.backends.engine.sealing import derive_sealing_keys
-from provisioning.backends.engine.store_access import NO_KEY, profile_of
+from provisioning.backends.engine.stores.encryption import derive_sealing_keys
+from provisioning.backends.engine.stores.store_access import NO_KEY, profile_of
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.chart_errors import explain_helm_error, refuse_reserved_values
-from provisioning.backends.kubernetes.kinds import (
+from provisioning.backends.kubernetes.objects.kinds import (
     CONFIG_MAP,
     SECRET,
     SERVICE,
@@ -37,9 +37,9 @@ from provisioning.backends.kubernetes.kinds import (
     Object,
     apply_order,
 )
-from provisioning.backends.kubernetes.names import MANAGER, SETTINGS_DIGEST, namespace_of
+from provisioning.backends.kubernetes.objects.names import MANAGER, SETTINGS_DIGEST, namespace_of
+from provisioning.backends.kubernetes.objects.values import value_at
 from provisioning.backends.kubernetes.settings import KubernetesSettings
-from provisioning.backends.kubernetes.values import value_at
 from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS, DesiredCluster
 

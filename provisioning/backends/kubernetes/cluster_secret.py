@@ -6,10 +6,10 @@ import base64
 import secrets
 
 from common.errors import Permanent
-from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace
-from provisioning.backends.kubernetes.kinds import SECRET, Object, meta, secret_entry
-from provisioning.backends.kubernetes.names import CLUSTER_SECRET, labels_of
+from provisioning.backends.kubernetes.objects.kinds import SECRET, Object, meta, secret_entry
+from provisioning.backends.kubernetes.objects.names import CLUSTER_SECRET, labels_of
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.operator_notes import with_note
 

@@ -7,10 +7,19 @@ from dataclasses import dataclass
 from typing import Any
 from uuid import UUID
 
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.drift import key_of
-from provisioning.backends.kubernetes.kinds import CONFIG_MAP, SECRET, STATEFUL_SET, Kind, Object, labels, meta, name_in
-from provisioning.backends.kubernetes.names import COMPONENT, cluster_of, labels_of, namespace_of
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.objects.drift import key_of
+from provisioning.backends.kubernetes.objects.kinds import (
+    CONFIG_MAP,
+    SECRET,
+    STATEFUL_SET,
+    Kind,
+    Object,
+    labels,
+    meta,
+    name_in,
+)
+from provisioning.backends.kubernetes.objects.names import COMPONENT, cluster_of, labels_of, namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 
 _COPY = "copy"

@@ -9,12 +9,12 @@ from functools import partial
 from pathlib import Path
 from uuid import UUID
 
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.connection import connect
-from provisioning.backends.kubernetes.kinds import SERVICE, meta
-from provisioning.backends.kubernetes.names import namespace_of
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.connection import connect
+from provisioning.backends.kubernetes.client.throttle import Throttle
+from provisioning.backends.kubernetes.objects.kinds import SERVICE, meta
+from provisioning.backends.kubernetes.objects.names import namespace_of
 from provisioning.backends.kubernetes.settings import RequestBudget
-from provisioning.backends.kubernetes.throttle import Throttle
 
 DNS_NAMESPACE = "flowplane-dns"
 TTL_SECONDS = 15

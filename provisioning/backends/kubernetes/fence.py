@@ -15,11 +15,11 @@ from typing import Any
 from uuid import UUID
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.errors import ObjectChanged, ObjectInvalid, ObjectMissing
-from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, Object, annotations_in, labels, meta
-from provisioning.backends.kubernetes.manifest import encode_manifest, unmanaged_release
-from provisioning.backends.kubernetes.names import (
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.errors import ObjectChanged, ObjectInvalid, ObjectMissing
+from provisioning.backends.kubernetes.objects.kinds import CONFIG_MAP, NAMESPACE, Object, annotations_in, labels, meta
+from provisioning.backends.kubernetes.objects.manifest import encode_manifest, unmanaged_release
+from provisioning.backends.kubernetes.objects.names import (
     FENCES,
     FENCING_TOKEN,
     MANAGED_BY,

@@ -10,13 +10,22 @@ from datetime import datetime
 from uuid import UUID
 
 from provisioning.backends.base import FoundCluster
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.errors import ObjectMissing
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.errors import ObjectMissing
 from provisioning.backends.kubernetes.fence import require_owned
-from provisioning.backends.kubernetes.kinds import CLAIM, NAMESPACE, POD, Kind, Object, annotations_in, meta, name_in
-from provisioning.backends.kubernetes.manifest import manifest_in
-from provisioning.backends.kubernetes.names import FENCING_TOKEN, MANAGED_SELECTOR, cluster_of, namespace_of
-from provisioning.backends.kubernetes.pods import parse_time
+from provisioning.backends.kubernetes.objects.kinds import (
+    CLAIM,
+    NAMESPACE,
+    POD,
+    Kind,
+    Object,
+    annotations_in,
+    meta,
+    name_in,
+)
+from provisioning.backends.kubernetes.objects.manifest import manifest_in
+from provisioning.backends.kubernetes.objects.names import FENCING_TOKEN, MANAGED_SELECTOR, cluster_of, namespace_of
+from provisioning.backends.kubernetes.objects.pods import parse_time
 
 _KIND_PREFIXES = ((NAMESPACE, "The namespace"), (POD, "The pod"), (CLAIM, "The volume claim"))
 

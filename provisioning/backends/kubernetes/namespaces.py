@@ -7,8 +7,8 @@ from typing import Any
 from uuid import UUID
 
 from provisioning.backends.kubernetes.fence import labels_for
-from provisioning.backends.kubernetes.names import FENCING_TOKEN, FORMER_STOPPED, MANIFEST, REMOVING
-from provisioning.backends.kubernetes.values import value_at
+from provisioning.backends.kubernetes.objects.names import FENCING_TOKEN, FORMER_STOPPED, MANIFEST, REMOVING
+from provisioning.backends.kubernetes.objects.values import value_at
 
 
 def extra_metadata(values: Mapping[str, Any], cluster_id: UUID) -> dict[str, dict[str, str]]:

@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.node import Node, NodeReport, NodeStatus
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.node_client import PodProxyClient
-from provisioning.backends.kubernetes.pods import Pod
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.node_client import PodProxyClient
+from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.spec import DesiredCluster, TaskState
 

@@ -25,10 +25,10 @@ from provisioning.backends.engine.node import (
     find_restore_failure,
 )
 from provisioning.backends.engine.start_settings import is_outdated
-from provisioning.backends.kubernetes.kinds import Object, annotations_in, meta
-from provisioning.backends.kubernetes.names import RESERVED
 from provisioning.backends.kubernetes.node_states import NodeState
-from provisioning.backends.kubernetes.pods import STARTING_MESSAGE, Pod, format_message, parse_time
+from provisioning.backends.kubernetes.objects.kinds import Object, annotations_in, meta
+from provisioning.backends.kubernetes.objects.names import RESERVED
+from provisioning.backends.kubernetes.objects.pods import STARTING_MESSAGE, Pod, format_message, parse_time
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import Workload
 from provisioning.domain.operator_notes import with_note

@@ -16,18 +16,20 @@ from provisioning import trust
 from provisioning.backends.engine.endpoint import describe_rejection, find_client_failure
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, Authority, is_reusable
 from provisioning.backends.kubernetes import admission, apply, copies, fence, system
-from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import Charts, ClusterSecrets
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.errors import explaining_unserved
 from provisioning.backends.kubernetes.cluster_secret import cluster_secret_in
-from provisioning.backends.kubernetes.drift import (
+from provisioning.backends.kubernetes.namespaces import extra_metadata
+from provisioning.backends.kubernetes.node_states import query_nodes
+from provisioning.backends.kubernetes.objects.drift import (
     Key,
     first_difference,
     first_policy_difference,
     key_of,
     without_version,
 )
-from provisioning.backends.kubernetes.errors import explaining_unserved
-from provisioning.backends.kubernetes.kinds import (
+from provisioning.backends.kubernetes.objects.kinds import (
     CONFIG_MAP,
     EVENT,
     NAMESPACE,
@@ -41,7 +43,7 @@ from provisioning.backends.kubernetes.kinds import (
     meta,
     name_in,
 )
-from provisioning.backends.kubernetes.names import (
+from provisioning.backends.kubernetes.objects.names import (
     CLUSTER_SECRET,
     GATEWAY,
     KEYS_DIGEST,
@@ -52,8 +54,6 @@ from provisioning.backends.kubernetes.names import (
     namespace_of,
     selector_of,
 )
-from provisioning.backends.kubernetes.namespaces import extra_metadata
-from provisioning.backends.kubernetes.node_states import query_nodes
 from provisioning.backends.kubernetes.observation import SERVICE_EDGES, Observation, ObservedObjects
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.store_access import STORE_KEY, key_file_in

@@ -15,9 +15,9 @@ from datetime import datetime
 from hashlib import sha256
 
 from provisioning.backends.kubernetes import apply
-from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
-from provisioning.backends.kubernetes.kinds import (
+from provisioning.backends.kubernetes.objects.kinds import (
     EVENT,
     LIMITS,
     POD,
@@ -28,8 +28,8 @@ from provisioning.backends.kubernetes.kinds import (
     meta,
     name_in,
 )
-from provisioning.backends.kubernetes.names import CLAIM_PREFIX, COMPONENT, ENGINE, labels_of
-from provisioning.backends.kubernetes.pods import Pod, format_message, parse_time
+from provisioning.backends.kubernetes.objects.names import CLAIM_PREFIX, COMPONENT, ENGINE, labels_of
+from provisioning.backends.kubernetes.objects.pods import Pod, format_message, parse_time
 from provisioning.backends.kubernetes.workload import requested_by
 from provisioning.errors import NoCapacity, ReleaseUnavailable, ResizeFailed
 

@@ -7,11 +7,11 @@ from uuid import UUID
 
 from common.errors import Permanent
 from provisioning.backends.base import FoundVolume
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.kinds import CLAIM, VOLUME, Object, name_in
-from provisioning.backends.kubernetes.names import cluster_of_namespace, namespace_of
-from provisioning.backends.kubernetes.pods import parse_time
-from provisioning.backends.kubernetes.values import value_at
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.objects.kinds import CLAIM, VOLUME, Object, name_in
+from provisioning.backends.kubernetes.objects.names import cluster_of_namespace, namespace_of
+from provisioning.backends.kubernetes.objects.pods import parse_time
+from provisioning.backends.kubernetes.objects.values import value_at
 
 # A driver that has not deleted a released volume in this time is failing to.
 _DELETION_TIME = timedelta(minutes=10)

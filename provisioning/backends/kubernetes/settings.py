@@ -12,9 +12,9 @@ import yaml
 
 from common.errors import Permanent
 from provisioning.backends.engine.start_settings import digest_settings
-from provisioning.backends.engine.store import BackupStore
-from provisioning.backends.kubernetes.names import SYSTEM
-from provisioning.backends.kubernetes.values import value_at
+from provisioning.backends.engine.stores.store import BackupStore
+from provisioning.backends.kubernetes.objects.names import SYSTEM
+from provisioning.backends.kubernetes.objects.values import value_at
 from provisioning.errors import ReleaseUnavailable
 
 # The former engine's image. It was the default in earlier Flowplane releases, so installations may still have it set.

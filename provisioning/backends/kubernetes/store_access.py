@@ -5,12 +5,12 @@ from __future__ import annotations
 import base64
 from uuid import UUID
 
-from provisioning.backends.engine.store import require_store
-from provisioning.backends.engine.store_access import StoreAccess
-from provisioning.backends.kubernetes.api import Api
+from provisioning.backends.engine.stores.store import require_store
+from provisioning.backends.engine.stores.store_access import StoreAccess
+from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace
-from provisioning.backends.kubernetes.kinds import SECRET, Object, secret_entry
-from provisioning.backends.kubernetes.names import namespace_of
+from provisioning.backends.kubernetes.objects.kinds import SECRET, Object, secret_entry
+from provisioning.backends.kubernetes.objects.names import namespace_of
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import read_workload
 

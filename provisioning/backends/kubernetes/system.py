@@ -12,10 +12,10 @@ from contextlib import suppress
 from hashlib import sha256
 from typing import Any
 
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.errors import ObjectChanged, ObjectMissing
-from provisioning.backends.kubernetes.kinds import CONFIG_MAP, NAMESPACE, Object, annotations_in, meta, name_in
-from provisioning.backends.kubernetes.names import (
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.errors import ObjectChanged, ObjectMissing
+from provisioning.backends.kubernetes.objects.kinds import CONFIG_MAP, NAMESPACE, Object, annotations_in, meta, name_in
+from provisioning.backends.kubernetes.objects.names import (
     COMPONENT,
     KEYS_DIGEST,
     MANAGED_BY,

@@ -8,11 +8,11 @@ from collections.abc import Iterable
 
 from common.errors import Permanent, Temporary
 from provisioning.backends.kubernetes import apply
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.drift import without_version
+from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.fence import FencedNamespace, require_held
-from provisioning.backends.kubernetes.kinds import CLAIM, LIMITS, QUOTA, STATEFUL_SET, Object, meta, name_in
-from provisioning.backends.kubernetes.names import ENGINE
+from provisioning.backends.kubernetes.objects.drift import without_version
+from provisioning.backends.kubernetes.objects.kinds import CLAIM, LIMITS, QUOTA, STATEFUL_SET, Object, meta, name_in
+from provisioning.backends.kubernetes.objects.names import ENGINE
 from provisioning.backends.kubernetes.workload import Workload, size_mib
 from provisioning.domain.operator_notes import with_note
 from provisioning.domain.spec import DesiredCluster

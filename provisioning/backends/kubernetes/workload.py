@@ -10,10 +10,10 @@ from uuid import UUID
 
 from kubernetes.utils import parse_quantity
 
-from provisioning.backends.kubernetes.api import Api
 from provisioning.backends.kubernetes.charts import RenderInput
-from provisioning.backends.kubernetes.kinds import CLAIM, POD, STATEFUL_SET, Object, annotations_in, meta
-from provisioning.backends.kubernetes.names import (
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.objects.kinds import CLAIM, POD, STATEFUL_SET, Object, annotations_in, meta
+from provisioning.backends.kubernetes.objects.names import (
     CLAIM_PREFIX,
     ENGINE,
     STARTS,
@@ -22,7 +22,7 @@ from provisioning.backends.kubernetes.names import (
     node_of,
     selector_of,
 )
-from provisioning.backends.kubernetes.pods import Pod
+from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.domain.spec import DesiredCluster, DesiredData
 
 _MEBIBYTE = Decimal(2**20)

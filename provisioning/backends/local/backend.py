@@ -10,13 +10,13 @@ from uuid import UUID
 
 from common.errors import Temporary
 from provisioning.backends.base import FoundCluster, FoundVolume
-from provisioning.backends.engine.archive import LogArchive
-from provisioning.backends.engine.bucket import Bucket
 from provisioning.backends.engine.client import NodeClient
 from provisioning.backends.engine.cluster import BACKUP_NODE
 from provisioning.backends.engine.endpoint import find_client_failure
 from provisioning.backends.engine.figures import NodeFigures, read_figures
-from provisioning.backends.engine.store import RECONCILE_TIMEOUT, StoreClient, require_store
+from provisioning.backends.engine.stores.archive import LogArchive
+from provisioning.backends.engine.stores.bucket import Bucket
+from provisioning.backends.engine.stores.store import RECONCILE_TIMEOUT, StoreClient, require_store
 from provisioning.backends.engine.tls import CERTIFICATE_DRIFT, load_authority
 from provisioning.backends.engine.usage import read_usage
 from provisioning.backends.local import capacity, fence, stopping

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from provisioning.backends.engine.node import restore_from
-from provisioning.backends.engine.sealing import derive_sealing_keys
-from provisioning.backends.engine.store import BackupStore
-from provisioning.backends.engine.store_access import NO_KEY, profile_of
+from provisioning.backends.engine.stores.encryption import derive_sealing_keys
+from provisioning.backends.engine.stores.store import BackupStore
+from provisioning.backends.engine.stores.store_access import NO_KEY, profile_of
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.ports import LOOPBACK, ClusterPorts
 from provisioning.backends.local.secret import read_secret

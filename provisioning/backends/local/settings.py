@@ -8,7 +8,7 @@ from pathlib import Path
 
 from common.proxy import Proxy
 from provisioning.backends.engine.start_settings import digest_settings
-from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.local.layout import RegionFolder
 
 

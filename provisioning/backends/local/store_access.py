@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from uuid import UUID
 
-from provisioning.backends.engine.store import require_store
-from provisioning.backends.engine.store_access import StoreAccess
+from provisioning.backends.engine.stores.store import require_store
+from provisioning.backends.engine.stores.store_access import StoreAccess
 from provisioning.backends.local.files import tail, translate_os_errors, write_atomically
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
 from provisioning.backends.local.record import find_running

@@ -28,7 +28,7 @@ from provisioning.domain.placement import KUBERNETES_CAP
 from provisioning.domain.releases import MANAGED_PATTERN, RELEASES
 from provisioning.models import Channel, Region, Release, Size
 from provisioning.reconciler.periodic import publish_keys
-from provisioning.services.new_releases import add_releases
+from provisioning.services.releases.new_releases import add_releases
 from provisioning.services.starting_prices import publish_starting_prices
 from tenants import services as tenancy
 

@@ -13,17 +13,9 @@ from django.conf import settings
 from django.core.management.base import BaseCommand
 from django.db import close_old_connections, connection
 
-from billing.services import (
-    arrears,
-    backup_storage,
-    collection,
-    exchange_rates,
-    invoice_mails,
-    invoices,
-    receivables,
-    rollup,
-    vat_checks,
-)
+from billing.services.collecting import arrears, collection, receivables
+from billing.services.invoicing import exchange_rates, invoice_mails, invoices, vat_checks
+from billing.services.usage import backup_storage, rollup
 from common import pulse
 from provisioning.monitoring import readings, revenue, stores, survey
 from provisioning.monitoring.status import recording, static_copy
@@ -37,26 +29,16 @@ from provisioning.reconciler.periodic import (
     sync_region_records,
     take_inventories,
 )
-from provisioning.services import (
-    alert_mails,
-    automatic_restarts,
-    backup_damage,
-    notice_mails,
-    release_checks,
-    schedules,
-    sleep,
-    stale_database,
-    store_cleanup,
-    store_keys,
-    store_sites,
-    store_upkeep,
-    store_usage,
-)
+from provisioning.services import stale_database, store_usage
 from provisioning.services.closing import progress as closing
+from provisioning.services.cluster import automatic_restarts, schedules, sleep
 from provisioning.services.maintenance.periodic import run_maintenance
 from provisioning.services.maintenance.waves.planning import start_for_end_of_support
 from provisioning.services.moves import remains
+from provisioning.services.notifications import alert_mails, notice_mails
 from provisioning.services.operator import draining, lost_regions
+from provisioning.services.releases import release_checks
+from provisioning.services.stores import backup_damage, store_cleanup, store_keys, store_sites, store_upkeep
 from provisioning.sql import is_unavailable
 from tenants import idempotency, mail
 from tenants import services as tenancy

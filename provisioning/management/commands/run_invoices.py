@@ -6,7 +6,7 @@ from typing import Any
 
 from django.core.management.base import BaseCommand, CommandError
 
-from billing.services import exchange_rates, invoices, vat_checks
+from billing.services.invoicing import exchange_rates, invoices, vat_checks
 from provisioning.services import stale_database
 from tenants.db_time import database_now
 

@@ -9,7 +9,7 @@ from django.conf import settings
 from django.contrib.staticfiles import finders
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.engine.store import BackupStore, StoreClient
+from provisioning.backends.engine.stores.store import BackupStore, StoreClient
 from provisioning.domain.notices import STATUS_PATH
 from provisioning.monitoring.status.documents import CONTENT_TYPES, render_documents
 from provisioning.monitoring.status.report import load_status

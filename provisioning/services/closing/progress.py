@@ -14,8 +14,8 @@ from django.db.models.functions import Now
 from billing.errors import ProviderUnavailable
 from billing.models import Payer
 from billing.providers import has_provider
-from billing.services.payers import delete_customer
-from billing.services.settlement import find_unsettled
+from billing.services.collecting.payers import delete_customer
+from billing.services.invoicing.settlement import find_unsettled
 from provisioning import executor
 from provisioning.domain.enums import BackupState
 from provisioning.domain.former import FormerHook
@@ -28,7 +28,7 @@ from provisioning.services.changes import save_change
 from provisioning.services.closing import erasure
 from provisioning.services.closing.stranded import IS_STRANDED, empty_folders, force_deletions
 from provisioning.services.operator.suspensions import lock_with_clusters
-from provisioning.services.validation import validate_deletion
+from provisioning.services.validating.validation import validate_deletion
 from tenants import audit
 from tenants.actor import SYSTEM, Actor, PrincipalKind
 from tenants.db_time import database_now

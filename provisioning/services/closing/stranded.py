@@ -10,13 +10,13 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
 from provisioning import executor
-from provisioning.backends.engine.cleanup import MAX_EXPIRED, StoreFolder
-from provisioning.backends.engine.store import StoreClient
+from provisioning.backends.engine.stores.cleanup import MAX_EXPIRED, StoreFolder
+from provisioning.backends.engine.stores.store import StoreClient
 from provisioning.models import Cluster
 from provisioning.services.backups import purge_backups
+from provisioning.services.cluster.undo import soft_delete_cluster
 from provisioning.services.operations import supersede_operations
 from provisioning.services.orphans import record_force_delete
-from provisioning.services.undo import soft_delete_cluster
 
 MAX_REGION_WAIT = timedelta(days=7)
 # For clusters and orphans.

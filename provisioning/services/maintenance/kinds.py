@@ -14,7 +14,7 @@ from provisioning.models import Operation, PendingMaintenance
 from provisioning.policy.maintenance import MaintenanceKind
 from provisioning.policy.waves import FleetState
 from provisioning.selectors import load_situation
-from provisioning.services import clusters
+from provisioning.services.cluster import clusters
 from provisioning.services.moves.requests import move_cluster
 from tenants.actor import Actor
 

@@ -7,7 +7,7 @@ from uuid import UUID
 from django.db import transaction
 
 from provisioning import executor
-from provisioning.backends.engine.bucket import Bucket
+from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.models import Cluster, Move
 from provisioning.selectors.desired_state import host_name_of
 

@@ -9,8 +9,8 @@ from django.db import transaction
 from django.db.models.functions import Now
 
 from provisioning import executor, policy
-from provisioning.backends.engine.archive import RestorePoint
-from provisioning.backends.engine.store import require_store
+from provisioning.backends.engine.stores.archive import RestorePoint
+from provisioning.backends.engine.stores.store import require_store
 from provisioning.domain.enums import BackupReason, BackupState, StepKind
 from provisioning.errors import Fenced
 from provisioning.models import Backup, Cluster, Move, Operation
@@ -18,7 +18,7 @@ from provisioning.selectors.desired_state import accepted_token_versions
 from provisioning.selectors.moves import RecoverySource, changes_dns, shares_store
 from provisioning.services import store_folders
 from provisioning.services.backups import complete_pending, request_backup
-from provisioning.services.resizes import final_size_fields
+from provisioning.services.validating.resizes import final_size_fields
 from tenants import audit
 from tenants import services as tenancy
 from tenants.actor import SYSTEM

@@ -15,7 +15,7 @@ from django.db.models.functions import Now
 from common.errors import ControlPlaneError
 from provisioning import executor, workqueue
 from provisioning import selectors as read
-from provisioning.backends.engine.copying import CopyUnfinished, FolderCopy
+from provisioning.backends.engine.stores.copying import CopyUnfinished, FolderCopy
 from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import Move, Region

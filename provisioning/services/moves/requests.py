@@ -14,7 +14,7 @@ from provisioning.models import IS_MANAGED, Cluster, Move, Operation, Region
 from provisioning.policy import Change
 from provisioning.selectors.moves import choose_target, list_targets, target_refusal
 from provisioning.services.changes import lock_for_change, save_change
-from provisioning.services.validation import ValidatedChange
+from provisioning.services.validating.validation import ValidatedChange
 from tenants.actor import Actor
 
 MOVE_STEPS = (

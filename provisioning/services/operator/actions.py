@@ -15,7 +15,7 @@ from provisioning.domain.spec import Lifecycle
 from provisioning.models import Cluster, Region
 from provisioning.selectors.clusters import is_within
 from provisioning.selectors.moves import list_targets, target_refusal
-from provisioning.services import clusters
+from provisioning.services.cluster import clusters
 from provisioning.services.moves.requests import move_cluster, recover_cluster
 from provisioning.services.operator import closures, data_loss, draining, lost_regions, revocations, suspensions
 from provisioning.services.operator.run import ActionRun, within

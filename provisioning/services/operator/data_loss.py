@@ -10,7 +10,7 @@ from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
 from provisioning.policy import Change
 from provisioning.services.changes import apply_change
 from provisioning.services.operator.run import ActionRun
-from provisioning.services.validation import ValidatedChange, now_of
+from provisioning.services.validating.validation import ValidatedChange, now_of
 from tenants.actor import Actor
 
 _STEPS = (StepKind.CONTINUE, StepKind.AWAIT_HEALTHY, StepKind.DISCARD_PREVIOUS)

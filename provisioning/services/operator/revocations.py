@@ -9,8 +9,8 @@ from django.db.models import QuerySet
 
 from common.errors import Conflict
 from provisioning.models import Cluster, Operation
-from provisioning.services.clusters import revoke_access
-from provisioning.services.operation_requests import cancel_operation
+from provisioning.services.cluster.clusters import revoke_access
+from provisioning.services.cluster.operation_requests import cancel_operation
 from provisioning.services.operator.run import ActionRun
 from provisioning.services.rollouts import find_undoable_rollout
 from tenants import services as tenancy

@@ -8,7 +8,7 @@ from typing import Any
 from uuid import UUID
 
 from provisioning.models import Cluster, Operation
-from provisioning.services.previews import Preview, preview
+from provisioning.services.cluster.previews import Preview, preview
 from tenants.actor import Actor
 from tenants.roles import Permission
 

@@ -16,7 +16,7 @@ from provisioning.selectors.sleep import CLOSURE_SUSPENSION, OPERATOR_SUSPENSION
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.operator.run import ActionRun
 from provisioning.services.rollouts import fields_before_deletion, find_undoable_rollout, warn_of_discarded_work
-from provisioning.services.validation import validate_resume, validate_suspend
+from provisioning.services.validating.validation import validate_resume, validate_suspend
 from tenants.actor import Actor
 from tenants.models import Membership, Organization
 from tenants.roles import Role

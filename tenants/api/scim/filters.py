@@ -16,7 +16,7 @@ from django.db.models import Q
 from scim2_models.path import AttrPath, Comparison, FilterNode, LogicalExpr, LogicalOperator, Present, ValuePath
 
 from tenants.actor import Actor
-from tenants.services import scim_groups
+from tenants.services.federation import scim_groups
 
 _ID = re.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 # PostgreSQL accepts no text with these characters.

@@ -22,8 +22,9 @@ from scim2_server.storage import ScimStorage, SearchPage
 from common.errors import InvalidRequest, NotFound
 from tenants.api.scim.filters import members_compared_in, narrow, parse_ids
 from tenants.api.scim.schema import MAX_RESULTS, PROVIDER, STANDARD_USER_MODELS, GroupResource, UserResource
-from tenants.services import groups, scim_groups, scim_users
-from tenants.services.scim_users import Directory
+from tenants.services import groups
+from tenants.services.federation import scim_groups, scim_users
+from tenants.services.federation.scim_users import Directory
 
 
 class _Service(ScimService):

@@ -22,8 +22,8 @@ from tenants.api.views import PlanLookup
 from tenants.auth import request_id_of, sign_up, source_address_of
 from tenants.errors import InvalidToken, NameTaken
 from tenants.roles import Role
-from tenants.services import scim_tokens
-from tenants.services.scim_users import Directory
+from tenants.services.federation import scim_tokens
+from tenants.services.federation.scim_users import Directory
 
 
 @csrf_exempt

@@ -18,7 +18,7 @@ from common.errors import ControlPlaneError
 from tenants.actor import SYSTEM
 from tenants.federation.claims import MAX_ADDRESS_LENGTH
 from tenants.services.accounts import find_owner
-from tenants.services.operators import appoint_operator
+from tenants.services.operator.operators import appoint_operator
 
 
 class Command(BaseCommand):

@@ -10,7 +10,7 @@ from django.core.management.base import BaseCommand, CommandError, CommandParser
 from common.errors import Conflict
 from tenants.actor import SYSTEM
 from tenants.models import User
-from tenants.services.support import reset_second_factor
+from tenants.services.operator.support import reset_second_factor
 
 
 class Command(BaseCommand):

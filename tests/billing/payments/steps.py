@@ -12,7 +12,8 @@ from stripe import RequestsClient, WebhookSignature
 from billing.models import Payer, Payment
 from billing.pricing.periods import Period
 from billing.selectors.payments import load_payment_states
-from billing.services import arrears, cards, checkouts, collection, corrections, receivables
+from billing.services.collecting import arrears, cards, checkouts, collection, receivables
+from billing.services.invoicing import corrections
 from tenants import mail
 from tenants.actor import SYSTEM
 from tenants.db_time import database_now

@@ -4,7 +4,7 @@ import pytest
 
 from billing.errors import ProviderUnavailable
 from billing.models import Payer, Payment
-from billing.services import payers, payments
+from billing.services.collecting import payers, payments
 from common.errors import Conflict
 from tenants.actor import SYSTEM
 from tests.billing.payments.additions import FIRST_ACCOUNT, MISSING

@@ -5,7 +5,7 @@ from django.test import override_settings
 
 from billing.models import BillingAccount, Payment
 from billing.selectors.payments import list_organizations_in_arrears, load_payment_states
-from billing.services import collection, receivables
+from billing.services.collecting import collection, receivables
 from common.errors import Conflict
 from tenants.db_time import database_now
 from tests.billing.invoice_rows import make_draft

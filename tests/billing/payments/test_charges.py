@@ -7,7 +7,7 @@ import pytest
 from billing.enums import Meter
 from billing.models import Payer, Payment
 from billing.providers import load_provider, stripe_amounts
-from billing.services import cards, payments
+from billing.services.collecting import cards, payments
 from common.errors import Conflict
 from provisioning.management.commands import clock
 from provisioning.services import stale_database

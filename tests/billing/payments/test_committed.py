@@ -9,9 +9,9 @@ from django.test import Client
 from stripe import RequestsClient
 
 from billing.models import Payer, Payment
-from billing.services.collection import LEASE
-from billing.services.numbers import lock_invoices
-from billing.services.receivables import take_in_invoices
+from billing.services.collecting.collection import LEASE
+from billing.services.collecting.receivables import take_in_invoices
+from billing.services.invoicing.numbers import lock_invoices
 from tenants.auth import ORGANIZATION_KEY
 from tenants.db_time import database_now
 from tenants.roles import Role

@@ -3,7 +3,7 @@
 import pytest
 
 from billing.models import Payment
-from billing.services import cards
+from billing.services.collecting import cards
 from common.errors import Conflict
 from provisioning.services.closing.export import stream_export
 from tests.billing.invoice_rows import make_draft

@@ -6,7 +6,7 @@ from datetime import timedelta
 import pytest
 
 from billing.models import Payer, Payment, ProviderEvent
-from billing.services import collection
+from billing.services.collecting import collection
 from tenants.db_time import database_now
 from tests.billing.payments.steps import DAY, DECLINES, add_card, issue, run_clock, send, sign, state_of
 

@@ -6,7 +6,7 @@ import pytest
 
 from billing.models import BillingAccount, Seller
 from billing.services.budgets import record_answer
-from billing.services.invoice_mails import queue_due_mails
+from billing.services.invoicing.invoice_mails import queue_due_mails
 from tenants.db_time import database_now
 from tenants.roles import Role
 from tests.billing.budget_rows import make_question

@@ -4,7 +4,7 @@ import pytest
 from django.urls import reverse
 
 from billing.models import Payer, Payment
-from billing.services import payments
+from billing.services.collecting import payments
 from common.errors import Conflict
 from tenants.actor import SYSTEM
 from tests.billing.payments.steps import (

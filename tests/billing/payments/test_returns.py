@@ -5,7 +5,7 @@ from django.urls import reverse
 
 from billing.models import Payer, Payment
 from billing.selectors.arrears import load_arrears_notice
-from billing.services import payments
+from billing.services.collecting import payments
 from common.errors import Conflict
 from tenants.actor import SYSTEM
 from tenants.models import AuditEvent

@@ -12,7 +12,7 @@ from config.celery import app
 from config.connections.broker import read_broker_url
 from embedded.home import locate
 from embedded.http_client import wait_for
-from embedded.programs import REDIS, provide_program
+from embedded.installing.programs import REDIS, provide_program
 from tools.scratch import free_port
 
 

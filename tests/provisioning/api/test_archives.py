@@ -19,7 +19,7 @@ from config.monitoring import metrics
 from provisioning import selectors, services
 from provisioning.models import PINNED_NUMBERS, Backup, Cluster, Operation
 from provisioning.policy import format_instant
-from provisioning.services import schedules
+from provisioning.services.cluster import schedules
 from tenants.db_time import database_now
 from tenants.models import AuditEvent, Organization
 from tenants.roles import Role

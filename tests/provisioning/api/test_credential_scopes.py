@@ -8,8 +8,8 @@ from uuid import uuid4
 import pytest
 from django.db.models.functions import Now
 from django.utils import timezone
-from flowplane_engine.contract.requests import Scope
-from flowplane_engine.contract.routes import CREDENTIAL_NEEDS
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import CREDENTIAL_NEEDS
 from joserfc import jws
 
 from provisioning.backends.engine.client import NodeResponse

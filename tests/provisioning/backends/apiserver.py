@@ -16,10 +16,10 @@ from typing import Any
 
 import yaml
 
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.connection import connect
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.client.connection import connect
+from provisioning.backends.kubernetes.client.throttle import Throttle
 from provisioning.backends.kubernetes.settings import RequestBudget
-from provisioning.backends.kubernetes.throttle import Throttle
 
 HANG_SECONDS = 30.0
 

@@ -27,7 +27,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from cryptography.x509.oid import NameOID
 
-from provisioning.backends.engine.store import BackupStore
+from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.kubernetes.charts import Charts
 from provisioning.backends.local import LocalBackend, LocalSettings, create_region
 from provisioning.backends.local.layout import ClusterFolder, NodeFolder, RegionFolder

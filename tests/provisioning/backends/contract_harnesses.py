@@ -14,8 +14,8 @@ import psutil
 import pytest
 from django.conf import settings
 
-from embedded.engine import provide_engine
 from embedded.home import locate
+from embedded.installing.engine import provide_engine
 from provisioning.backends.local import LocalBackend
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredRelease, Lifecycle, ObservedCluster, TaskState
 from tests.engine_releases import BROKEN_RELEASE, LATER_RELEASE

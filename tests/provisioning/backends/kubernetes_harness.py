@@ -14,7 +14,7 @@ from uuid import uuid4
 import yaml
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.names import FENCING_TOKEN
+from provisioning.backends.kubernetes.objects.names import FENCING_TOKEN
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.backends.kubernetes.workload import read_workload
 from provisioning.domain.spec import DesiredCluster, DesiredRelease, DesiredSize, Lifecycle, ObservedCluster

@@ -12,10 +12,10 @@ import jwt
 from cryptography.hazmat.primitives.asymmetric import rsa
 
 from common.errors import Temporary
-from embedded.conda import provide_prefix
 from embedded.home import locate
-from provisioning.backends.engine.key_scope import issue_key
-from provisioning.backends.engine.store import BackupStore, StoreClient
+from embedded.installing.conda import provide_prefix
+from provisioning.backends.engine.stores.key_scope import issue_key
+from provisioning.backends.engine.stores.store import BackupStore, StoreClient
 from tests.provisioning.backends.conftest import wait_until
 from tools.scratch import free_port
 

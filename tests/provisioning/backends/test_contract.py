@@ -16,10 +16,10 @@ import pytest
 from embedded.http_client import wait_for
 from provisioning.backends.base import FoundCluster
 from provisioning.backends.engine.access import read_changes, send_revocations
-from provisioning.backends.engine.archive import RestorePoint
-from provisioning.backends.engine.cleanup import StoreFolder
 from provisioning.backends.engine.log_excerpt import RESTARTED
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeStatus
+from provisioning.backends.engine.stores.archive import RestorePoint
+from provisioning.backends.engine.stores.cleanup import StoreFolder
 from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action

@@ -10,7 +10,7 @@ from provisioning import services
 from provisioning.domain.catalogue import CHANNELS, SIZES
 from provisioning.domain.releases import RELEASES, EngineKind, ReleaseEntry, is_managed
 from provisioning.models import Channel, Cluster, Release, Size
-from provisioning.services.new_releases import add_releases
+from provisioning.services.releases.new_releases import add_releases
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE, PREVIOUS_RELEASE
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (

@@ -11,8 +11,9 @@ from provisioning import executor
 from provisioning.domain.enums import OPEN_STATES
 from provisioning.models import Move, Region
 from provisioning.models.stores import StoredFolder
-from provisioning.services import store_folders, store_upkeep
+from provisioning.services import store_folders
 from provisioning.services.moves import remains
+from provisioning.services.stores import store_upkeep
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.fake_region import FakeRegion
 from tests.provisioning.helpers import create_healthy, reconcile_repeatedly

@@ -7,7 +7,7 @@ from django.db.models import F
 
 from common.errors import Temporary
 from provisioning.backends.engine.node import NodeStatus
-from provisioning.backends.engine.store import translate_store_errors
+from provisioning.backends.engine.stores.store import translate_store_errors
 from provisioning.domain.data_loss import DataLoss
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Move, Operation

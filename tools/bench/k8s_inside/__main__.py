@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from provisioning.backends.kubernetes.kinds import NAMESPACE
+from provisioning.backends.kubernetes.objects.kinds import NAMESPACE
 from tools.bench import k8s_product
 from tools.bench.k8s import options_parser
 from tools.bench.k8s_inside.burst import burst, fair

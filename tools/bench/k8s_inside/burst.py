@@ -10,8 +10,8 @@ from dataclasses import replace
 
 from django.conf import settings
 
-from provisioning.backends.kubernetes.kinds import Kind
-from provisioning.backends.kubernetes.names import namespace_of
+from provisioning.backends.kubernetes.objects.kinds import Kind
+from provisioning.backends.kubernetes.objects.names import namespace_of
 from tools.bench import k8s_product
 from tools.bench.formatting import (
     format_median,

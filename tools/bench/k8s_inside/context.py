@@ -8,7 +8,7 @@ from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
 
-from provisioning.backends.kubernetes.kinds import NAMESPACE, meta
+from provisioning.backends.kubernetes.objects.kinds import NAMESPACE, meta
 from tools.bench.k8s_metrics import (
     AuditLog,
 )

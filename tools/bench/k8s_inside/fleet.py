@@ -21,9 +21,18 @@ import psycopg
 
 from common.errors import Temporary
 from embedded.database import SUPERUSER
-from provisioning.backends.kubernetes.api import Api
-from provisioning.backends.kubernetes.kinds import CLAIM, CONFIG_MAP, NAMESPACE, SERVICE, Kind, Object, meta, name_in
-from provisioning.backends.kubernetes.names import namespace_of
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.objects.kinds import (
+    CLAIM,
+    CONFIG_MAP,
+    NAMESPACE,
+    SERVICE,
+    Kind,
+    Object,
+    meta,
+    name_in,
+)
+from provisioning.backends.kubernetes.objects.names import namespace_of
 from provisioning.management.commands.clock import REGION_RECORD_EVERY_SECONDS, TICK_SECONDS
 from provisioning.services.stale_database import LONGEST_TRANSACTION
 from tools.bench.formatting import (

@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from uuid import UUID
 
-from provisioning.backends.kubernetes.names import namespace_of
+from provisioning.backends.kubernetes.objects.names import namespace_of
 from tools.bench import k8s_product
 from tools.bench.formatting import (
     format_median,

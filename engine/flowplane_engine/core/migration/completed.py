@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.events import CompensationStarted, ElementLeft, ElementMigrated, Exit
 from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind
+from flowplane_engine.core.records.events import CompensationStarted, ElementLeft, ElementMigrated, Exit
 
 if TYPE_CHECKING:
-    from flowplane_engine.bpmn.graph import Element
-    from flowplane_engine.core.events import Event
-    from flowplane_engine.core.instances import ElementInstance
     from flowplane_engine.core.migration.mapping import ElementMapping
+    from flowplane_engine.core.records.events import Event
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element
 
 
 def plan_completed(mapping: ElementMapping, scope: ElementInstance) -> list[Event]:

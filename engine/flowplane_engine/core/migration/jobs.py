@@ -8,27 +8,27 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.bpmn.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
-from flowplane_engine.bpmn.assignments import HEADER_PREFIX
-from flowplane_engine.bpmn.forms import EMBEDDED_PREFIX
-from flowplane_engine.bpmn.job_kinds import JobKind
-from flowplane_engine.core.events import JobCreated, ListenersAdvanced
-from flowplane_engine.core.formats import CONTROLS_FORMAT, check_format, require_format
-from flowplane_engine.core.instances import Job
-from flowplane_engine.core.mappings import read_job_type, read_retries
+from flowplane_engine.core.flow.mappings import read_job_type, read_retries
 from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
-from flowplane_engine.core.task_listeners import decode_headers
+from flowplane_engine.core.records.events import JobCreated, ListenersAdvanced
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, check_format, require_format
+from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.core.tasks.task_listeners import decode_headers
+from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX
+from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
+from flowplane_engine.languages.bpmn.job_kinds import JobKind
+from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from flowplane_engine.bpmn import graph
-    from flowplane_engine.bpmn.graph import Element
-    from flowplane_engine.core.execution import Action, Execution
-    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.execution.execution import Action, Execution
+    from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.migration.mapping import ElementMapping
-    from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn import graph
+    from flowplane_engine.languages.bpmn.graph import Element
 
 _EXTERNAL_FORM_HEADER: Final = f"{HEADER_PREFIX}externalReference"
 

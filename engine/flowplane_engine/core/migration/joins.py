@@ -5,11 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from flowplane_engine.bpmn.routes import find_flows_into
-from flowplane_engine.core.documents import NO_VARIABLES
-from flowplane_engine.core.events import ElementLeft, Exit, Step, TokenArrived
-from flowplane_engine.core.instances import Incident
-from flowplane_engine.core.joins import (
+from flowplane_engine.core.flow.joins import (
     describe_blocked_join,
     describe_missing_token,
     find_blocked_joins,
@@ -20,14 +16,18 @@ from flowplane_engine.core.joins import (
 )
 from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind
+from flowplane_engine.core.records.events import ElementLeft, Exit, Step, TokenArrived
+from flowplane_engine.core.tables.instances import Incident
+from flowplane_engine.languages.bpmn.reading.precomputed import find_flows_into
+from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Iterator
 
-    from flowplane_engine.bpmn.graph import Element, SequenceFlow
-    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.migration.mapping import ElementMapping
-    from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
 
 
 @dataclass(slots=True)

@@ -4,17 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, USER_TASK_TYPE
-from flowplane_engine.bpmn.graph import Behavior, EventType
-from flowplane_engine.bpmn.problems import shorten
-from flowplane_engine.core.catching import is_event_subprocess
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.waits.catching import is_event_subprocess
+from flowplane_engine.languages.bpmn.graph import Behavior, EventType
+from flowplane_engine.languages.bpmn.problems import shorten
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, USER_TASK_TYPE
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from flowplane_engine.bpmn.graph import Element, Process
     from flowplane_engine.core.migration.notices import Notice
+    from flowplane_engine.languages.bpmn.graph import Element, Process
 
 
 class ElementMapping:

@@ -5,10 +5,9 @@ from __future__ import annotations
 from functools import partial
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.ad_hoc import plan_migrated_variables
-from flowplane_engine.core.causes import FROM_CLIENT
-from flowplane_engine.core.events import ElementMigrated
-from flowplane_engine.core.joins import describe_blocked_join
+from flowplane_engine.core.execution.ad_hoc import plan_migrated_variables
+from flowplane_engine.core.flow.joins import describe_blocked_join
+from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.migration.completed import plan_completed
 from flowplane_engine.core.migration.jobs import JobMigrator
 from flowplane_engine.core.migration.joins import (
@@ -21,17 +20,18 @@ from flowplane_engine.core.migration.joins import (
 from flowplane_engine.core.migration.mapping import ElementMapping, refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
 from flowplane_engine.core.migration.subscriptions import plan_subscriptions, replace_subscriptions
-from flowplane_engine.core.tokens import CannotContinue
-from flowplane_engine.feel import EvaluationError
+from flowplane_engine.core.records.causes import FROM_CLIENT
+from flowplane_engine.core.records.events import ElementMigrated
+from flowplane_engine.languages.feel import EvaluationError
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping
 
-    from flowplane_engine.bpmn.graph import Element, Process
-    from flowplane_engine.core.catching import EventCatcher
-    from flowplane_engine.core.execution import Action, Execution
-    from flowplane_engine.core.instances import ElementInstance
-    from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.core.execution.execution import Action, Execution
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.languages.bpmn.graph import Element, Process
 
 
 class Migrator:

@@ -5,10 +5,16 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
-from flowplane_engine.bpmn.graph import EventType
-from flowplane_engine.core.catching import is_event_subprocess, is_interrupted
-from flowplane_engine.core.events import ConditionSubscribed, MessageSubscribed, SignalSubscribed, Step, TimerStarted
-from flowplane_engine.core.instances import (
+from flowplane_engine.core.migration.mapping import refuse
+from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
+from flowplane_engine.core.records.events import (
+    ConditionSubscribed,
+    MessageSubscribed,
+    SignalSubscribed,
+    Step,
+    TimerStarted,
+)
+from flowplane_engine.core.tables.instances import (
     ConditionSubscription,
     Incident,
     MessageSubscription,
@@ -17,15 +23,15 @@ from flowplane_engine.core.instances import (
     Subscription,
     Timer,
 )
-from flowplane_engine.core.migration.mapping import refuse
-from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
+from flowplane_engine.core.waits.catching import is_event_subprocess, is_interrupted
+from flowplane_engine.languages.bpmn.graph import EventType
 
 if TYPE_CHECKING:
-    from flowplane_engine.bpmn.graph import Element, EventDefinition
-    from flowplane_engine.core.catching import EventCatcher, PlannedWait
-    from flowplane_engine.core.instances import ElementInstance
+    from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.migration.mapping import ElementMapping
-    from flowplane_engine.core.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.waits.catching import EventCatcher, PlannedWait
+    from flowplane_engine.languages.bpmn.graph import Element, EventDefinition
 
 
 @dataclass(slots=True)

@@ -7,8 +7,8 @@ import json
 from dataclasses import dataclass, field
 from typing import Any, Protocol
 
-from flowplane_engine.core.instances import ElementInstance, Incident
-from flowplane_engine.core.modification import Activation, Modification, Move
+from flowplane_engine.core.commands.modification import Activation, Modification, Move
+from flowplane_engine.core.tables.instances import ElementInstance, Incident
 from tests.core.combined.models import START_VARIABLES
 from tests.core.combined.observations import Observation, address_instances, address_tokens, find_job, observe_engine
 from tests.core.combined.versions import original_id

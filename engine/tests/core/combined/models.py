@@ -7,8 +7,8 @@ another one first reaches an element that waits, and changes nothing before that
 from random import Random
 from typing import Any
 
-from tests.bpmn import build as b
 from tests.core.random_models import RandomModel
+from tests.languages.bpmn import build as b
 
 # There are few names, so that inner scopes often hide the variables of outer ones.
 NAMES = ("a", "b", "c")

@@ -8,10 +8,8 @@ from collections import Counter
 from collections.abc import Callable
 from typing import Any
 
-from flowplane_engine.bpmn.activities import NATIVE_USER_TASK_TYPE
-from flowplane_engine.bpmn.graph import Behavior
-from flowplane_engine.core.events import ListeningChanged
-from flowplane_engine.core.instances import (
+from flowplane_engine.core.records.events import ListeningChanged
+from flowplane_engine.core.tables.instances import (
     ElementInstance,
     Incident,
     Job,
@@ -19,7 +17,9 @@ from flowplane_engine.core.instances import (
     SignalSubscription,
     Timer,
 )
-from flowplane_engine.core.variables import visible_document
+from flowplane_engine.core.variables.values import visible_document
+from flowplane_engine.languages.bpmn.graph import Behavior
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from tests.core.combined.versions import original_id
 from tests.core.scenario import NOON, Scenario
 from tests.reference.interpreter import USER_TASK, Interpreter

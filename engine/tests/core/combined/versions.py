@@ -5,7 +5,7 @@ from random import Random
 from xml.etree import ElementTree
 from xml.etree.ElementTree import Element as Node
 
-from tests.bpmn import build as b
+from tests.languages.bpmn import build as b
 from tests.reference.model import Element, Flow, Model
 
 REFERRING_ATTRIBUTES = ("id", "sourceRef", "targetRef", "attachedToRef", "activityRef", "default")

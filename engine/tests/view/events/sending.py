@@ -6,11 +6,11 @@ import secrets
 from functools import partial
 from itertools import count
 
-from flowplane_engine.app.event_intake import EventIntake
-from flowplane_engine.contract.events import Appended
-from flowplane_engine.contract.protocol import ClientRequest
+from flowplane_engine.node.view_host.event_intake import EventIntake
+from flowplane_engine.protocol.events.event_log import Appended
+from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.view.dispatch import count_events
-from tests.cluster.client import wait_until
+from tests.node.cluster.client import wait_until
 
 
 def event(event_id, kind="order.placed", source="shop", **members):

@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 import pytest
 from cloudevents.core.bindings import kafka
 from cloudevents.core.v1.event import CloudEvent
-from flowplane_engine.events.cloudevents import InvalidEvent, TooLarge, read_events
+from flowplane_engine.protocol.events.cloudevents import InvalidEvent, TooLarge, read_events
 from flowplane_engine.support.times import to_ms
 from tests.view.events.sending import event
 

@@ -8,15 +8,15 @@ import httpx
 import pytest
 from cloudevents.core.bindings import http
 from cloudevents.core.v1.event import CloudEvent
-from flowplane_engine.app import sender_access
-from flowplane_engine.contract.protocol import ClientRequest, ViewSettings
-from flowplane_engine.contract.sender_keys import KeyDigests, digest_key
-from flowplane_engine.rpc.http import HttpHead, HttpResponse
+from flowplane_engine.node.routes import sender_access
+from flowplane_engine.node.server.http import HttpHead, HttpResponse
+from flowplane_engine.protocol.messages import ClientRequest, ViewSettings
+from flowplane_engine.protocol.sender_keys import KeyDigests, digest_key
 from flowplane_engine.view.dispatch import respond
-from tests.cluster.client import wait_until
-from tests.gateway.tokens import AUDIENCE, Issuer
+from tests.node.cluster.client import wait_until
+from tests.node.gateway.tokens import AUDIENCE, Issuer
 from tests.node.process import NodeProcess
-from tests.rest.client import assert_refused
+from tests.node.rest.client import assert_refused
 from tests.view.client import ViewClient, find_view
 from tests.view.events.sending import address_of, counts_of, create_key, event, post, send, wait_for_status
 from tests.view.scenario import ViewScenario

@@ -7,13 +7,13 @@ import tracemalloc
 from contextlib import closing
 
 import pytest
-from flowplane_engine.contract.protocol import EVENTS_FILE, ViewSettings
-from flowplane_engine.events.file import EventsDamaged
-from flowplane_engine.events.retention import delete_events, share_disk
-from flowplane_engine.monitors.cases import Step
-from flowplane_engine.monitors.names import Activity
-from flowplane_engine.projection.database import transaction
+from flowplane_engine.protocol.messages import EVENTS_FILE, ViewSettings
 from flowplane_engine.view import dispatch as service
+from flowplane_engine.view.events.file import EventsDamaged
+from flowplane_engine.view.events.retention import delete_events, share_disk
+from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.monitors.cases import Step
+from flowplane_engine.view.monitors.names import Activity
 from tests.view.events.sending import connect_intake, counts_of, deliver, event, to_question
 from tests.view.scenario import ViewScenario
 

@@ -1,7 +1,7 @@
 import math
 
 import pytest
-from flowplane_engine.stalls import finder
+from flowplane_engine.view.stalls import finder
 from tests.view.monitors.scenario import MonitorScenario
 
 

@@ -3,12 +3,12 @@
 import json
 from itertools import count
 
-from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.events.cloudevents import MAX_BATCH_EVENTS
-from flowplane_engine.projection.database import clear_tables
-from flowplane_engine.projection.projection import Projection
+from flowplane_engine.protocol.events.cloudevents import MAX_BATCH_EVENTS
+from flowplane_engine.protocol.messages import ViewSettings
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.app import View
+from flowplane_engine.view.history.projection import Projection
+from flowplane_engine.view.history.tables.database import clear_tables
 from tests.view.events.sending import deliver, event
 from tests.view.scenario import ViewScenario
 

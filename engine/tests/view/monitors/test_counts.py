@@ -6,10 +6,10 @@ from collections import Counter, defaultdict
 from itertools import groupby, pairwise
 
 import pytest
-from flowplane_engine.monitors.cases import Cases, Step, StepId
-from flowplane_engine.monitors.names import EVENT, Activity, Names
-from flowplane_engine.monitors.tables import create_tables, split_numbers
 from flowplane_engine.support.times import HOUR
+from flowplane_engine.view.monitors.cases import Cases, Step, StepId
+from flowplane_engine.view.monitors.names import EVENT, Activity, Names
+from flowplane_engine.view.monitors.tables import create_tables, split_numbers
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 

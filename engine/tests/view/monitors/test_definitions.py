@@ -4,7 +4,7 @@ import json
 import shutil
 
 import pytest
-from flowplane_engine.monitors.definition import MAX_MONITORS
+from flowplane_engine.view.monitors.definition import MAX_MONITORS
 from tests.view.monitors.scenario import MonitorScenario
 
 

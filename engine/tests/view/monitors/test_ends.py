@@ -3,12 +3,12 @@
 import math
 
 import pytest
-from flowplane_engine.monitors.comparison.model import read_model
-from flowplane_engine.monitors.comparison.report import compare
-from flowplane_engine.monitors.comparison_routes import read_cases
-from flowplane_engine.monitors.graph import read_graph
-from flowplane_engine.stalls import finder
-from tests.bpmn.build import call, end, process, service_task, start
+from flowplane_engine.view.monitors.comparison.model import read_model
+from flowplane_engine.view.monitors.comparison.report import compare
+from flowplane_engine.view.monitors.comparison_routes import read_cases
+from flowplane_engine.view.monitors.graph import read_graph
+from flowplane_engine.view.stalls import finder
+from tests.languages.bpmn.build import call, end, process, service_task, start
 from tests.view.monitors.scenario import MonitorScenario
 
 ORDER = process(start(), service_task("charge"), service_task("ship"), end())

@@ -2,10 +2,20 @@
 
 import pytest
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.projection.database import clear_tables
-from flowplane_engine.projection.projection import Projection
 from flowplane_engine.storage.records import StoredBatch
-from tests.bpmn.build import boundary, call, compensation, end, exclusive, process, service_task, start, subprocess
+from flowplane_engine.view.history.projection import Projection
+from flowplane_engine.view.history.tables.database import clear_tables
+from tests.languages.bpmn.build import (
+    boundary,
+    call,
+    compensation,
+    end,
+    exclusive,
+    process,
+    service_task,
+    start,
+    subprocess,
+)
 from tests.view.monitors.scenario import MonitorScenario
 
 ORDER = process(start(), service_task("pay", name="Take payment"), service_task("pack"), service_task("ship"), end())

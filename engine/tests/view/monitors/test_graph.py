@@ -1,11 +1,11 @@
 """The process that a monitor discovers in outside events."""
 
 import pytest
-from flowplane_engine.contract.protocol import ViewSettings
-from flowplane_engine.events.origin import name_source
-from flowplane_engine.events.retention import EVENTS_MS, delete_events
-from flowplane_engine.monitors.cases import MAX_STEPS
-from flowplane_engine.monitors.names import MAX_ACTIVITIES, MAX_SYSTEMS
+from flowplane_engine.protocol.messages import ViewSettings
+from flowplane_engine.view.events.origin import name_source
+from flowplane_engine.view.events.retention import EVENTS_MS, delete_events
+from flowplane_engine.view.monitors.cases import MAX_STEPS
+from flowplane_engine.view.monitors.names import MAX_ACTIVITIES, MAX_SYSTEMS
 from tests.view.monitors.scenario import MonitorScenario
 
 DAY = 86_400

@@ -1,7 +1,7 @@
 """Which cases are stuck, and which have only ended."""
 
 import pytest
-from tests.bpmn.build import end, process, service_task, start
+from tests.languages.bpmn.build import end, process, service_task, start
 from tests.view.monitors.scenario import MonitorScenario
 
 MINUTE, HOUR, DAY = 60, 3600, 86_400

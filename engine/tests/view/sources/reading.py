@@ -3,8 +3,8 @@
 import asyncio
 import json
 
-from tests.cluster.client import wait_until
-from tests.rest.client import result_of
+from tests.node.cluster.client import wait_until
+from tests.node.rest.client import result_of
 from tests.view.client import ViewClient
 
 OPTIONS = "--view", "yes", "--alert-delay", "1", "--webhook-networks", "127.0.0.0/8"

@@ -9,15 +9,15 @@ from aiokafka.admin import NewPartitions, RecordsToDelete
 from aiokafka.record.util import calc_crc32c
 from cloudevents.core.bindings.kafka import to_binary_event, to_structured_event
 from cloudevents.core.v1.event import CloudEvent
-from flowplane_engine.connectors.kafka import producer
-from flowplane_engine.connectors.kafka.batches import MAX_UNPACKED_BYTES
-from flowplane_engine.connectors.kafka.client import Partition
-from flowplane_engine.connectors.kafka.consumer import Record
-from flowplane_engine.connectors.kafka.settings import KafkaConnection
-from flowplane_engine.sources.records import to_events
 from flowplane_engine.support.times import DAY
-from tests.cluster.client import wait_until
-from tests.rest.client import assert_refused, result_of
+from flowplane_engine.view.destinations.kafka import producer
+from flowplane_engine.view.destinations.kafka.batches import MAX_UNPACKED_BYTES
+from flowplane_engine.view.destinations.kafka.client import Partition
+from flowplane_engine.view.destinations.kafka.consumer import Record
+from flowplane_engine.view.destinations.kafka.settings import KafkaConnection
+from flowplane_engine.view.sources.records import to_events
+from tests.node.cluster.client import wait_until
+from tests.node.rest.client import assert_refused, result_of
 from tests.servers.kafka import PASSWORD, USERNAME
 from tests.servers.relay import Relay
 from tests.view.client import find_view

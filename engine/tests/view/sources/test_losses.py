@@ -2,12 +2,12 @@
 
 import pytest
 from aiokafka.admin import NewTopic
-from flowplane_engine.connectors.kafka.metadata import TopicsRequest
-from flowplane_engine.sources.formats import explain_format
-from flowplane_engine.sources.losses import Skipping
-from flowplane_engine.sources.records import _read_key
 from flowplane_engine.support.times import DAY, HOUR
-from tests.cluster.client import wait_until
+from flowplane_engine.view.destinations.kafka.metadata import TopicsRequest
+from flowplane_engine.view.sources.formats import explain_format
+from flowplane_engine.view.sources.losses import Skipping
+from flowplane_engine.view.sources.records import _read_key
+from tests.node.cluster.client import wait_until
 from tests.node.process import suspend
 from tests.view.client import find_view
 from tests.view.sources.reading import administer, event

@@ -5,15 +5,15 @@ import json
 import shutil
 
 import pytest
-from flowplane_engine.connectors.kafka.client import Partition
-from flowplane_engine.connectors.kafka.consumer import Record
-from flowplane_engine.sources.records import Unusable, to_messages
-from flowplane_engine.sources.source import MessageRule
+from flowplane_engine.view.destinations.kafka.client import Partition
+from flowplane_engine.view.destinations.kafka.consumer import Record
+from flowplane_engine.view.sources.records import Unusable, to_messages
+from flowplane_engine.view.sources.source import MessageRule
 from pyzeebe.proto import gateway_pb2 as pb
-from tests.bpmn.build import end, message, process, receive_task, service_task, start
-from tests.cluster.client import wait_until
+from tests.languages.bpmn.build import end, message, process, receive_task, service_task, start
+from tests.node.cluster.client import wait_until
 from tests.node.process import WITHOUT_PAGING, NodeProcess
-from tests.rest.client import result_of
+from tests.node.rest.client import result_of
 from tests.view.client import find_view
 from tests.view.sources.reading import OPTIONS, SourceClient, event
 

@@ -5,14 +5,14 @@ import json
 import time
 
 import pytest
-from flowplane_engine.connectors.kafka.client import Partition
-from flowplane_engine.connectors.kafka.consumer import Record
-from flowplane_engine.contract.events import Appended
-from flowplane_engine.contract.protocol import Response, ViewSettings
-from flowplane_engine.sources.dependencies import Dependencies
-from flowplane_engine.sources.kinds import EventReader, MessageReader
-from flowplane_engine.sources.reader import Page
+from flowplane_engine.protocol.events.event_log import Appended
+from flowplane_engine.protocol.messages import Response, ViewSettings
 from flowplane_engine.support.channel import ChannelClosed
+from flowplane_engine.view.destinations.kafka.client import Partition
+from flowplane_engine.view.destinations.kafka.consumer import Record
+from flowplane_engine.view.sources.dependencies import Dependencies
+from flowplane_engine.view.sources.kinds import EventReader, MessageReader
+from flowplane_engine.view.sources.reader import Page
 from tests.view.scenario import ViewScenario
 from tests.view.sources.reading import event
 

@@ -23,7 +23,7 @@ from provisioning.policy.maintenance import MAX_PER_REGION, NOTICE
 from provisioning.services import stale_database
 from provisioning.services.maintenance.due import lock_starts
 from provisioning.services.maintenance.kinds import is_serving
-from provisioning.services.region_choice import closure_of
+from provisioning.services.validating.region_choice import closure_of
 from tenants import audit
 from tenants.actor import SYSTEM, Actor
 from tenants.db_time import database_now

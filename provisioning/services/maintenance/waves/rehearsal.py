@@ -12,7 +12,7 @@ from provisioning.domain.enums import BackupReason
 from provisioning.errors import OperationInProgress
 from provisioning.models import WaveMember
 from provisioning.policy.waves import REHEARSAL, FleetState, MemberStatus
-from provisioning.services.clusters import back_up_cluster
+from provisioning.services.cluster.clusters import back_up_cluster
 from provisioning.services.drills import drill_backup, in_progress, record_failure
 from provisioning.services.maintenance.due import actor_in, lock_starts
 from provisioning.services.maintenance.waves.planning import usable_backups

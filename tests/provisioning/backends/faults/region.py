@@ -9,7 +9,7 @@ from typing import Any
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
 from provisioning.backends.kubernetes.charts import Charts, RenderInput
-from provisioning.backends.kubernetes.kinds import DISRUPTION_BUDGET, INGRESS, OWNED
+from provisioning.backends.kubernetes.objects.kinds import DISRUPTION_BUDGET, INGRESS, OWNED
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.domain.spec import DesiredCluster, ObservedCluster
 from provisioning.planner import next_action

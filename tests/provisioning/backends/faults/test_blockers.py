@@ -17,9 +17,9 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent
 from provisioning import planner, services
-from provisioning.backends.kubernetes import api as api_module
 from provisioning.backends.kubernetes import fence, system
 from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.backends.kubernetes.client import api as api_module
 from provisioning.domain.enums import OperationState, StepKind
 from provisioning.domain.spec import DesiredCluster
 from provisioning.domain.verdicts import Verdict

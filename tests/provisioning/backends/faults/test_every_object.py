@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from provisioning.backends.kubernetes.kinds import INGRESS, OWNED
+from provisioning.backends.kubernetes.objects.kinds import INGRESS, OWNED
 from provisioning.domain.spec import DesiredCluster
 from provisioning.planner import RepairDrift, next_action
 from tests.kubernetes import Kubernetes

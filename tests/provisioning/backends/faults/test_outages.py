@@ -15,7 +15,7 @@ from django.db.models.functions import Now
 from provisioning import reconciler, services
 from provisioning import selectors as read
 from provisioning.backends.kubernetes.backend import KubernetesBackend
-from provisioning.backends.kubernetes.throttle import FAILURES_TO_OPEN, MAX_OPEN_SECONDS
+from provisioning.backends.kubernetes.client.throttle import FAILURES_TO_OPEN, MAX_OPEN_SECONDS
 from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.domain.operator_notes import TEAM_TEXTS
 from provisioning.errors import RegionUnreachable

@@ -9,8 +9,8 @@ import pytest
 import urllib3
 
 from common.errors import Temporary
-from provisioning.backends.kubernetes import api as api_module
-from provisioning.backends.kubernetes.pods import Pod
+from provisioning.backends.kubernetes.client import api as api_module
+from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.domain.spec import DesiredCluster
 from provisioning.errors import RegionUnreachable
 from provisioning.planner import next_action

@@ -13,9 +13,9 @@ from uuid import UUID
 import pytest
 
 from common.errors import Temporary
-from provisioning.backends.kubernetes import api as api_module
-from provisioning.backends.kubernetes.kinds import CONFIG_MAP, SERVICE
-from provisioning.backends.kubernetes.watch import KubernetesWatch
+from provisioning.backends.kubernetes.client import api as api_module
+from provisioning.backends.kubernetes.client.watch import KubernetesWatch
+from provisioning.backends.kubernetes.objects.kinds import CONFIG_MAP, SERVICE
 from provisioning.domain.spec import DesiredCluster, Lifecycle
 from provisioning.executor import execute
 from provisioning.planner import FinishDeletion, next_action

@@ -1,0 +1,1 @@
+"""Collects the money for final invoices."""

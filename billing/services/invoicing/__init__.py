@@ -1,0 +1,1 @@
+"""Turns a month's charges into invoices, and corrects them."""

@@ -1,0 +1,1 @@
+"""Changes the prices that apply to organizations."""

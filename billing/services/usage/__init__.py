@@ -1,0 +1,1 @@
+"""Records what each organization has used."""

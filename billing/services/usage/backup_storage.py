@@ -1,0 +1,58 @@
+"""Schedules the measurements of backup storage, and records them as spans."""
+
+from __future__ import annotations
+
+from datetime import timedelta
+from uuid import UUID
+
+from django.db import connection, transaction
+from django.db.models import QuerySet
+from django.db.models.functions import Least, Now
+
+from billing.enums import Meter
+from billing.models import Resource
+from billing.services.usage.periods import lock_resource
+from tenants.db_time import database_now
+
+# A measurement that fails or is cut off is repeated after this time.
+CLAIM_TTL = timedelta(minutes=10)
+_MIB = 2**20
+
+
+def request_measurement(*, resource_id: UUID, within: timedelta) -> None:
+    """Have a resource's backup storage measured. For an id that is not a resource's, this does nothing."""
+    Resource.objects.filter(pk=resource_id).update(measure_due_at=Least("measure_due_at", Now() + within))
+
+
+def _select_due() -> QuerySet[Resource]:
+    return Resource.objects.filter(measure_due_at__lte=Now())
+
+
+def has_due() -> bool:
+    """Return whether any measurement is due. One query."""
+    return _select_due().exists()
+
+
+@transaction.atomic
+def claim_due() -> Resource | None:
+    """Claim the most overdue measurement for `CLAIM_TTL`. Safe to call from several clock processes."""
+    resource = _select_due().select_for_update(no_key=True, skip_locked=True).order_by("measure_due_at").first()
+    if resource is not None:
+        resource.measure_due_at = database_now() + CLAIM_TTL
+        resource.save(update_fields=["measure_due_at"])
+    return resource
+
+
+@transaction.atomic
+def record_measurement(*, claimed: Resource, stored_bytes: int) -> None:
+    """Meter this size from now on, rounded up to MiB. A measurement that was requested during the claim stays due."""
+    lock_resource(claimed.pk)
+    rows = Resource.objects.filter(pk=claimed.pk)
+    if rows.filter(measure_due_at=None).exists():  # another process has finished a later measurement
+        return
+    rows.filter(measure_due_at=claimed.measure_due_at).update(measure_due_at=None)
+    with connection.cursor() as cursor:
+        level = -(-stored_bytes // _MIB)
+        cursor.execute(
+            "SELECT billing_set_level(%s, %s, '', %s, NULL)", [claimed.pk, Meter.BACKUP_STORAGE.value, level]
+        )

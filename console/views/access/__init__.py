@@ -1,0 +1,1 @@
+"""The pages that decide who can sign in to an organization, and what they may access."""

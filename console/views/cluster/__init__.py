@@ -1,0 +1,1 @@
+"""The pages that create, show and change clusters."""

@@ -1,0 +1,328 @@
+"""Cluster pages: list, creation, overview with live progress, settings and deletion."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from datetime import datetime
+from functools import partial
+from typing import TYPE_CHECKING, Any
+from uuid import UUID, uuid4
+
+from django.contrib import messages
+from django.http import HttpRequest, HttpResponse
+from django.shortcuts import redirect, render
+from django.urls import reverse
+from django.views.decorators.http import require_GET, require_http_methods, require_POST
+
+from billing.selectors.prices import may_see_prices
+from common.errors import InvalidRequest, NotFound
+from console import buttons
+from console.forms import ClusterForm, ClusterSettingsForm, CopySource, DeletionForm
+from console.labels import condition_rows
+from console.nodes import node_table
+from console.views.cluster.archives import ARCHIVE_ERRORS, read_link_time, render_unusable_time
+from console.views.cluster.connect import lead_to_first_credential
+from console.views.common import (
+    call_service,
+    offer_sizes,
+    organization_page,
+    preview_change,
+    renew_generation,
+    status_of,
+)
+from provisioning import policy, selectors, services
+from provisioning.conditions import code_of
+from provisioning.domain.enums import OperationKind, StepKind, StepState
+from provisioning.selectors import BackupDetail, ClusterDetail, OperationDetail, PointInTime, topology
+from provisioning.selectors.costs import cluster_costs
+from provisioning.selectors.quota import cluster_quota
+from tenants.actor import Actor
+from tenants.paging import parse_page
+from tenants.roles import Permission
+from tenants.selectors import last_used_credential
+from tenants.tags import (
+    build_tag_filters,
+)
+
+if TYPE_CHECKING:
+    from provisioning.models import Operation
+
+# Pages poll often while an operation is in progress, and rarely otherwise.
+ACTIVE_POLL_SECONDS = 1
+IDLE_POLL_SECONDS = 10
+
+
+@require_GET
+@organization_page
+def cluster_list(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """List the organization's clusters."""
+    page, tags = parse_page("", request.GET.get("cursor", "")), request.GET.getlist("tag")
+    clusters = selectors.clusters_of(actor, replace(page, filters=build_tag_filters(tags)))
+    selectors.load_channels(clusters.items)
+    should_poll = any(detail.current_operation_id for detail in clusters.items)
+    regions = {detail.row.region_id: detail.row.region for detail in clusters.items}
+    context: dict[str, Any] = {
+        "clusters": clusters.items,
+        "next_cursor": clusters.next_cursor,
+        "should_poll": should_poll,
+        "wanted_tags": tags,
+        "shows_workflows": Permission.WORKFLOWS_READ in actor.permissions,
+        "costs_url": _costs_url(actor, clusters.items),
+        "regions": [region for _, region in sorted(regions.items())],
+    }
+    context["operations"] = selectors.operations_of(actor, parse_page("5", "")).items
+    if "rows" in request.GET:
+        return render(request, "console/parts/cluster_rows.html", context)
+    return render(request, "console/clusters.html", context | {"quota": cluster_quota(actor)})
+
+
+@require_GET
+@organization_page
+def costs(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Render the cost of the clusters that a page shows. Rating takes a dozen statements, so pages load this later."""
+    try:
+        wanted = [UUID(text) for text in request.GET.getlist("of")]
+    except ValueError as error:
+        raise InvalidRequest("The URL has a cluster ID that is not valid.") from error
+    found = cluster_costs(actor)
+    return render(request, "console/parts/cluster_costs.html", {"costs": {key: found.get(key) for key in wanted}})
+
+
+@require_http_methods(["GET", "POST"])
+@organization_page
+def cluster_new(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Create a cluster. The “Show preview” button provides the preview without JavaScript."""
+    actor.require(Permission.CLUSTERS_WRITE)
+    backup, point = _source_backup(request, actor), None
+    if not backup and (chosen := _source_time(request)):
+        try:
+            point = selectors.point_in_time(actor, *chosen)
+        except ARCHIVE_ERRORS as error:
+            return render_unusable_time(request, actor, *chosen, error)
+    form = _cluster_form(request, backup or point)
+    preview = None
+    if form.is_valid():
+        create = _creation(actor, form, point)
+        if "foresee" in request.POST:
+            preview = call_service(form, partial(services.preview, create))
+        elif operation := call_service(form, create):
+            return lead_to_first_credential(request, operation.cluster_id)
+    context = {"form": form, "backup": backup, "point": point, "preview": preview}
+    sizes = offer_sizes(actor, form)
+    offers = {"size_offers": sizes, "quota": sizes.quota if sizes else cluster_quota(actor)}
+    return render(request, "console/cluster_new.html", context | offers, status=status_of(form))
+
+
+@require_POST
+@organization_page
+def cluster_preview(request: HttpRequest, actor: Actor) -> HttpResponse:
+    """Render the creation preview fragment, which is refreshed while the form is filled in."""
+    actor.require(Permission.CLUSTERS_READ)
+    backup, point = _source_backup(request, actor), None
+    if not backup and (chosen := _source_time(request)):
+        try:
+            point = selectors.point_in_time(actor, *chosen)
+        except ARCHIVE_ERRORS as error:
+            return render(request, "console/parts/cluster_preview.html", {"refusal": error.message})
+    form = _cluster_form(request, backup or point)
+    preview, refusal = None, ""
+    if form.is_valid():
+        preview, refusal = preview_change(_creation(actor, form, point))
+    context = {"form": form, "preview": preview, "refusal": refusal}
+    return render(request, "console/parts/cluster_preview.html", context)
+
+
+@require_GET
+@organization_page
+def cluster_page(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Show a cluster's overview."""
+    return render(request, "console/cluster.html", _cluster_context(actor, cluster_id))
+
+
+@require_GET
+def cluster_live(request: HttpRequest, cluster_id: UUID) -> HttpResponse:
+    """Render the polled fragment of the cluster page."""
+    try:
+        return _live_fragment(request, cluster_id=cluster_id)
+    except NotFound:
+        messages.info(request, "The cluster has been deleted, including its engine and data.")
+        return HttpResponse(status=404, headers={"HX-Redirect": reverse("console:clusters")})
+
+
+@organization_page
+def _live_fragment(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    return render(request, "console/overview/refresh.html", _cluster_context(actor, cluster_id))
+
+
+@require_GET
+@organization_page
+def cluster_size(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Show a cluster's size, release and region, with the buttons that change them."""
+    detail = selectors.cluster(actor, cluster_id)
+    context = {"cluster": detail, "buttons": buttons.for_size_and_release(detail, actor)}
+    return render(request, "console/cluster_size.html", context)
+
+
+@require_GET
+@organization_page
+def cluster_nodes(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Render the overview's nodes and partitions as the engine reports them."""
+    detail = selectors.cluster(actor, cluster_id)
+    nodes = node_table(detail, topology.leadership_of(actor, detail))
+    return render(request, "console/overview/nodes.html", {"cluster": detail, "nodes": nodes, "is_refresh": True})
+
+
+@require_http_methods(["GET", "POST"])
+@organization_page
+def cluster_settings(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Rename a cluster, change its stage or its protection."""
+    actor.require(Permission.CLUSTERS_WRITE)
+    detail = selectors.cluster(actor, cluster_id)
+    row = detail.row
+    form = ClusterSettingsForm(
+        request.POST or None,
+        initial={
+            "name": row.name,
+            "stage": row.stage,
+            "tags": row.tags,
+            "is_protected": row.is_protected,
+            "asks_before_recovery": not row.recovers_automatically,
+            "generation": row.spec_generation,
+        },
+    )
+    if form.is_valid():
+        fields = dict(form.cleaned_data)
+        generation = fields.pop("generation")
+        fields["recovers_automatically"] = not fields.pop("asks_before_recovery")
+        change = partial(
+            services.update_cluster, actor=actor, cluster_id=cluster_id, expected_generation=generation, **fields
+        )
+        if call_service(form, change):
+            messages.success(request, "Saved.")
+            return redirect("console:cluster", cluster_id)
+        renew_generation(form, row.spec_generation)
+    context = {"form": form, "cluster": detail}
+    return render(request, "console/cluster_settings.html", context, status=status_of(form))
+
+
+@require_http_methods(["GET", "POST"])
+@organization_page
+def cluster_delete(request: HttpRequest, actor: Actor, cluster_id: UUID) -> HttpResponse:
+    """Preview a deletion, and request it once the user types the cluster's name."""
+    actor.require(Permission.CLUSTERS_DELETE)
+    detail = selectors.cluster(actor, cluster_id)
+    row = detail.row
+    form = DeletionForm(request.POST or None, initial={"generation": row.spec_generation}, expected_name=row.name)
+    if form.is_valid():
+        delete = partial(
+            services.request_deletion, actor=actor, cluster_id=cluster_id,
+            expected_generation=form.cleaned_data["generation"], purge=form.cleaned_data["purge"],
+        )  # fmt: skip
+        if call_service(form, delete):
+            return redirect("console:cluster", cluster_id)
+        renew_generation(form, row.spec_generation)
+    preview, refusal = preview_change(services.request_deletion, actor=actor, cluster_id=cluster_id)
+    if preview and not preview.changes:
+        preview, refusal = None, "This cluster is being deleted."
+    kept_until = datetime.fromisoformat(preview.changes["delete_after"][1]) if preview else None
+    context = {"cluster": detail, "form": form, "preview": preview, "refusal": refusal, "kept_until": kept_until}
+    return render(request, "console/cluster_delete.html", context, status=status_of(form))
+
+
+def _costs_url(actor: Actor, clusters: Sequence[ClusterDetail]) -> str:
+    query: dict[str, Any] = {"organization": actor.organization, "of": [detail.row.pk for detail in clusters]}
+    return reverse("console:cluster_costs", query=query) if may_see_prices(actor) else ""
+
+
+def _source_backup(request: HttpRequest, actor: Actor) -> BackupDetail | None:
+    """Return the backup to create the cluster from, given in the query string or the submitted form."""
+    backup_id = request.POST.get("from_backup") or request.GET.get("from_backup")
+    if not backup_id:
+        return None
+    try:
+        return selectors.backup(actor, UUID(backup_id))
+    except ValueError as error:
+        raise NotFound("There is no such backup in this organization.") from error
+
+
+def _source_time(request: HttpRequest) -> tuple[UUID, datetime] | None:
+    """Return the cluster to copy and the time, given in the query string or the submitted form."""
+    given = request.POST or request.GET
+    if not given.get("from_cluster"):
+        return None
+    try:
+        cluster_id = UUID(given.get("from_cluster", ""))
+    except ValueError as error:
+        raise NotFound("There is no such cluster in this organization.") from error
+    return cluster_id, read_link_time(given.get("as_of", ""))
+
+
+def _cluster_form(request: HttpRequest, origin: BackupDetail | PointInTime | None) -> ClusterForm:
+    source = CopySource.of(origin) if origin else None
+    return ClusterForm(request.POST or None, catalogue=selectors.catalogue(), source=source)
+
+
+def _creation(actor: Actor, form: ClusterForm, point: PointInTime | None) -> Callable[[], Operation]:
+    arguments: dict[str, Any] = {"actor": actor, "request": form.to_request()}
+    if point is None:
+        return partial(services.create_cluster, **arguments)
+    return partial(services.create_cluster_as_of, source_id=point.source.row.pk, as_of=point.as_of, **arguments)
+
+
+def _cluster_context(actor: Actor, cluster_id: UUID) -> dict[str, Any]:
+    detail = selectors.cluster(actor, cluster_id)
+    history = selectors.operations_of(actor, parse_page("6", ""), cluster_id).items
+    in_progress = next((entry for entry in history if entry.is_open), None)
+    if detail.current_operation_id != (in_progress.id if in_progress else None):
+        # An operation started or finished between the two reads, and the page would contradict itself.
+        detail = selectors.cluster(actor, cluster_id)
+    # A new name or schedule must not hide a failure that can still be retried.
+    latest = next((entry for entry in history if entry.kind is not OperationKind.UPDATE), None)
+    is_unresolved = latest is not None and latest.error_code and (latest.can_retry or latest is history[0])
+    operation = in_progress or (latest if is_unresolved else None)
+    return {
+        "cluster": detail,
+        "conditions": condition_rows(detail.conditions, already_shown=_shown_messages(detail, operation)),
+        "nodes": node_table(detail),
+        "costs_url": _costs_url(actor, [detail]),
+        "operation": operation,
+        "history": [entry for entry in history if entry is not operation],
+        "poll_seconds": poll_seconds(operation),
+        "offers_credential": latest is not None and _needs_first_credential(actor, detail, latest),
+        "submission": uuid4(),
+        "buttons": buttons.for_cluster(detail, actor),
+        "former_engine_buttons": buttons.for_former_engine(detail, actor),
+    }
+
+
+def _needs_first_credential(actor: Actor, detail: ClusterDetail, latest: OperationDetail) -> bool:
+    """Return whether a new cluster is ready for a client, and has no credential that this user could create."""
+    return (
+        latest.kind is OperationKind.CREATE
+        and detail.is_available
+        and Permission.CREDENTIALS_WRITE in actor.permissions
+        and policy.change_refusal(policy.Change.GRANT_ACCESS, detail.situation) is None
+        and last_used_credential(actor, detail.row.audience_id) is None
+    )
+
+
+def poll_seconds(operation: OperationDetail | None) -> int:
+    """Return the polling interval. It is long when no operation is in progress, or during an undo window."""
+    if operation is None or not operation.is_open:
+        return IDLE_POLL_SECONDS
+    current = next((step for step in operation.steps if step.state is StepState.RUNNING), None)
+    is_idle = current is not None and current.kind is StepKind.UNDO_WINDOW
+    return IDLE_POLL_SECONDS if is_idle else ACTIVE_POLL_SECONDS
+
+
+def _shown_messages(detail: ClusterDetail, operation: OperationDetail | None) -> list[str]:
+    """Return the messages that the operation's steps or a notice already shows."""
+    shown = [
+        detail.archive_warning,
+        detail.history_warning,
+        *([operation.waits_for, operation.error_message] if operation else []),
+    ]
+    if refusal := policy.maintenance_refusal(detail.situation):
+        shown += [condition.message for condition in detail.conditions if code_of(condition) == refusal.code]
+    return shown

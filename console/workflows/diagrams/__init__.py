@@ -1,0 +1,1 @@
+"""Draws BPMN diagrams as SVG."""

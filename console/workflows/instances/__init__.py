@@ -1,0 +1,1 @@
+"""The pages that find and show process instances."""

@@ -1,0 +1,186 @@
+"""The pages of a process, of all instances, and of one instance."""
+
+from __future__ import annotations
+
+from urllib.parse import quote
+
+from django.http import HttpResponse
+from django.utils import timezone
+from django.views.decorators.http import require_GET
+
+from common.errors import NotFound
+from console.context import reader_zone
+from console.csp import allow_connection
+from console.workflows.diagrams.picture import draw_picture
+from console.workflows.instances.business_keys import (
+    find_other_spelling,
+    list_names,
+    shows_business_keys,
+    suggest_filters,
+)
+from console.workflows.instances.decoder import endpoint_of
+from console.workflows.instances.filters import RUNNING_STATES, InstanceFilterForm
+from console.workflows.instances.interventions import add_sentences, place_in_timeline
+from console.workflows.instances.steps import read_step
+from console.workflows.instances.timeline import draw_timeline
+from console.workflows.manual_actions.waiting_steps import list_waiting_steps
+from console.workflows.page import Json, ViewPage, read_key, view_page
+from console.workflows.values import present_value
+
+_TIMELINE_LENGTH = "200"
+_KEPT_FILTERS = ("started", "started_after", "started_before", "business_key", "variable", "message")
+
+
+@require_GET
+@view_page()
+def process(page: ViewPage, process_id: str) -> HttpResponse:
+    """Show one version's picture and its instances. A refresh leaves the list alone, so that no row moves."""
+    version = page.request.GET.get("version", "")
+    shown = page.query("processes", process_id, version=version)
+    query = page.request.GET.copy()
+    query["process"], query["definition"] = process_id, shown["definition_key"]
+    form = InstanceFilterForm(query, ("version", "cursor", "column"), zone=reader_zone(page.request))
+    kept = {name: value for name, value in form.query.items() if name in _KEPT_FILTERS}
+    kept["column"] = query.getlist("column")
+
+    def link(element_id: str) -> str:
+        return page.url("process", process_id, version=version, element=element_id, **kept) + "#instances"
+
+    diagram = page.query_part("definitions", shown["definition_key"], "diagram")
+    context = {
+        "process": shown,
+        "diagram": diagram,
+        "picture": draw_picture(diagram, shown["elements"], link, chosen=form.query.get("element", "")),
+        "steps": [(element_id, element["name"]) for element_id, element in shown["elements"].items()],
+    }
+    if page.is_refresh and not page.shown_list:
+        return page.render("process", context)
+    return _render_list(page, "process", context, form)
+
+
+@require_GET
+@view_page()
+def instance_list(page: ViewPage) -> HttpResponse:
+    """List the instances of all processes."""
+    processes = sorted(page.query("processes")["items"], key=lambda it: it["name"].casefold())
+    form = InstanceFilterForm(page.request.GET, ("cursor", "column"), zone=reader_zone(page.request))
+    return _render_list(page, "instances", {"processes": processes}, form)
+
+
+@require_GET
+@view_page()
+def instance(page: ViewPage, key: int) -> HttpResponse:
+    """Show an instance. With `repair` in the address, also say what has become of that repair."""
+    query = page.request.GET
+    # The outcome is read first, so that the page never reports a success that it does not show yet.
+    repair = _read_outcome(page, read_key(query["repair"]), key) if query.get("repair") else None
+    shown = page.query("instances", key)
+    timeline, variables = shown["timeline"], shown["variables"]
+    step, step_problem = read_step(page, key)
+    cursor = query.get("steps")
+    if step and not cursor and step["number"] > len(timeline["items"]):
+        cursor = f"{step['key']}_0"
+    if cursor:
+        timeline = page.query("instances", key, "timeline", cursor=cursor, limit=_TIMELINE_LENGTH)
+    if query.get("variables") and variables:
+        variables = page.query("instances", key, "variables", cursor=query["variables"])
+    listed = {element["element_id"] for element in timeline["items"]}
+    timeline |= draw_timeline(shown, timeline["items"], shown["view"]["as_of"] or timezone.now())
+    interventions = shown.get("interventions", [])
+    add_sentences(page, [*interventions, *(step["interventions"] if step else ())])
+    place_in_timeline(interventions, timeline, is_first_page=not cursor)
+
+    def link(element_id: str) -> str:
+        if "step_count" in shown:
+            return page.url("instance", key, element=element_id)
+        return f"#step-{quote(element_id)}" if element_id in listed else ""
+
+    path, chosen = step or shown, step["element_id"] if step else ""
+    diagram = page.query_part("definitions", path["definition_key"], "diagram")
+    later = {it: link(it) for it in shown["elements"] if it not in path["elements"]}
+    endpoint = endpoint_of(page) if variables else ""
+    context = {
+        "instance": shown,
+        "decoder_endpoint": endpoint,
+        "repair": repair,
+        "diagram": diagram,
+        "picture": draw_picture(
+            diagram, path["elements"], link, taken_flows=path["taken_flows"], chosen=chosen, links=later
+        ),
+        "step": step,
+        "step_problem": step_problem,
+        "is_canceller_known": any(it["kind"] == "cancel" for it in interventions),
+        "problems": _list_problems(shown),
+        "waiting": list_waiting_steps(page, shown),
+        "timeline": timeline | {"cursor": cursor},
+        "variables": variables and variables | {"items": [present_value(it) for it in variables["items"]]},
+    }
+    response = page.render("instance", context)
+    if endpoint:
+        allow_connection(response, endpoint)
+    return response
+
+
+def _render_list(page: ViewPage, template: str, context: Json, form: InstanceFilterForm) -> HttpResponse:
+    typed = ",".join(page.request.GET.getlist("column")).split(",")
+    columns = list(dict.fromkeys(filter(None, map(str.strip, typed))))
+    context |= _list_instances(page, form, columns)
+    endpoint = endpoint_of(page) if columns else ""
+    if not page.shown_list:
+        names = list_names(page, process=form.query.get("process"))
+        context |= {
+            "shows_business_keys": shows_business_keys(page),
+            "variable_names": names,
+            "columns": {name: find_other_spelling(name, names) for name in columns}.items(),
+            "decoder_endpoint": endpoint,
+            "suggestions": [] if context["instances"]["items"] else suggest_filters(page, form, names),
+        }
+    response = page.render_list(template, context, context["instances"])
+    if endpoint:
+        allow_connection(response, endpoint)
+    return response
+
+
+def _list_instances(page: ViewPage, form: InstanceFilterForm, columns: list[str]) -> Json:
+    wanted, cursor = form.query, page.request.GET.get("cursor")
+    found: Json = {"problem": form.problem, "items": []}
+    if not form.problem:
+        found = page.query_part("instances", **form.to_filter(timezone.now()), cursor=cursor, column=columns)
+    actions = ("retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel")
+    can_repair = wanted["state"] in RUNNING_STATES and found["items"]
+    repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}
+    # The selected rows take the place of `key`.
+    kept = [
+        (name, value)
+        for name, values in wanted.items()
+        for value in (values if isinstance(values, list) else [values])
+        if name != "key"
+    ]
+    return {"filter": form, "wanted": wanted, "instances": found, "repair_urls": repairs, "kept_filters": kept}
+
+
+def _list_problems(shown: Json) -> list[Json]:
+    """Return each stall with the first token that it holds, here or in a called instance, and that token's incident."""
+    stalls = {stall["id"]: stall for stall in shown["stalls"]}
+    problems: dict[tuple[str, str, str], Json] = {}
+    for token in shown["tokens"]:
+        own = token | {"instance_key": shown["key"], "process_id": shown["process_id"]}
+        for held in (own, *token.get("causes", ())):
+            if held["incidents"] or held["stall_id"] in stalls:
+                problem = {
+                    "token": held,
+                    "call": None if held is own else token,
+                    "stall": stalls.get(held["stall_id"]),
+                    "incident": next(iter(held["incidents"]), None),
+                }
+                problems.setdefault((token["element_id"], held["element_id"], held["stall_id"]), problem)
+    return list(problems.values())
+
+
+def _read_outcome(page: ViewPage, repair_id: int, key: int) -> Json | None:
+    try:
+        repair = page.query("repairs", repair_id)
+    except NotFound:
+        return None  # A saved link outlasts its repair.
+    items = page.query("repairs", repair_id, "instances", limit="1")["items"]
+    return next((repair | item for item in items if item["instance_key"] == str(key)), None)

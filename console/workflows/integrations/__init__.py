@@ -1,0 +1,1 @@
+"""The pages that connect a cluster to other systems."""

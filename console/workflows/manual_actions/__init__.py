@@ -1,0 +1,1 @@
+"""The pages on which a person acts in place of a client or a worker."""

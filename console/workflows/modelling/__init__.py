@@ -1,0 +1,1 @@
+"""The pages that edit, deploy and show models."""

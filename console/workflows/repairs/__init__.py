@@ -1,0 +1,1 @@
+"""The pages that change running instances, singly or in a batch operation."""

@@ -1,0 +1,1 @@
+"""The pages on which members work on user tasks."""

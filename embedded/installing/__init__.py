@@ -1,0 +1,1 @@
+"""Finds or installs the programs that the demo runs, including the engine."""

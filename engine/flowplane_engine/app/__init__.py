@@ -1,1 +1,0 @@
-"""The node process. It puts the node's parts together, and runs the view as its child."""

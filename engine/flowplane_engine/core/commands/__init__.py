@@ -1,0 +1,1 @@
+"""The commands that `core.engine` offers, grouped by what they change."""

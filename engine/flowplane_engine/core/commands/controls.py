@@ -1,0 +1,34 @@
+"""Pauses processes and adjusts limits. The first partition decides, and tells the others."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.partitioning import ALL_OTHERS
+from flowplane_engine.core.records.events import ControlsChanged, LogPurged
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.requests import Controls
+
+
+def change_controls(tokens: Tokens, controls: Controls, max_format: int) -> None:
+    """Replace the cluster's controls. Raises `CommandRejected`."""
+    if controls != tokens.state.controls:
+        require_format(tokens, CONTROLS_FORMAT, max_format)
+        adopt_controls(tokens, controls)
+        tokens.send(ALL_OTHERS, controls)
+
+
+def purge_log(tokens: Tokens, padding: bytes, max_format: int) -> None:
+    """See `LogPurged`. Raises `CommandRejected`."""
+    require_format(tokens, CONTROLS_FORMAT, max_format)
+    tokens.emit(LogPurged(padding))
+
+
+def adopt_controls(tokens: Tokens, controls: Controls) -> None:
+    """Replace this partition's controls."""
+    if controls != tokens.state.controls:
+        tokens.emit(ControlsChanged(controls))
+        tokens.budgets.read_limits()

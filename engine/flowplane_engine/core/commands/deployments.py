@@ -1,0 +1,373 @@
+"""Versions of processes, decisions and forms: deploys new ones, and finds those that are deployed."""
+
+from __future__ import annotations
+
+import hashlib
+import zlib
+from dataclasses import dataclass
+from itertools import compress
+from typing import TYPE_CHECKING, TypeAlias
+
+from msgspec.structs import astuple, replace
+
+from flowplane_engine.core.flow.bindings import has_bound_calls, list_targets, name_target, warn_of_forms
+from flowplane_engine.core.flow.command_limits import MAX_DEPLOYED_BYTES
+from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.core.partitioning import ALL_OTHERS
+from flowplane_engine.core.records.events import ProcessDeployed, ResourceDeployed, WaitEnded
+from flowplane_engine.core.records.requests import AddDecisions, AddForm, AddPackedProcess, AddProcess
+from flowplane_engine.core.rejections import CommandRejected, ElementRejected, RejectionCode
+from flowplane_engine.core.state.formats import (
+    CONDITIONS_FORMAT,
+    CONTROLS_FORMAT,
+    DECISIONS_FORMAT,
+    check_format,
+    require_format,
+)
+from flowplane_engine.core.tables.files import Form, read_models
+from flowplane_engine.languages.bpmn.cron import is_cron
+from flowplane_engine.languages.bpmn.graph import Element, EventType, Process, ResourceKind
+from flowplane_engine.languages.bpmn.reader import ModelError
+from flowplane_engine.languages.dmn.model import DecisionFile
+from flowplane_engine.languages.dmn.reader import prepare_file
+from flowplane_engine.languages.feel import Context, EvaluationError
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.requests import AddResource
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.waits.catching import EventCatcher, PlannedWait
+    from flowplane_engine.languages.bpmn.warnings import ModelWarning
+    from flowplane_engine.languages.dmn.model import Decision
+
+
+Model: TypeAlias = Process | DecisionFile | Form
+CheckedFiles: TypeAlias = dict[bytes, list[DecisionFile]]
+# An id from an expression binds a process to all others of its kind.
+_MAX_BOUND_VERSIONS = 100_000
+_KINDS = {Process: "processes", DecisionFile: "DMN files", Form: "forms"}
+_STALE_PREVIEW = (
+    "Since the preview, a version of these models was deployed or deleted, or the files have changed. "
+    "Nothing was deployed. Check the new preview."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class Deployed:
+    """A process, DMN file or form of a deployment. Its version is an older one when its file has not changed since."""
+
+    model: Process | DecisionFile | AddForm
+    resource_name: str
+    warnings: Sequence[ModelWarning] = ()
+    is_new: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class DeploymentPlan:
+    """What gets a new version, the start events of each such process, and the data format that they need."""
+
+    changed: list[tuple[str, Model]]
+    waits: dict[str, list[PlannedWait]]
+    format: int
+
+
+class Deployments:
+    """The deployed versions of a partition."""
+
+    def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._catcher = catcher
+
+    def deploy(
+        self, resources: Sequence[tuple[str, bytes]], max_format: int, checked: CheckedFiles, preview_id: str
+    ) -> list[Deployed]:
+        """Deploy files atomically. `max_format` is the highest data format that all nodes read.
+
+        Raises:
+            CommandRejected: one of them cannot be deployed, or a `preview_id` is out of date.
+        """
+        read: list[tuple[str, Model]] = []
+        checked = list_checked(self._state) | checked
+        forms = [form.content for form in self._state.resources.forms.values()]
+        for name, content in resources:
+            read += [(name, model) for model in checked.get(content) or _read_new(name, content, forms)]
+        plan = self.plan(read, max_format)
+        # A repeat of the same request finds nothing to change, and succeeds.
+        if preview_id and plan.changed and preview_id != identify_preview(self._state, [it for _, it in read]):
+            raise CommandRejected(RejectionCode.INVALID_STATE, _STALE_PREVIEW)
+        require_format(self._tokens, plan.format, max_format)
+        last_key = self._state.last_key
+        for name, model in plan.changed:
+            if isinstance(model, Process):
+                self._install(name, model, plan.waits[model.id])
+            else:
+                self._install_resource(name, model)
+        return [self._describe(name, model, last_key) for name, model in read]
+
+    def plan(self, read: list[tuple[str, Model]], max_format: int) -> DeploymentPlan:
+        """Check models as their deployment does, but leave the state as it is. Raises `CommandRejected`."""
+        changed = self._find_changed(read)
+        models = [model for _, model in changed]
+        _check_deployment(read, models)
+        waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
+        feature = next((it.recent_feature for it in models if not isinstance(it, Form) and it.recent_feature), "")
+        if any(isinstance(it, Process) and has_bound_calls(it) for it in models):
+            feature = "Bindings of processes and decisions"
+        needed = CONTROLS_FORMAT if feature else max(map(_format_of, models), default=1)
+        check_format(self._state, needed, max_format, feature)
+        return DeploymentPlan(changed, waits, needed)
+
+    def _describe(self, name: str, model: Model, last_key: int) -> Deployed:
+        latest = self._find_latest(model)
+        of_forms = warn_of_forms(self._state, latest) if isinstance(latest, Process) else []
+        return Deployed(latest, name, [*of_forms, *model.warnings], is_new=latest.key > last_key)
+
+    def _find_changed(self, read: list[tuple[str, Model]]) -> list[tuple[str, Model]]:
+        """Return what gets a new version, and bind the processes. A new version of what one is bound to changes it."""
+        catalogue = self._state.catalogue
+        versions: dict[str, int] = {}
+        is_new = [not self._is_known(model) for _, model in read]
+        for index, (_, model) in enumerate(read):
+            if is_new[index]:
+                versions |= {name_target(*it): catalogue.next_version(*it) for it in _list_callable(model)}
+            else:
+                versions |= {name_target(*it[:2]): it[2] for it in catalogue.deployed[self._find_latest(model).key]}
+        users: dict[str, list[tuple[int, Process]]] = {}
+        count = 0
+        for index, (name, model) in enumerate(read):
+            if isinstance(model, Process):
+                for target in list_targets(name, model, versions):
+                    users.setdefault(target, []).append((index, model))
+                    count += 1
+            if count > _MAX_BOUND_VERSIONS:
+                reason = f"The processes of a deployment can be bound to {_MAX_BOUND_VERSIONS:,} versions in all."
+                raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{reason} Deploy fewer at a time.")
+        pending = list(users)
+        while pending:
+            for index, process in users.get(target := pending.pop(), ()):
+                process.bound[target] = versions[target]
+                if not is_new[index] and self._state.latest[process.id].bound.get(target) != versions[target]:
+                    is_new[index], own = True, name_target(ResourceKind.PROCESS, process.id)
+                    versions[own] = catalogue.next_version(ResourceKind.PROCESS, process.id)
+                    pending.append(own)
+        return list(compress(read, is_new))
+
+    def _find_latest(self, model: Model) -> Process | DecisionFile | AddForm:
+        match model:
+            case Process():
+                return self._state.latest[model.id]
+            case DecisionFile():
+                return self._state.resources.latest_files[model.id]
+            case Form():
+                return self._state.resources.latest_forms[model.id]
+
+    def _is_known(self, model: Model) -> bool:
+        try:
+            latest = self._find_latest(model)
+        except KeyError:
+            return False
+        if isinstance(latest, DecisionFile):
+            # Another file may have taken over one of its decisions.
+            decisions = self._state.resources.latest_decisions
+            if any(decisions[decision.id].key != decision.key for decision in latest.decisions):
+                return False
+        return _content_of(latest) == _content_of(model)
+
+    def _install_resource(self, name: str, model: DecisionFile | Form) -> None:
+        next_version, key = self._state.catalogue.next_version, self._state.next_key()
+        resource: AddResource
+        if isinstance(model, Form):
+            resource = AddForm(key, next_version(ResourceKind.FORM, model.id), model.content, model.id)
+        else:
+            decisions = {
+                decision.id: (key + index, next_version(ResourceKind.DECISION, decision.id))
+                for index, decision in enumerate(model.decisions)
+            }
+            version = next_version(ResourceKind.DMN_FILE, model.id)
+            resource = AddDecisions(key + len(decisions), version, model.xml, decisions, name)
+        self.add_resource(resource)
+        self._tokens.send(ALL_OTHERS, resource)
+
+    def add_resource(self, resource: AddResource) -> None:
+        """Add a version of a DMN file or a form."""
+        if not self._state.catalogue.has_had(resource.key):
+            self._tokens.emit(ResourceDeployed(resource))
+
+    def find_decision(self, decision_id: str, decision_key: int) -> Decision:
+        """Return the version with this key, or else the latest one.
+
+        Raises:
+            CommandRejected: there is none.
+        """
+        deployed = self._state.resources
+        decision = deployed.find_decision(decision_key) if decision_key else deployed.latest_decisions.get(decision_id)
+        if decision is None:
+            description = f"key {decision_key}" if decision_key else f"id {decision_id!r}"
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"No decision with the {description} is deployed.")
+        return decision
+
+    def _plan_start_events(self, resource_name: str, process: Process) -> list[PlannedWait]:
+        """Evaluate a process's start events. Messages need no subscription: their names are stored on the process."""
+        context = Context({}, self._state.now)
+        waits: list[PlannedWait] = []
+        for start in process.start_events:
+            assert start.event is not None
+            if start.condition is not None:
+                # A client has it evaluated, on any partition.
+                continue
+            refusal = f"The start event {start.id!r}"
+            try:
+                if start.event.type is not EventType.MESSAGE:
+                    waits += self._catcher.plan_waits([start], context)
+                    continue
+                name: str = start.event.name.evaluate(context, "string")
+            except (EvaluationError, CannotContinue) as error:
+                raise ElementRejected(resource_name, start.id, f"{refusal} cannot wait: {error}.") from None
+            if name in process.start_messages:
+                other = process.element_ids[process.start_messages[name]]
+                raise ElementRejected(resource_name, start.id, f"{refusal} waits for the same message as {other!r}.")
+            process.start_messages[name] = start.index
+        return waits
+
+    def _install(self, resource_name: str, process: Process, waits: list[PlannedWait]) -> None:
+        state = self._state
+        previous = state.latest.get(process.id)
+        if previous is not None:
+            for wait in state.instances[previous.key].waits:
+                self._tokens.emit(WaitEnded(wait.key))
+        key, version = state.next_key(), state.catalogue.next_version(ResourceKind.PROCESS, process.id)
+        request = AddProcess(
+            key,
+            version,
+            process.id,
+            resource_name,
+            process.xml,
+            process.element_ids,
+            process.start_messages,
+            process.bound,
+        )
+        self._add(request)
+        self._tokens.send(ALL_OTHERS, request)
+        self._catcher.open_waits(state.instances[key], waits)
+
+    def receive(self, process: AddProcess) -> None:
+        """Add a version without its timer and signal start events, which only the deploying partition runs."""
+        if isinstance(process, AddPackedProcess):
+            process = replace(process, xml=zlib.decompress(process.xml))
+        self._tokens.written_bytes += len(process.xml)
+        self._add(process)
+
+    def _add(self, process: AddProcess) -> None:
+        if not self._state.catalogue.has_had(process.key):
+            self._tokens.emit(ProcessDeployed(*astuple(process)))
+
+    def find_process(self, process_id: str, version: int, process_key: int) -> Process:
+        """Return the version with this key, or that version of a process, the latest when it is below 1.
+
+        Raises:
+            CommandRejected: there is none.
+        """
+        state = self._state
+        if process_key:
+            process = None if process_key in state.catalogue.deleted else state.processes.get(process_key)
+            description = f"with the key {process_key}"
+        elif version < 1:
+            process = state.latest.get(process_id)
+            description = f"with the id {process_id!r}"
+        else:
+            process = state.processes.get(state.catalogue.list_keys(ResourceKind.PROCESS, process_id).get(version, 0))
+            description = f"with the id {process_id!r} in version {version}"
+        if process is None:
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"No process {description} is deployed.")
+        return process
+
+
+def kind_of(model: Model | AddForm) -> ResourceKind:
+    """Return under which kind the catalogue lists a model."""
+    if isinstance(model, Process):
+        return ResourceKind.PROCESS
+    return ResourceKind.DMN_FILE if isinstance(model, DecisionFile) else ResourceKind.FORM
+
+
+def identify_preview(state: State, models: Sequence[Model]) -> str:
+    """Return a text that changes with the models' files, and with the versions that they would replace."""
+    names = {name for it in models for name in ((kind_of(it), it.id), *_list_callable(it))}
+    keys = sorted(state.catalogue.find_latest(*name) for name in names)
+    files = sorted(hashlib.sha256(it).hexdigest() for it in set(map(_content_of, models)))
+    return hashlib.sha256(repr((keys, files)).encode()).hexdigest()[:32]
+
+
+def list_checked(state: State) -> CheckedFiles:
+    """Return the DMN files that need no check. Programs deploy at every start, and a large table takes a while."""
+    return {file.xml: [file] for file in state.resources.latest_files.values()}
+
+
+def check_decisions(resources: Sequence[tuple[str, bytes]]) -> CheckedFiles:
+    """Check DMN files ahead of their deployment, in any thread. Raises `CommandRejected`."""
+    checked = {xml: [it for it in _read_new(name, xml) if isinstance(it, DecisionFile)] for name, xml in resources}
+    for xml in filter(checked.get, checked):
+        prepare_file(xml)
+    return checked
+
+
+def _read_new(name: str, content: bytes, deployed_forms: Sequence[bytes] = ()) -> Sequence[Model]:
+    try:
+        return read_models(name, content, deployed_forms)
+    except ModelError as error:
+        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
+
+
+def _list_callable(model: Model) -> list[tuple[ResourceKind, str]]:
+    if isinstance(model, DecisionFile):
+        return [(ResourceKind.DECISION, it.id) for it in model.decisions]
+    return [(ResourceKind.FORM if isinstance(model, Form) else ResourceKind.PROCESS, model.id)]
+
+
+def _content_of(model: Model | AddForm) -> bytes:
+    return model.content if isinstance(model, Form | AddForm) else model.xml
+
+
+def _format_of(model: Model) -> int:
+    """Return the lowest data format that can hold a model."""
+    if not isinstance(model, Process):
+        return DECISIONS_FORMAT
+    return max(map(_format_of_element, filter(None, model.elements)))
+
+
+def _format_of_element(element: Element) -> int:
+    if element.condition is not None or element.ad_hoc is not None:
+        return CONDITIONS_FORMAT
+    event = element.event
+    has_cron = event is not None and event.timer.is_constant and is_cron(event.timer.text)
+    return DECISIONS_FORMAT if has_cron or element.decision is not None else 1
+
+
+def _check_deployment(read: list[tuple[str, Model]], changed: list[Model]) -> None:
+    """Validate the files of a deployment against each other.
+
+    Raises:
+        CommandRejected: they cannot be deployed together.
+    """
+    problem = ""
+    files: dict[tuple[str, str], list[str]] = {}
+    for name, model in read:
+        files.setdefault((_KINDS[type(model)], model.id), []).append(name)
+        for decision in model.decisions if isinstance(model, DecisionFile) else ():
+            files.setdefault(("decisions", decision.id), []).append(name)
+    if not read:
+        problem = "The deployment has no files."
+    elif repeated := [(*key, names) for key, names in files.items() if len(names) > 1]:
+        kind = repeated[0][0]
+        ids = ", ".join(f"{it} (in {names[0]} and {names[1]})" for other, it, names in repeated if other == kind)
+        problem = f"Two {kind} of the deployment have the same id: {ids}."
+    elif sum(len(_content_of(model)) for model in changed) > MAX_DEPLOYED_BYTES:
+        problem = (
+            "The deployment has too many processes for the size of its files: each process is stored with its whole "
+            f"file, which can be at most {MAX_DEPLOYED_BYTES // MEGABYTE} MB in one deployment. Deploy fewer at a time."
+        )
+    if problem:
+        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, problem)

@@ -1,0 +1,190 @@
+"""Processes what is due: timers, deadlines, backoffs, postponed steps, checks and deliveries, and expiries."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.commands.attachments import delete_due
+from flowplane_engine.core.flow.command_limits import MAX_DUE_EVENTS, InstanceSizes, start_slice
+from flowplane_engine.core.records.events import (
+    ConditionScheduled,
+    IncidentReason,
+    JobReleased,
+    MessageExpired,
+    Step,
+    TimerRepeated,
+    WaitEnded,
+)
+from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.core.tables.instances import (
+    ConditionSubscription,
+    Job,
+    MessageSubscription,
+    PostponedStep,
+    Timer,
+    Wait,
+)
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.execution.execution import Execution
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.core.waits.conditions import Conditions
+    from flowplane_engine.core.waits.messages import MessageBroker
+
+_RETRY_MS = 1000
+# Stands for the next receivers of a postponed signal.
+_SIGNAL_KEY = 0
+
+
+class DueItemFailed(Exception):
+    """A timer or another due item failed unexpectedly."""
+
+    def __init__(self, key: int) -> None:
+        super().__init__(f"item {key}")
+        self.key = key
+
+
+class DueItems:
+    """An item that must wait leaves the queue, and is put back when its reason is over."""
+
+    def __init__(
+        self,
+        tokens: Tokens,
+        catcher: EventCatcher,
+        messages: MessageBroker,
+        conditions: Conditions,
+        execution: Execution,
+    ) -> None:
+        self._waits_for_memory = False
+        self._tokens = tokens
+        self._state = tokens.state
+        self._catcher = catcher
+        self._messages = messages
+        self._conditions = conditions
+        self._execution = execution
+        self._refused_starts: set[int] = set()
+        self._retry_at = 0
+        self._sizes = InstanceSizes(tokens.state.instances)
+
+    def find_next(self) -> int | None:
+        """Return when `process` has something to do, or earlier."""
+        if (
+            self._waits_for_memory
+            or self._state.signals
+            or (self._state.backlogs and any(self._messages.backlogs.list_ready()))
+        ):
+            return self._state.now
+        first = self._state.due.first
+        if expiry := self._state.attachments.find_due():
+            first = min(first or expiry[0], expiry[0])
+        return min(first or self._retry_at, self._retry_at) if self._refused_starts else first
+
+    def process(self) -> None:
+        """Process some items. Raises `DueItemFailed`."""
+        state, may_go_on = self._state, start_slice(self._tokens)
+        if self._waits_for_memory and self._tokens.budgets.room.max_growth is None:
+            self._waits_for_memory = False
+            state.due.rebuild()
+        while self._refused_starts:
+            if (timer := state.waits.get(self._refused_starts.pop())) is not None:
+                state.due.schedule(timer, timer.due)
+        has_room = self._tokens.budgets.room.max_growth is None
+        # Those that must wait make no events.
+        for _ in range(10 * MAX_DUE_EVENTS):
+            if not may_go_on() or (item := state.due.take(state.now, loads_timers=has_room)) is None:
+                break
+            self._run(*item)
+        delete_due(self._tokens)
+        for key in self._messages.backlogs.list_ready() if state.backlogs and has_room else ():
+            if key in state.backlogs:
+                self._run(0, key)
+            if not may_go_on():
+                break
+        while state.signals:
+            self._run(0, _SIGNAL_KEY)
+            # Small ones must not pile up behind a large one, which gets one portion at a time.
+            if not may_go_on() or (state.signals and state.signals[0].after):
+                break
+        if not self._waits_for_memory:
+            self._tokens.chains.forget_before(state.due.first)
+
+    def _run(self, due: int, key: int) -> None:
+        try:
+            if key == _SIGNAL_KEY:
+                self._catcher.continue_signal()
+            elif key in self._state.backlogs:
+                self._messages.continue_backlog(key)
+            else:
+                self._process_item(key, due)
+            self._execution.run(is_due=True)
+        except Exception as error:
+            raise DueItemFailed(key) from error
+
+    def _process_item(self, key: int, due: int) -> None:
+        if key in self._state.messages:
+            self._tokens.emit(MessageExpired(key))
+            return
+        wait = self._state.waits.get(key)
+        if wait is None or wait.due != due:
+            return
+        if not isinstance(wait, Job):
+            if self._state.is_held(wait.owner) or self._is_refused_start(wait):
+                return
+            if self._tokens.budgets.room.max_growth is not None:
+                self._waits_for_memory = True
+                return
+            self._tokens.chains.resume(wait.owner, due)
+        match wait:
+            case Job():
+                self._tokens.emit(JobReleased(key))
+            case Timer():
+                self._catcher.fire_timer(wait)
+            case PostponedStep():
+                self._tokens.emit(WaitEnded(key))
+                if excess := self._sizes.find_excess(wait.owner):
+                    self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, excess, wait.step)
+                else:
+                    self._tokens.steps.append((wait.owner, wait.step))
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                if excess := self._sizes.find_excess(wait.owner):
+                    self._conditions.block(wait, IncidentReason.LIMIT, excess)
+                else:
+                    self._tokens.changes.unchecked[key] = wait
+
+    def _is_refused_start(self, wait: Wait) -> bool:
+        if wait.owner.key in self._state.processes:
+            try:
+                # Full memory would never stop these, and they would fill the disk.
+                if self._state.pages.totals.pages:
+                    self._tokens.budgets.room.check_new_work()
+                self._tokens.budgets.check_start(wait.owner.element.id)
+            except CommandRejected:
+                self._refused_starts.add(wait.key)
+                self._retry_at = self._state.now + _RETRY_MS
+                return True
+        return False
+
+    def set_aside(self, key: int) -> None:
+        """Turn an item that always fails into an incident."""
+        if key == _SIGNAL_KEY and self._state.signals:
+            for it in self._catcher.take_receivers():
+                reason = f"The engine failed unexpectedly at the signal {it.name!r}. Send it again."
+                self._tokens.raise_incident(it.owner, IncidentReason.INTERNAL, reason, Step.CONTINUE, it.key)
+        # Another partition's instance gets no incident, as for a request that is skipped.
+        self._messages.backlogs.end(key)
+        wait = self._state.find_wait(key)
+        message = "The engine failed unexpectedly at this element. Resolve the incident to retry."
+        match wait:
+            case Timer():
+                self._tokens.emit(TimerRepeated(key, 0, wait.repetitions))
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, Step.BEGIN, key)
+            case PostponedStep():
+                self._tokens.emit(WaitEnded(key))
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, wait.step)
+            case ConditionSubscription():
+                self._tokens.emit(ConditionScheduled(key, 0))
+                self._conditions.block(wait, IncidentReason.INTERNAL, message)
+            case MessageSubscription():
+                self._tokens.raise_incident(wait.owner, IncidentReason.INTERNAL, message, Step.CONTINUE, key)

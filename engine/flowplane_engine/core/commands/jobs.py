@@ -1,0 +1,154 @@
+"""Job commands from workers."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.flow.command_limits import check_room
+from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, ThrownError
+from flowplane_engine.core.records.events import (
+    IncidentReason,
+    JobActivated,
+    JobDeadlineUpdated,
+    JobFailed,
+    JobReleased,
+    JobRetriesUpdated,
+    Step,
+    WaitEnded,
+)
+from flowplane_engine.core.records.listening import Listening
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.core.tasks.listeners import complete_listener
+from flowplane_engine.core.tasks.task_listeners import begin_change, check_unchanging, complete_task_listener
+from flowplane_engine.languages.bpmn.graph import EventType
+from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
+    from flowplane_engine.core.flow.job_results import JobResult, PendingChange
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.waits.catching import EventCatcher
+
+# Characters of a worker's name that the log keeps, with each of its jobs.
+MAX_WORKER_NAME_LENGTH = 256
+
+
+class Jobs:
+    """The lifecycle of a job, from activation to completion."""
+
+    def __init__(self, tokens: Tokens, catcher: EventCatcher, ad_hoc: AdHocSubprocesses) -> None:
+        self._ad_hoc = ad_hoc
+        self._tokens = tokens
+        self._state = tokens.state
+        self._catcher = catcher
+
+    def activate(self, type_: str, limit: int, timeout_ms: int, worker: str) -> list[Job]:
+        """Activate up to `limit` jobs for a worker, oldest first."""
+        if (queue := self._state.ready_jobs.get(type_)) is None:
+            return []
+        jobs = queue.list_first(self._state.pages.load_jobs(type_, limit) if queue.paged else limit)
+        for job in jobs:
+            self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
+        return jobs
+
+    def complete(self, key: int, variables: bytes, result: JobResult, action: str) -> PendingChange | None:
+        """Complete a job with its result. A user task may have to wait for its listeners."""
+        job = self._find_workable(key)
+        check_room(self._tokens, job.owner, variables)
+        if not job.kind:
+            listeners = job.owner.element.listeners
+            if listeners and ListenerEvent.COMPLETING in listeners and key in self._state.user_tasks:
+                listening = Listening(ListenerEvent.COMPLETING, action=action or "complete", variables=variables)
+                return begin_change(self._tokens, job, listening)
+            self._tokens.emit(WaitEnded(key))
+            self._tokens.complete(job.owner, variables)
+        elif job.kind is JobKind.EXECUTION_LISTENER:
+            complete_listener(self._tokens, job, variables)
+        elif result.problem:
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, result.problem)
+        elif job.kind is JobKind.TASK_LISTENER:
+            complete_task_listener(self._tokens, job, variables, result)
+        else:
+            self._ad_hoc.complete_job(job, variables, result)
+        return None
+
+    def fail(
+        self, key: int, retries: int, retry_back_off_ms: int, message: str, variables: bytes, *, is_manual: bool
+    ) -> None:
+        """Schedule a retry of a job, or raise an incident if no retries are left."""
+        job = self._find_workable(key)
+        if not is_manual:
+            self._check_active(job)
+        check_room(self._tokens, job.owner, variables)
+        if variables != NO_VARIABLES:
+            self._tokens.write(job.owner.key, variables, job.owner.key)
+        retries = max(retries, 0)
+        retry_at = self._state.now + retry_back_off_ms if retries and retry_back_off_ms > 0 else 0
+        self._tokens.emit(JobFailed(key, retries, retry_at, message))
+        if not retries:
+            reason = message or "The worker has failed, and no retries are left."
+            self._tokens.raise_incident(job.owner, IncidentReason.NO_RETRIES, reason, Step.BEGIN, key)
+
+    def throw_error(self, key: int, code: str, message: str, variables: bytes) -> None:
+        """Let a boundary event or event subprocess catch a worker's error; without one it is an incident."""
+        job = self._find_workable(key)
+        if job.listener_event:
+            reason = f"Job {key} belongs to a listener, which cannot throw an error. Fail the job instead."
+            raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+        check_room(self._tokens, job.owner, variables)
+        cause = ThrownError(code[:MAX_CAUSE_LENGTH], message[:MAX_CAUSE_LENGTH])
+        if catcher := self._catcher.find_catcher(job.owner, EventType.ERROR, code):
+            # A user task is cancelled along with its element.
+            if key not in self._state.user_tasks:
+                self._tokens.emit(WaitEnded(key, cause))
+            self._catcher.trigger(*catcher, variables)
+            return
+        reason = f"Nothing catches the error {code!r}" + (f": {message}" if message else ".")
+        # The error's variables are dropped. As local variables, they would absorb the results of the next attempt.
+        self._tokens.emit(JobFailed(key, 0, 0, reason, cause))
+        self._tokens.raise_incident(job.owner, IncidentReason.UNCAUGHT_ERROR, reason, Step.BEGIN, key)
+
+    def release(self, key: int) -> None:
+        """Release an activated job that was not delivered to its worker. Ignore any other job."""
+        job = self._state.find_wait(key)
+        if isinstance(job, Job) and job.is_active:
+            self._tokens.emit(JobReleased(key))
+
+    def update_timeout(self, key: int, timeout_ms: int) -> None:
+        """Set a new deadline, counted from now."""
+        job = self._find(key)
+        self._check_active(job)
+        self._tokens.emit(JobDeadlineUpdated(key, self._state.now + timeout_ms))
+
+    def update_retries(self, key: int, retries: int) -> None:
+        """Set a job's remaining retries. A failed job resumes once its incident is resolved."""
+        if retries < 1:
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"Retries must be above 0, not {retries}.")
+        self._find(key)
+        self._tokens.emit(JobRetriesUpdated(key, retries))
+
+    def _find(self, key: int) -> Job:
+        job = self._state.find_wait(key)
+        if not isinstance(job, Job):
+            raise CommandRejected(
+                RejectionCode.NOT_FOUND, f"No job has the key {key}: it may be completed, or its instance has ended."
+            )
+        return job
+
+    def _find_workable(self, key: int) -> Job:
+        """Return a job that a worker may report on."""
+        job = self._find(key)
+        if job.owner.rare_fields and not job.kind:
+            check_unchanging(job)
+        if job.is_blocked:
+            raise CommandRejected(
+                RejectionCode.INVALID_STATE, f"Job {key} has an open incident, which must be resolved first."
+            )
+        return job
+
+    @staticmethod
+    def _check_active(job: Job) -> None:
+        if not job.is_active:
+            raise CommandRejected(RejectionCode.INVALID_STATE, f"Job {job.key} is not activated: no worker has it.")

@@ -1,0 +1,30 @@
+"""What a partition needs again from another one after a salvage has discarded requests that it had received."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.commands.added_partitions import make_addition
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.core.records.requests import Subscribe
+from flowplane_engine.core.state.listings import list_waits
+from flowplane_engine.core.tables.instances import MessageSubscription
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.core.records.requests import PartitionRequest
+    from flowplane_engine.core.state.state import State
+
+
+def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
+    """Yield the requests that the sender's state still implies. Each is safe to receive twice.
+
+    Messages and signals that were delivered in the lost records are lost with them.
+    """
+    if sender.partition == FIRST_PARTITION:
+        yield from sender.list_definitions()
+        yield from (make_addition(sender, it + 1) for it in range(sender.message_partitions, sender.partitions))
+    for it in list_waits(sender):
+        if isinstance(it, MessageSubscription) and sender.find_remote_home(it.correlation_key) == receiver:
+            yield Subscribe(it.key, it.name, it.correlation_key, it.process_id, it.is_once)

@@ -1,0 +1,83 @@
+"""What members do to user tasks of both kinds. A check and its change are one command, so nothing comes between."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.flow.job_results import NO_RESULT
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.core.tasks.task_access import TaskCaller, TaskPeople, name_digest
+from flowplane_engine.core.tasks.user_tasks import change_user_task, decode_headers
+from flowplane_engine.languages.bpmn.assignments import read_attribute
+from flowplane_engine.languages.bpmn.problems import shorten
+from flowplane_engine.languages.bpmn.reading.activities import TASK_TYPES
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.commands.jobs import Jobs
+    from flowplane_engine.core.flow.job_results import PendingChange
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.state.state import State
+
+
+class TaskAction(StrEnum):
+    """What a caller wants."""
+
+    READ = "read"
+    CLAIM = "claim"
+    CHANGE = "change"
+    COMPLETE = "complete"
+
+
+class TaskWork(msgspec.Struct, frozen=True):
+    """A caller's command. With an `expected_assignee`, which may be "", any other assignee refuses it."""
+
+    caller: TaskCaller
+    action: TaskAction
+    changes: dict[str, str] = {}
+    variables: bytes = NO_VARIABLES
+    expected_assignee: str | None = None
+    # The variables are a submission of the task's form, which the gateway merges before the command.
+    is_from_form: bool = False
+
+
+def find_task_for(state: State, key: int, work: TaskWork) -> Job:
+    """Return an open task to which the caller may do this. Raises `CommandRejected`."""
+    task, caller = state.find_wait(key), work.caller
+    if not isinstance(task, Job) or task.type not in TASK_TYPES or task.kind:
+        raise _not_found()
+    headers = decode_headers(task.headers)
+    people = TaskPeople.in_headers(headers)
+    if not caller.may_see(people):
+        raise _not_found()
+    is_allowed = caller.may_change(people) if work.action is TaskAction.CHANGE else caller.may_complete(people)
+    if (expected := work.expected_assignee) is not None:
+        # The second one lets a repetition succeed.
+        names = expected, work.changes.get("assignee", expected)
+        is_allowed &= people.assignee in (it and name_digest("user", it) for it in names)
+    if not is_allowed and work.action is not TaskAction.READ:
+        assignee = shorten(read_attribute(headers, "assignee") or "nobody", 254)
+        raise CommandRejected(RejectionCode.INVALID_STATE, f"This task is now assigned to {assignee}.")
+    return task
+
+
+def work_on_task(tokens: Tokens, jobs: Jobs, key: int, work: TaskWork, max_format: int) -> PendingChange | None:
+    """Claim, change or complete a task, now or after its listeners. Raises `CommandRejected`."""
+    task, is_claim = find_task_for(tokens.state, key, work), work.action is TaskAction.CLAIM
+    if work.action is TaskAction.COMPLETE:
+        return jobs.complete(key, work.variables, NO_RESULT, "")
+    assignee = read_attribute(decode_headers(task.headers), "assignee") or ""
+    # A repetition must not run the listeners again.
+    if (is_claim and assignee) or work.changes == {"assignee": assignee}:
+        return None
+    changes = {"assignee": work.caller.address} if is_claim else work.changes
+    return change_user_task(tokens, task, changes, max_format, only_if_unassigned=is_claim, action="")
+
+
+def _not_found() -> CommandRejected:
+    reason = "You have no such open task. It may have been completed, cancelled or handed over."
+    return CommandRejected(RejectionCode.NOT_FOUND, reason)

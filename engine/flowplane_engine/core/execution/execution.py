@@ -1,0 +1,406 @@
+"""Executes elements step by step until every token is waiting or consumed.
+
+A step evaluates everything before it emits events. A step that fails has therefore changed nothing. It becomes an
+incident and is retried once that is resolved.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, TypeAlias
+
+from flowplane_engine.core.execution.finishing import Finisher
+from flowplane_engine.core.execution.loops import Loops
+from flowplane_engine.core.flow.bindings import choose_decision, choose_form, choose_process
+from flowplane_engine.core.flow.command_limits import (
+    MAX_CALL_DEPTH,
+    MAX_EFFORT,
+    MAX_STEPS,
+    MAX_WRITTEN_BYTES,
+    require_room,
+)
+from flowplane_engine.core.flow.evaluations import record_evaluation
+from flowplane_engine.core.flow.joins import finish_complete_join
+from flowplane_engine.core.flow.mappings import apply_mappings, read_job_type, read_retries
+from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.limits.budgets import StepHeld
+from flowplane_engine.core.records.events import (
+    CompensationStarted,
+    IncidentReason,
+    JobCreated,
+    Step,
+    StepPostponed,
+)
+from flowplane_engine.core.tables.instances import PostponedStep
+from flowplane_engine.core.tasks.listeners import end_start_listeners, is_entered_from_within, reset_start, take_step
+from flowplane_engine.core.tasks.task_listeners import plan_creation
+from flowplane_engine.core.tasks.user_tasks import evaluate_attributes, prepare_headers
+from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables.output_collections import is_copied_to, name_collection
+from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.core.waits.backlogs import Portion
+from flowplane_engine.languages.bpmn.graph import Behavior, EventType
+from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
+from flowplane_engine.languages.dmn.evaluation import evaluate
+from flowplane_engine.languages.feel import Context, EvaluationError, Expression, decode_json, encode_json
+from flowplane_engine.languages.variable_json import NO_VARIABLES, merge
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.core.waits.conditions import Conditions
+    from flowplane_engine.core.waits.messages import MessageBroker
+    from flowplane_engine.languages.bpmn.graph import Element
+
+    # The state changes of a step, run after everything is evaluated.
+    Action: TypeAlias = Callable[[], None]
+
+
+class Execution:
+    """The steps of element instances."""
+
+    def __init__(
+        self,
+        tokens: Tokens,
+        catcher: EventCatcher,
+        messages: MessageBroker,
+        conditions: Conditions,
+        ad_hoc: AdHocSubprocesses,
+    ) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._catcher = catcher
+        self._messages = messages
+        self._conditions = conditions
+        self._ad_hoc = ad_hoc
+        self._loops = Loops(tokens)
+        self._finish = Finisher(tokens, self._loops, ad_hoc).finish
+        self._constants = Context({}, 0)
+        self._bytes_of_earlier_commands = 0
+        self._effort = 0.0
+        self._last_call = (0, 0)
+        self._planners: dict[Behavior, Callable[[ElementInstance, Element, Context], Action | None]] = {
+            Behavior.PASS: self._plan_pass,
+            Behavior.CATCH: lambda *_: None,
+            Behavior.JOB: self.plan_job,
+            # Only an operator enters a joining gateway; a token that arrives there waits in `take_flow`.
+            Behavior.JOIN: self._plan_pass,
+            Behavior.SCOPE: self._plan_scope,
+            Behavior.LOOP: self._loops.plan,
+            Behavior.AD_HOC: ad_hoc.plan,
+            Behavior.AD_HOC_FLOW: ad_hoc.plan_flow,
+            Behavior.CALL: self._plan_call,
+            Behavior.DECIDE: self._plan_decision_task,
+            Behavior.THROW: self._plan_throw,
+        }
+
+    def run(self, *, is_due: bool = False) -> None:
+        """Run all queued steps and the steps that they queue. `is_due` means that no client has caused them."""
+        tokens = self._tokens
+        steps, instances, unchecked = tokens.steps, self._state.instances, tokens.changes.unchecked
+        done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
+        last_effort = self._effort + MAX_EFFORT
+        budgets, stopped = tokens.budgets, tokens.budgets.just_stopped
+        watched_bytes, portion = budgets.begin_run(is_due=is_due), None
+        while True:
+            while steps or unchecked or tokens.ending:
+                if tokens.ending:
+                    tokens.terminate_ending()
+                    continue
+                if unchecked:
+                    done += self._check_conditions(MAX_STEPS - done, last_effort)
+                    continue
+                instance, step = steps.popleft()
+                if instances.get(instance.key) is not instance:
+                    continue
+                done += 1
+                if done > MAX_STEPS or tokens.written_bytes > last_byte or self._effort > last_effort:
+                    self._postpone(instance, step)
+                    tokens.chains.put_off(instance, self._state.now + budgets.room.pause_ms)
+                    continue
+                may_be_held = stopped or (instance.top or instance).tree_size > watched_bytes
+                if may_be_held and budgets.holds(instance):
+                    self._postpone(instance, step)
+                    continue
+                self._do(instance, step)
+                if tokens.contexts:
+                    self._effort = tokens.count_effort()
+            if not tokens.new_subscriptions and not tokens.released_keys:
+                self._bytes_of_earlier_commands = tokens.written_bytes
+                if tokens.chains.current is not None:
+                    # Costly steps count as much as the cheap ones that would have taken their place.
+                    is_costly = tokens.written_bytes > last_byte or self._effort > last_effort
+                    tokens.chains.end_run(MAX_STEPS if is_costly else min(done, MAX_STEPS))
+                return
+            self._messages.correlate_buffered_messages(portion := portion or Portion())
+
+    def _check_conditions(self, steps_left: int, last_effort: float) -> int:
+        """Check the conditions whose variables have changed, and return how many there were."""
+        done = 0
+        for subscription in self._conditions.take_unchecked():
+            done += 1
+            if done > steps_left or self._effort > last_effort:
+                self._conditions.postpone(subscription)
+            else:
+                self._conditions.check(subscription)
+                self._effort = self._tokens.count_effort()
+        return done
+
+    def _postpone(self, instance: ElementInstance, step: Step) -> None:
+        if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
+            due = self._state.now + self._tokens.budgets.room.pause_ms
+            self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, due))
+
+    def _do(self, instance: ElementInstance, step: Step) -> None:
+        try:
+            if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
+                return
+            if step is Step.BEGIN:
+                self._begin(instance)
+            elif step is Step.FINISH:
+                self._finish(instance)
+            else:
+                self._continue(instance)
+        except (EvaluationError, CannotContinue) as error:
+            reason = error.reason if isinstance(error, CannotContinue) else IncidentReason.EVALUATION
+            self._tokens.raise_incident(instance, reason, str(error), step)
+            if step is Step.BEGIN:
+                reset_start(self._tokens, instance)
+        except StepHeld:
+            self._postpone(instance, step)
+
+    # Begin ----------------------------------------------------------------------------------------------------------
+
+    def _begin(self, instance: ElementInstance) -> None:
+        element = instance.element
+        if instance.is_compensating:
+            self._compensate(instance)
+            return
+        context, document = self._constants, NO_VARIABLES
+        has_listened = instance.rare_fields and instance.listening
+        if element.reads_variables:
+            inputs = element.inputs[element.mapped_inputs :] if has_listened else element.inputs
+            if is_entered_from_within(instance):
+                inputs = []
+            context = self._tokens.context_of(instance)
+            document = documents.encode(apply_mappings(inputs, context))
+            require_room(self._tokens, instance, document)
+            # A conditional boundary event may be there to prevent the script, so it is checked first.
+            if element.script is not None and element.inputs and not element.has_conditions:
+                self._check_script(instance, element.script, document)
+        elif element.catches:
+            context = Context({}, self._state.now)
+        action = self._planners[element.behavior](instance, element, context)
+        waits = self._catcher.plan_waits(element.catches, context) if element.catches else ()
+        # Evaluation is complete. State changes start here.
+        if document != NO_VARIABLES:
+            self._tokens.write(instance.key, document)
+        if action is not None:
+            action()
+        if has_listened:
+            end_start_listeners(self._tokens, instance)
+        if waits and instance.key in self._state.instances:
+            self._catcher.open_waits(instance, waits)
+
+    def _check_script(self, instance: ElementInstance, script: Expression, inputs: bytes) -> None:
+        """Let a script fail before its inputs are written, so that resolving the incident maps them again."""
+        context = self._tokens.context_of(instance)
+        context.variables = {**context.variables, **decode_json(inputs)}
+        script.evaluate(context)
+
+    def _finish_next(self, instance: ElementInstance) -> None:
+        self._tokens.steps.append((instance, Step.FINISH))
+
+    def _plan_pass(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        return lambda: self._finish_next(instance)
+
+    def plan_job(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        """Evaluate an element's job, and return what creates it. In a migration, the element is the target."""
+        job = element.job
+        assert job is not None
+        type_, retries = read_job_type(job.type, context), read_retries(job.retries, context)
+        listening = None
+        headers = b""
+        if job.computed_headers:
+            headers = merge(job.headers, evaluate_attributes(job.computed_headers, context))
+        if job.form_id and (form := choose_form(self._state, element.process, job.form_id, job.form_binding)):
+            headers = merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
+        if type_ == NATIVE_USER_TASK_TYPE:
+            headers = prepare_headers(headers or job.headers, self._state.now)
+            if element.listeners:
+                headers, listening = plan_creation(element, headers)
+
+        def create() -> None:
+            self._tokens.written_bytes += len(type_) + len(headers)
+            self._tokens.emit(JobCreated(self._state.next_key(), instance.key, type_, retries, headers))
+            if listening is not None:
+                self._tokens.listen(instance, listening, Step.CONTINUE)
+
+        return create
+
+    def _plan_decision_task(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        if element.has_conditions:
+            # Its boundary events must be checked before there is a result, so the decision is a step of its own.
+            return lambda: self._tokens.steps.append((instance, Step.CONTINUE))
+        return self._plan_decision(instance, element, context)
+
+    def _plan_decision(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        call = element.decision
+        assert call is not None
+        decision_id: str = call.decision_id.evaluate(context, "string")
+        decision = choose_decision(self._state, element, decision_id, context)
+        if decision is None:
+            reason = f"No decision with the id {decision_id!r} is deployed."
+            raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
+        evaluation = evaluate(decision, context)
+        if evaluation.failure:
+            record_evaluation(self._tokens, instance.key, decision, evaluation)
+            raise CannotContinue(IncidentReason.EVALUATION, evaluation.failure)
+        result = encode_json({call.result_name: evaluation.result})
+        require_room(self._tokens, instance, result)
+
+        def complete() -> None:
+            record_evaluation(self._tokens, instance.key, decision, evaluation)
+            self._tokens.complete(instance, result)
+
+        return complete
+
+    def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
+        start, first = element.start, instance.first_child
+        if first is not None and (first.element is start or first.element in element.process.start_events):
+            return lambda: self._finish_start_event(instance, first)
+        if instance.entered_children or start is None:
+            # Its start event is over, or an operator has entered it from within.
+            return None
+        return lambda: self._enter_quietly(instance, start)
+
+    def _finish_start_event(self, scope: ElementInstance, start: ElementInstance) -> None:
+        if scope.element.event is not None and not start.element.outputs and start.document != NO_VARIABLES:
+            # This part of the payload has waited for the local variables that the input mappings create.
+            self._tokens.distribute(scope, start.variables, start.key)
+        self._finish_next(start)
+
+    def _enter_quietly(self, parent: ElementInstance, element: Element) -> None:
+        self._tokens.enter(parent, element)
+
+    def _plan_call(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        call = element.call
+        assert call is not None
+        process_id: str = call.process_id.evaluate(context, "string")
+        process = choose_process(self._state, element, process_id, context)
+        if process is None:
+            raise CannotContinue(
+                IncidentReason.PROCESS_NOT_FOUND, f"No process with the id {process_id!r} is deployed."
+            )
+        if process.root.start is None:
+            raise CannotContinue(
+                IncidentReason.PROCESS_NOT_FOUND,
+                f"The process {process_id!r} cannot be called: it has no start event without a trigger.",
+            )
+        if self._count_calls(instance) >= MAX_CALL_DEPTH:
+            raise CannotContinue(
+                IncidentReason.LIMIT,
+                f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
+            )
+        is_copied = partial(is_copied_to, process)
+        if call.passes_all_variables:
+            bodies = [it for it in scopes_of(instance) if it.element.loop and name_collection(it) and is_copied(it)]
+            collected_bytes = sum(it.loop.size_of_list for it in bodies if it.loop)
+            self._tokens.budgets.require_growth(instance, documents.visible_size(instance) + collected_bytes)
+
+        def start() -> None:
+            variables = (
+                documents.visible_document(instance, is_copied) if call.passes_all_variables else instance.variables
+            )
+            traceparent = instance.process_instance.traceparent
+            self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
+
+        return start
+
+    def _count_calls(self, instance: ElementInstance) -> int:
+        """Return how many calls lead to a call activity. A recursion counts on from the last one."""
+        last_key, last_depth = self._last_call
+        depth, caller = 0, instance.process_instance.parent
+        while caller is not None and caller.key != last_key:
+            depth, caller = depth + 1, caller.process_instance.parent
+        if caller is not None:
+            depth += 1 + last_depth
+        self._last_call = instance.key, depth
+        return depth
+
+    def _plan_throw(self, instance: ElementInstance, element: Element, context: Context) -> Action:
+        event = element.event
+        assert event is not None
+        name: str = event.name.evaluate(context, "string") if event.name.text else ""
+        if event.type is EventType.COMPENSATION:
+            return lambda: self._reactivate(instance, _compensated_scopes(instance), name)
+        if event.type is EventType.ERROR and self._catcher.find_catcher(instance, event.type, name) is None:
+            raise CannotContinue(IncidentReason.UNCAUGHT_ERROR, f"Nothing catches the error {name!r}.")
+        return lambda: self._throw(instance, event.type, name)
+
+    def _throw(self, instance: ElementInstance, type_: EventType, name: str) -> None:
+        if type_ is EventType.TERMINATE:
+            assert instance.parent is not None
+            for sibling in instance.parent.children:
+                if sibling is not instance:
+                    self._tokens.terminate(sibling, ends_scope=True)
+        elif type_ is EventType.SIGNAL:
+            self._catcher.throw_signal(instance, name)
+        else:
+            self._catcher.propagate(instance, type_, name, instance.variables)
+        if instance.key in self._state.instances:
+            self._finish_next(instance)
+
+    # Continue -------------------------------------------------------------------------------------------------------
+
+    def _continue(self, instance: ElementInstance) -> None:
+        """Continue after a child ended without passing on a token, or when a join may be complete."""
+        element = instance.element
+        if element.behavior is Behavior.JOIN:
+            finish_complete_join(self._tokens, instance)
+        elif element.decision is not None and not instance.is_compensating:
+            self._plan_decision(instance, element, self._tokens.context_of(instance))()
+        elif element.ad_hoc is not None and element.body is not None and not instance.is_compensating:
+            self._ad_hoc.advance(instance)
+        elif instance.is_compensating or element.behavior is not Behavior.LOOP:
+            last = instance.last_child
+            if last is None:
+                self._finish_next(instance)
+            elif last.is_compensating:
+                # Sequentially, in reverse order.
+                self._tokens.steps.append((last, Step.BEGIN))
+        else:
+            self._loops.advance(instance)
+
+    # Compensation ---------------------------------------------------------------------------------------------------
+
+    def _reactivate(self, instance: ElementInstance, scopes: Sequence[ElementInstance], activity_id: str) -> None:
+        """Reactivate the completed activities of `scopes` in `instance`, with their variables, for compensation."""
+        for scope in scopes:
+            for kept in list(scope.kept.values()):
+                if activity_id in ("", kept.element.id):
+                    self._tokens.emit(CompensationStarted(kept.key, scope.key, instance.key))
+        self._tokens.steps.append((instance, Step.CONTINUE))
+
+    def _compensate(self, instance: ElementInstance) -> None:
+        if instance.child_count or instance.entered_children:
+            # Its compensation is already running, and an operator terminated one that was still queued.
+            return
+        handler = instance.element.compensation_handler
+        if handler is not None:
+            self._tokens.enter(instance, handler)
+        else:
+            self._reactivate(instance, [instance], "")
+
+
+def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:
+    """Return the scopes that a compensation event covers: the one around its event subprocess, and its own."""
+    scope = instance.parent
+    assert scope is not None
+    if scope.element.behavior is Behavior.AD_HOC_FLOW:
+        return _compensated_scopes(scope)
+    return [scope] if scope.element.event is None else [*_compensated_scopes(scope), scope]

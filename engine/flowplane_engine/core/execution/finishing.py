@@ -1,0 +1,146 @@
+"""The last step of an element instance: maps its output, leaves it, and passes its token on."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.execution.loops import Loops
+from flowplane_engine.core.flow.command_limits import (
+    MAX_TOKENS_IN_A_SCOPE,
+    require_room,
+)
+from flowplane_engine.core.flow.joins import take_flow
+from flowplane_engine.core.flow.mappings import apply_mappings
+from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.records.events import (
+    Exit,
+    IncidentReason,
+    LoopEnded,
+    Step,
+)
+from flowplane_engine.core.tasks.listeners import begin_end_listeners
+from flowplane_engine.core.variables.output_collections import list_results
+from flowplane_engine.languages.bpmn.graph import Behavior
+from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
+from flowplane_engine.languages.feel import decode_json, encode_json
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+    from typing import Any
+
+    from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element, SequenceFlow
+
+
+class Finisher:
+    """Finishes element instances."""
+
+    def __init__(self, tokens: Tokens, loops: Loops, ad_hoc: AdHocSubprocesses) -> None:
+        self._tokens = tokens
+        self._loops = loops
+        self._ad_hoc = ad_hoc
+
+    def finish(self, instance: ElementInstance) -> None:
+        """Do the step. Raises what any step may."""
+        if instance.child_count:
+            # An event subprocess has begun since this step was queued. The step comes again when that ends.
+            return
+        tokens, element, parent = self._tokens, instance.element, instance.parent
+        is_mapped = instance.rare_fields and instance.listening and instance.listening.event is ListenerEvent.END
+        if element.listeners and ListenerEvent.END in element.listeners and not (is_mapped or instance.is_compensating):
+            begin_end_listeners(tokens, instance, encode_json(self._evaluate_outputs(instance, element)))
+            return
+        flows: Sequence[SequenceFlow] = ()
+        ends_loop = False
+        if parent is not None and not instance.is_compensating:
+            results = {} if is_mapped else self._evaluate_outputs(instance, element)
+            if parent.element.body is element and parent.element.loop is not None:
+                ends_loop = self._loops.collect(parent, instance, results)
+            flows = element.outgoing if element.is_unconditional else self._choose_flows(instance, results)
+            if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
+                reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
+                raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")
+            if results:
+                document = encode_json(results)
+                require_room(self._tokens, parent, document)
+            if parent.element.ad_hoc is not None and parent.element.body is not None and not parent.is_compensating:
+                self._ad_hoc.collect(parent, instance, results)
+            if results:
+                tokens.distribute(parent, document, instance.key)
+        is_kept = (
+            (element.compensation_handler is not None or bool(instance.kept))
+            and element.scope is not None
+            and not instance.is_compensating
+        )
+        tokens.leave(instance, Exit.KEPT if is_kept else Exit.COMPLETED)
+        if parent is None or tokens.ending:
+            return
+        for flow in flows:
+            take_flow(tokens, parent, flow)
+        if element.scope is None:
+            self._return_from_call(parent, instance)
+        elif ends_loop:
+            tokens.emit(LoopEnded(parent.key))
+            for sibling in parent.children:
+                tokens.terminate(sibling)
+            tokens.steps.append((parent, Step.FINISH))
+        elif parent.element.ad_hoc is not None and not parent.is_compensating:
+            self._ad_hoc.continue_after(parent, element)
+        elif not parent.child_count or instance.is_compensating:
+            tokens.steps.append((parent, Step.CONTINUE))
+
+    def _evaluate_outputs(self, instance: ElementInstance, element: Element) -> dict[str, Any]:
+        results: dict[str, Any] = {}
+        if element.outputs:
+            results = apply_mappings(
+                element.outputs, self._tokens.context_of(instance), partial(self._read_target, instance)
+            )
+        if element.loop is not None and element.loop.results_name and instance.loop is not None:
+            results[element.loop.results_name] = [msgspec.Raw(result) for result in instance.loop.results]
+        elif element.ad_hoc is not None and element.body is not None and element.ad_hoc.results_name:
+            results.setdefault(element.ad_hoc.results_name, list_results(instance))
+        return results
+
+    def _read_target(self, instance: ElementInstance, name: str) -> Any:
+        """Return a variable as the scope has it that receives an instance's output."""
+        parent = instance.parent
+        assert parent is not None
+        if parent.element.body is instance.element and (loop := parent.element.loop) is not None:
+            # These two stay with the item. A task's result of the same name has replaced the item's variable.
+            if name == loop.item_name and parent.loop is not None and instance.element.behavior is not Behavior.SCOPE:
+                return decode_json(parent.loop.items[instance.position])
+            if name in (loop.item_name, loop.own_result_name):
+                return self._tokens.context_of(instance).variables.get(name)
+        return self._tokens.context_of(parent).variables.get(name)
+
+    def _return_from_call(self, caller: ElementInstance, called: ElementInstance) -> None:
+        call = caller.element.call
+        returns = call is not None and (call.returns_all_variables or bool(caller.element.outputs))
+        self._tokens.complete(caller, called.variables if returns else NO_VARIABLES)
+
+    def _choose_flows(self, instance: ElementInstance, results: dict[str, Any]) -> Sequence[SequenceFlow]:
+        """Return the flows whose condition holds, else the default flow."""
+        element = instance.element
+        context = self._tokens.context_of(instance)
+        if results:
+            context.variables = {**context.variables, **decode_json(encode_json(results))}
+        chosen = []
+        for flow in element.outgoing:
+            if flow is element.default_flow:
+                continue
+            if flow.condition is None or flow.condition.evaluate(context, "boolean"):
+                chosen.append(flow)
+                if element.is_exclusive:
+                    break
+        if chosen:
+            return chosen
+        if element.default_flow is None:
+            reason = f"No condition of the flows out of {element.id!r} is true, and none is the default."
+            raise CannotContinue(IncidentReason.NO_MATCHING_FLOW, reason)
+        return [element.default_flow]

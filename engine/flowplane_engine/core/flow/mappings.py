@@ -1,0 +1,99 @@
+"""Input and output mappings, and numbers that a model may give as an expression."""
+
+from __future__ import annotations
+
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.records.events import IncidentReason
+from flowplane_engine.languages.feel import Context, EvaluationError, as_text, check_size, type_name
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from flowplane_engine.languages.bpmn.graph import Mapping
+    from flowplane_engine.languages.feel import Expression
+
+# Characters of a value that an incident's message shows.
+MAX_EXAMPLE_LENGTH = 100
+# With more mappings than this, values are measured before encoding: each may copy the same large variable.
+FEW_MAPPINGS = 20
+# The largest value that the protocol can send to a worker.
+MAX_RETRIES = 2**31 - 1
+
+
+def apply_mappings(
+    mappings: Sequence[Mapping], context: Context, read_target: Callable[[str], Any] | None = None
+) -> dict[str, Any]:
+    """Evaluate mappings in their order, each seeing the ones before; return the variables to write.
+
+    Whatever is evaluated in the context afterwards sees them too.
+    A target `a.b` makes a new `a`, or changes one property of the `a` that `read_target` returns.
+    """
+    results: dict[str, Any] = {}
+    if not mappings:
+        return results
+    visible = context.variables = dict(context.variables)
+    for mapping in mappings:
+        name, *path = mapping.target
+        value = mapping.source.evaluate(context)
+        if len(mappings) > FEW_MAPPINGS:
+            _count_size(mapping, value, context)
+        if not path:
+            results[name] = visible[name] = value
+        elif read_target is None:
+            results[name] = visible[name] = _with_property(results.get(name), path, value)
+        else:
+            results[name] = _with_property(results[name] if name in results else read_target(name), path, value)
+            # The element may have an `a` of its own, from which the next mapping takes another property.
+            visible[name] = _with_property(visible.get(name), path, value)
+    return results
+
+
+def _count_size(mapping: Mapping, value: Any, context: Context) -> None:
+    try:
+        check_size([value], context)
+    except EvaluationError:
+        reason = f"The mappings up to the target {'.'.join(mapping.target)!r} produce too much data."
+        raise CannotContinue(IncidentReason.LIMIT, reason) from None
+
+
+def _with_property(document: Any, path: Sequence[str], value: Any) -> dict[str, Any]:
+    """Return a copy of the document in which the property at `path` has the value."""
+    copy = dict(document) if isinstance(document, dict) else {}
+    first, *rest = path
+    copy[first] = _with_property(copy.get(first), rest, value) if rest else value
+    return copy
+
+
+def describe(value: Any) -> str:
+    """Return a value's type, and the value itself when it is short."""
+    text = as_text(value) if isinstance(value, (str, int, Decimal)) and not isinstance(value, bool) else ""
+    return f"the {type_name(value)} {text!r}" if 0 < len(text) < MAX_EXAMPLE_LENGTH else type_name(value)
+
+
+def read_job_type(expression: Expression, context: Context) -> str:
+    """Evaluate a job's type. Raises `CannotContinue` if it is empty."""
+    type_: str = expression.evaluate(context, "string")
+    if not type_:
+        reason = f"{expression.text!r} gave an empty string, but a job needs a type"
+        raise CannotContinue(IncidentReason.EVALUATION, reason)
+    return type_
+
+
+def read_retries(expression: Expression, context: Context) -> int:
+    """Evaluate a job's number of retries.
+
+    Raises:
+        CannotContinue: it is not an integer, or out of range.
+    """
+    value = expression.evaluate(context)
+    try:
+        retries = int(value if type(value) is int else as_text(value)) if isinstance(value, str | int | Decimal) else -1
+    except ValueError:
+        retries = -1
+    if not 0 <= retries <= MAX_RETRIES:
+        reason = f"{expression.text!r} gave {describe(value)}, but retries must be an integer, 0 to {MAX_RETRIES:,}"
+        raise CannotContinue(IncidentReason.EVALUATION, reason)
+    return retries

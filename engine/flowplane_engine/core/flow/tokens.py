@@ -1,0 +1,359 @@
+"""Moves tokens: enters and leaves elements, and queues their next steps.
+
+No token is ever between two elements. So a scope without children is done, and nothing else has to be counted.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import islice
+from typing import TYPE_CHECKING
+from weakref import WeakValueDictionary
+
+from flowplane_engine.core.flow.variable_changes import VariableChanges
+from flowplane_engine.core.limits.budgets import Budgets
+from flowplane_engine.core.limits.chains import Chains
+from flowplane_engine.core.records.causes import FROM_CLIENT, FROM_INPUT
+from flowplane_engine.core.records.events import (
+    ElementEntered,
+    ElementLeft,
+    Event,
+    Exit,
+    IncidentRaised,
+    IncidentReason,
+    InstanceStarted,
+    JobCancelled,
+    ListeningChanged,
+    RequestSent,
+    Step,
+    VariablesSet,
+    WaitEnded,
+)
+from flowplane_engine.core.records.listening import Listening
+from flowplane_engine.core.records.requests import Unsubscribe
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
+from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables.output_collections import list_results, name_collection, plan_replacement
+from flowplane_engine.core.variables.propagation import distribute
+from flowplane_engine.languages.bpmn.graph import Behavior
+from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.languages.feel import Context
+from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.job_results import PendingChange
+    from flowplane_engine.core.flow.tracing import Tracer
+    from flowplane_engine.core.records.requests import PartitionRequest
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.instances import ElementInstance, Wait
+    from flowplane_engine.languages.bpmn.graph import Element, Process
+
+# Characters of an incident's message, which may quote what a client has sent.
+MAX_MESSAGE_LENGTH = 10_000
+# This bounds the cost of a step. Further instances of a gateway are checked when earlier ones have ended.
+_MAX_SEARCHED_JOINS = 16
+
+
+class CannotContinue(Exception):
+    """An element instance cannot continue. During a step, this becomes an incident."""
+
+    def __init__(self, reason: IncidentReason, message: str) -> None:
+        super().__init__(message)
+        self.reason = reason
+
+
+@dataclass(frozen=True, slots=True)
+class FinishedInstance:
+    """A process instance that has ended, for a caller who waits for it."""
+
+    key: int
+    variables: bytes
+    is_completed: bool
+
+
+class Tokens:
+    """The only emitter of token events. `execution` runs the steps that it queues."""
+
+    def __init__(self, state: State) -> None:
+        self.state = state
+        self.tracer: Tracer | None = None
+        self.events: list[Event] = []
+        self.finished: list[FinishedInstance] = []
+        self.steps: deque[tuple[ElementInstance, Step]] = deque()
+        # Subscriptions that may match a message which is kept here, and correlation keys that are free again.
+        self.new_subscriptions: deque[MessageSubscription] = deque()
+        self.released_keys: deque[tuple[str, str]] = deque()
+        # The instances that a runtime instruction terminates before the next step.
+        self.ending: list[ElementInstance] = []
+        # By the keys of their element instances.
+        self.pending_changes: WeakValueDictionary[int, PendingChange] = WeakValueDictionary()
+        self.changes = VariableChanges(state)
+        self.budgets = Budgets(state, self.raise_incident)
+        self.chains = Chains(state, self.budgets)
+        # The variables in all events so far: what a command writes is limited.
+        self.written_bytes = 0
+        self.sent_requests = 0
+        self._reader = documents.VariableReader(state.documents)
+        # The contexts created since the effort was last counted.
+        self.contexts: list[Context] = []
+        self._effort = 0.0
+
+    def emit(self, event: Event) -> None:
+        """Emit an event and apply it."""
+        self.state.appliers[type(event)](event)
+        self.events.append(event)
+
+    def send(self, receiver: int, request: PartitionRequest) -> None:
+        """Ask something of another partition, or of all others if there are any."""
+        if self.state.outboxes:
+            self.sent_requests += 1
+            self.emit(RequestSent(receiver, request))
+
+    def end_wait(self, wait: Wait) -> None:
+        """End a timer or subscription whose owner stays active."""
+        if isinstance(wait, ConditionSubscription) and (incident := wait.incident) is not None:
+            self.emit(WaitEnded(incident.key))
+        self.emit(WaitEnded(wait.key))
+        self._unsubscribe(wait)
+
+    def _unsubscribe(self, wait: Wait) -> None:
+        if isinstance(wait, MessageSubscription) and (home := self.state.find_remote_home(wait.correlation_key)):
+            self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key))
+
+    def write(self, scope_key: int, variables: bytes, source: int = FROM_INPUT) -> None:
+        """Set variables of one scope. For `source`, see `VariablesSet`."""
+        self.written_bytes += len(variables)
+        if source == FROM_CLIENT and name_collection(scope := self.state.instances[scope_key]):
+            variables = self._correct_collection(scope, variables)
+            if variables == NO_VARIABLES:
+                return
+        if scope_key in self.state.condition_subscriptions:
+            self.changes.note_write(self.state.instances[scope_key], variables)
+        self.emit(VariablesSet(scope_key, variables, source))
+
+    def _correct_collection(self, scope: ElementInstance, variables: bytes) -> bytes:
+        """Apply a client's value of a scope's output collection, and return the variables that are left to write."""
+        fields, name = split(variables), name_collection(scope)
+        if name not in fields:
+            return variables
+        # The value was checked when it came. Only a migration while task listeners held it can have made it invalid.
+        with suppress(CommandRejected):
+            if events := plan_replacement(scope, fields.pop(name)):
+                self.changes.note_update(scope, name)
+            for event in events:
+                self.emit(event)
+        if scope.element.ad_hoc is not None:
+            fields[name] = list_results(scope)
+        return join(fields)
+
+    def context_of(self, instance: ElementInstance) -> Context:
+        """Return the evaluation context for an instance's expressions."""
+        context = Context({}, self.state.now)
+        self.contexts.append(context)
+        context.variables = self._reader.read(instance)
+        return context
+
+    def count_effort(self) -> float:
+        """Return the total expression work so far, where 1 is the budget of one step."""
+        while self.contexts:
+            self._effort += self.contexts.pop().used_share
+        return self._effort + self.changes.effort + self._reader.read_bytes / documents.BYTES_OF_FULL_EFFORT
+
+    def can_use_format(self, needed: int) -> bool:
+        """Return whether the data has a format already, or all nodes read it."""
+        return max(self.state.format, self.budgets.room.find_common_format()) >= needed
+
+    # Instances ------------------------------------------------------------------------------------------------------
+
+    def choose_traceparent(self, variables: bytes, header: str) -> str:
+        """Return the `traceparent` of the top-level instance that starts next."""
+        return "" if self.tracer is None else self.tracer.choose_traceparent(self.state.next_key(), variables, header)
+
+    def start(
+        self,
+        process: Process,
+        variables: bytes = NO_VARIABLES,
+        *,
+        parent_key: int = 0,
+        correlation_key: str = "",
+        traceparent: str = "",
+        business_id: str = "",
+        tags: tuple[str, ...] = (),
+        ends_after: tuple[str, ...] = (),
+        fingerprint: bytes = b"",
+    ) -> ElementInstance:
+        """Start a process instance, without a token in it."""
+        state = self.state
+        key = state.next_key()
+        self.emit(
+            InstanceStarted(
+                key,
+                process.key,
+                parent_key,
+                state.now,
+                correlation_key,
+                traceparent,
+                business_id,
+                tags,
+                ends_after,
+                fingerprint,
+            )
+        )
+        if variables != NO_VARIABLES:
+            self.write(key, variables)
+        return state.instances[key]
+
+    def begin(self, process_instance: ElementInstance) -> None:
+        """Run a new process instance from its none start event."""
+        start = process_instance.element.start
+        if start is not None and start.outputs and ListenerEvent.START not in process_instance.element.listeners:
+            # Do this first, because event subprocesses may depend on variables that these mappings create.
+            self.enter(process_instance, start)
+        self.steps.append((process_instance, Step.BEGIN))
+
+    def enter(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
+        """Put a token at an element and queue its first step."""
+        instance = self.place(parent, element, position)
+        completes_at_once = element.behavior is Behavior.PASS and not (
+            element.inputs or element.has_conditions or ListenerEvent.START in element.listeners
+        )
+        self.steps.append((instance, Step.FINISH if completes_at_once else Step.BEGIN))
+        return instance
+
+    def place(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
+        """Put a token at an element without starting it."""
+        key = self.state.next_key()
+        self.emit(ElementEntered(key, parent.key, element.index, position))
+        return self.state.instances[key]
+
+    def leave(self, instance: ElementInstance, how: Exit, *, ends_scope: bool = False) -> None:
+        """End an instance that has no children. `ends_scope` means that its siblings end too."""
+        parent = instance.parent
+        if self.state.outboxes:
+            for wait in instance.waits:
+                self._unsubscribe(wait)
+        self.emit(ElementLeft(instance.key, how))
+        if (root := instance.top) is not None and root.rare_fields and instance.element.id in root.ends_after:
+            self._follow_instruction(root, instance)
+        if instance.element.scope is None:
+            if parent is None:
+                self.budgets.forget(instance)
+                is_completed = how is not Exit.TERMINATED
+                self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed))
+            if instance.correlation_key:
+                self.released_keys.append((instance.element.process.id, instance.correlation_key))
+        elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
+            # Its token may have been the last that such a gateway waited for.
+            self.check_inclusive_joins(parent)
+
+    def check_inclusive_joins(self, scope: ElementInstance) -> None:
+        """Queue a check of each inclusive gateway's oldest waiting instance. One with running listeners has fired."""
+        oldest: list[tuple[int, ElementInstance]] = []
+        for element, joins in scope.group_children().items():
+            if element.upstream:
+                searched = islice(joins.items(), _MAX_SEARCHED_JOINS)
+                oldest += islice(((key, join) for key, join in searched if join.listening is None), 1)
+        self.steps.extend((join, Step.CONTINUE) for _, join in sorted(oldest))
+
+    def _follow_instruction(self, root: ElementInstance, left: ElementInstance) -> None:
+        """The items of a multi-instance activity have the same id, and so may an element of a called process."""
+        if left.process_instance is root and left.element is root.element.process.by_id.get(left.element.id):
+            self.ending.append(root)
+
+    def terminate_ending(self) -> None:
+        """Do what runtime instructions ask for."""
+        while self.ending:
+            if (root := self.ending.pop()).key in self.state.instances:
+                self.terminate(root)
+
+    def terminate(self, instance: ElementInstance, *, ends_scope: bool = False, skips_listeners: bool = False) -> None:
+        """End an instance and all that is active in it, the innermost first; `ends_scope` as for `leave`.
+
+        With listeners, some of them end later (`core.flow.cancelling`).
+        """
+        for it in reversed(list(instance.walk())):
+            may_stay = it.child_count or it.element.listeners or it.rare_fields
+            if skips_listeners or not (may_stay and self._delay_end(it)):
+                self.leave(it, Exit.TERMINATED, ends_scope=ends_scope or it is not instance)
+
+    def cancel_jobs(self, instance: ElementInstance, *kinds: JobKind) -> None:
+        """End an instance's jobs of some kinds, and their incidents. A user task stays."""
+        for job in instance.waits:
+            if isinstance(job, Job) and job.kind in kinds and job.type != NATIVE_USER_TASK_TYPE:
+                for wait in instance.waits:
+                    if isinstance(wait, Incident) and wait.wait_key == job.key:
+                        self.end_wait(wait)
+                self.emit(JobCancelled(job.key))
+
+    def _delay_end(self, instance: ElementInstance) -> bool:
+        """Return whether a terminated instance must stay, and if so, prepare that. Its children come first."""
+        if instance.is_cancelled:
+            return True
+        if instance.listening is not None and (change := self.pending_changes.pop(instance.key, None)):
+            change.end(CommandRejected(RejectionCode.NOT_FOUND, "The user task was cancelled while its listeners ran."))
+        task = find_task(instance)
+        event = ListenerEvent.CANCEL if task is None else ListenerEvent.CANCELING
+        if not instance.child_count and event not in instance.element.listeners:
+            return False
+        self.cancel_jobs(instance, *JobKind)
+        for wait in instance.waits:
+            if wait is not task and wait.key in self.state.waits:
+                self.end_wait(wait)
+        self.listen(instance, Listening(event), Step.CONTINUE)
+        return True
+
+    def listen(self, instance: ElementInstance, listening: Listening | None, step: Step) -> None:
+        """Begin or end a wait for listeners, and queue the next step."""
+        self.emit(ListeningChanged(instance.key, listening))
+        self.steps.append((instance, step))
+
+    # Results --------------------------------------------------------------------------------------------------------
+
+    def complete(self, instance: ElementInstance, results: bytes) -> None:
+        """Finish an instance with variables from outside."""
+        if instance.element.has_conditions:
+            # Its work is done, so its own results must not trigger its boundary events.
+            for wait in instance.waits:
+                if isinstance(wait, ConditionSubscription):
+                    self.end_wait(wait)
+        if results != NO_VARIABLES:
+            self.take_results(instance, results)
+            if instance.element.listeners and _is_collected_late(instance.element):
+                # Until then, other items may overwrite the shared variables.
+                self.write(instance.key, results, instance.key)
+        self.steps.append((instance, Step.FINISH))
+
+    def take_results(self, instance: ElementInstance, results: bytes) -> None:
+        """Write variables from outside. With output mappings they stay here, and only what is mapped leaves."""
+        if not instance.element.outputs:
+            writes = list(distribute(self.state.documents, instance, results, instance.key, self.changes.differs))
+            for scope, patch in writes:
+                self.write(scope.key, patch, instance.key)
+        elif results != NO_VARIABLES:
+            self.write(instance.key, results, instance.key)
+
+    def distribute(self, instance: ElementInstance, variables: bytes, source: int) -> None:
+        """Write each variable to the nearest scope that has one of its name, else to the process instance."""
+        for scope, patch in list(distribute(self.state.documents, instance, variables, source)):
+            self.write(scope.key, patch, source)
+
+    def raise_incident(
+        self, owner: ElementInstance, reason: IncidentReason, message: str, step: Step, wait_key: int = 0
+    ) -> None:
+        """Raise an incident for an instance, once per step or job."""
+        for wait in owner.waits:
+            if isinstance(wait, Incident) and (wait.step, wait.wait_key) == (step, wait_key):
+                return
+        self.emit(
+            IncidentRaised(self.state.next_key(), owner.key, reason, message[:MAX_MESSAGE_LENGTH], step, wait_key)
+        )
+
+
+def _is_collected_late(element: Element) -> bool:
+    """Return whether end listeners run between an item's unmapped result and its loop's output element."""
+    is_item = element.scope is not None and element.scope.loop is not None
+    return is_item and not element.outputs and ListenerEvent.END in element.listeners

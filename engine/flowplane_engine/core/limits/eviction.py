@@ -1,0 +1,101 @@
+"""Decides what is paged out: of each kind, what has been in memory for the longest time, beyond a budget.
+
+Large and stopped trees stay, because `core.limits.budgets` limits them by the memory that they take. Attachments never
+stay.
+"""
+
+from __future__ import annotations
+
+from operator import attrgetter
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from flowplane_engine.core.limits.budgets import LARGE_BYTES
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.core.tables.message_buffer import MESSAGE_BYTES, measure_message
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Sequence
+
+    from flowplane_engine.core.state.state import State
+
+T = TypeVar("T")
+
+# Such a tree takes milliseconds to move, and may have thousands of jobs. It stays for much longer.
+_HEAVY_BYTES: Final = 256 * 1024
+# Once paging has begun, each checkpoint writes what is in memory. So the budget shrinks to this share, step by step.
+_FINAL_SHARE: Final = 0.125
+_STEP_BYTES: Final = MEGABYTE // 2
+# Rows take up to this many times the memory of their events.
+_EXPANSION: Final = 8
+_read_size = attrgetter("tree_size")
+
+
+class Eviction:
+    """Keeps one state within its budget.
+
+    Attributes:
+        is_urgent: the state may have grown so much that `trim` cannot wait for a better moment.
+    """
+
+    def __init__(self, state: State, budget: int) -> None:
+        """Ordinary trees may take the budget, heavy ones twice as much, and messages half."""
+        self.is_urgent = False
+        self._state = state
+        self._full = budget
+        self._budget = int(_FINAL_SHARE * budget) if state.pages.totals.pages else budget
+        self._written_bytes = self._loaded_before = self._harmless_bytes = 0
+
+    def note(self, written_bytes: int) -> bool:
+        """Count the bytes of events or rows, and return whether `trim` is due. That looks at all that is in memory."""
+        state = self._state
+        self._written_bytes += written_bytes
+        growth = self._written_bytes + (state.pages.loaded_bytes - self._loaded_before) // _EXPANSION
+        self.is_urgent = growth > self._full // _EXPANSION
+        if self.is_shrinking or state.attachments.needs_paging:
+            return True
+        return growth >= max(self._full // 256, 4 * (len(state.instances) + len(state.messages)))
+
+    @property
+    def is_shrinking(self) -> bool:
+        """Whether paging has just begun."""
+        return bool(self._state.pages.totals.pages) and self._budget > _FINAL_SHARE * self._full
+
+    def trim(self) -> None:
+        """Page out what exceeds the budget. No command may be running."""
+        state, pages = self._state, self._state.pages
+        self._written_bytes, self._loaded_before = 0, pages.loaded_bytes
+        if state.attachments.needs_paging:
+            state.attachments.page_out()
+        if (used := self._measure()) <= self._harmless_bytes and not self.is_shrinking:
+            self._harmless_bytes = min(self._harmless_bytes, used + self._budget // 8)
+            return
+        final = int(_FINAL_SHARE * self._full)
+        self._budget = max(self._budget - _STEP_BYTES, final) if pages.totals.pages else self._full
+        # Only a root has a size.
+        roots = [
+            it
+            for it in filter(_read_size, state.instances.values())
+            if it.key != it.element.process.key and it.key not in state.stopped and it.key not in pages.pinned
+        ]
+        _evict([it for it in roots if it.tree_size <= _HEAVY_BYTES], _read_size, self._budget, pages.store_tree)
+        heavy = [it for it in roots if _HEAVY_BYTES < it.tree_size <= LARGE_BYTES]
+        _evict(heavy, _read_size, 2 * self._full, pages.store_tree)
+        _evict(list(state.messages.values()), measure_message, self._budget // 2, pages.store_message)
+        remote = [next(iter(it.values())) for it in state.remote_subscriptions.values() if len(it) == 1]
+        _evict(remote, lambda _: MESSAGE_BYTES, self._budget // 4, pages.store_remote)
+        self._harmless_bytes = self._measure() + self._budget // 8
+
+    def _measure(self) -> int:
+        """This is ten times as fast as choosing what to page out, and under steady load it is all that is needed."""
+        state = self._state
+        messages = sum(map(measure_message, state.messages.values())) + MESSAGE_BYTES * len(state.remote_subscriptions)
+        return messages + int(sum(map(_read_size, state.instances.values())))
+
+
+def _evict(oldest_first: Sequence[T], measure: Callable[[T], int], budget: int, store: Callable[[T], None]) -> None:
+    excess = sum(map(measure, oldest_first)) - budget
+    for item in oldest_first:
+        if excess <= 0:
+            return
+        excess -= measure(item)
+        store(item)

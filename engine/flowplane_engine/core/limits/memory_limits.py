@@ -1,0 +1,94 @@
+"""What a node tells the core about its memory, and the limits that follow from it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import LATEST_FORMAT
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+
+    from flowplane_engine.core.records.requests import Controls
+    from flowplane_engine.core.state.state import State
+
+MEGABYTE: Final = 1024 * 1024
+# What a further token or instance counts while memory is full. Unlike the end of a wait, those can come for ever.
+BYTES_OF_NEW_WORK: Final = 4096
+# The delay of postponed steps. An endless loop in a model must leave time for other work.
+PAUSE_MS: Final = 10
+# A loop uses these up in about a quarter of a minute.
+_DEFAULT_STEPS: Final = 1_000_000
+_MIN_DEFAULT_MEGABYTES: Final = 48
+_DEFAULT_MEGABYTES_WITHOUT_LIMIT: Final = 512
+# From this share of the memory limit on, new work is rejected. The remainder lets running instances continue.
+LOW_MEMORY_SHARE: Final = 0.8
+# What a node needs without instances. On the smallest size, the rest fits a multi-instance task with 50,000 items.
+_NODE_MEGABYTES: Final = 60
+
+
+class Limits(NamedTuple):
+    """The limits that people can adjust."""
+
+    instance_megabytes: int
+    chain_steps: int
+    message_megabytes: int
+    # Page file, snapshots and log take up to eight times as much. That fits a disk of 1 GB beside a full view.
+    document_megabytes: int = 50
+    document_count: int = 20_000
+
+
+@dataclass(slots=True)
+class Room:
+    """Only a leader's decisions depend on this, so nodes need not agree on it.
+
+    Attributes:
+        memory_bytes: the node's limit, or 0.
+        is_tight: memory is close to a shortage, or in one.
+        pause_ms: how long a postponed step waits. Under a clock that can stand still, it must be 0.
+        refusal: during a shortage, why new work is rejected.
+        max_growth: while memory is full, how many bytes a step may add. Timers and postponed steps wait then.
+        list_others: returns this node's replicas of the other partitions.
+        find_common_format: returns the highest data format that all running nodes read.
+    """
+
+    memory_bytes: int = 0
+    is_tight: bool = False
+    pause_ms: int = PAUSE_MS
+    refusal: str = ""
+    max_growth: int | None = None
+    list_others: Callable[[], Iterable[State]] = tuple
+    find_common_format: Callable[[], int] = lambda: LATEST_FORMAT
+
+    @property
+    def default_limits(self) -> Limits:
+        """A third of the memory is far above real work, and leaves the node room for everything else."""
+        third = max(self.memory_bytes // MEGABYTE // 3, _MIN_DEFAULT_MEGABYTES)
+        megabytes = third if self.memory_bytes else _DEFAULT_MEGABYTES_WITHOUT_LIMIT
+        # Messages are paged to disk. A large instance stays in memory, so it must stop before new work is rejected.
+        free = int(LOW_MEMORY_SHARE * self.memory_bytes) // MEGABYTE - _NODE_MEGABYTES
+        # A limit that the node almost uses up by itself must still let ordinary instances run.
+        sixth = self.memory_bytes // MEGABYTE // 6
+        for_instance = max(min(megabytes, free), sixth, 1) if self.memory_bytes else megabytes
+        return Limits(for_instance, _DEFAULT_STEPS, megabytes)
+
+    def find_limits(self, controls: Controls) -> Limits:
+        """Return the limits that apply."""
+        return Limits(*(getattr(controls, name) or value for name, value in self.default_limits._asdict().items()))
+
+    def allows(self, size: int) -> bool:
+        """Return whether running work may grow by this many bytes."""
+        return self.max_growth is None or size <= self.max_growth
+
+    def check_growth(self, size: int) -> None:
+        """Raise `CommandRejected` unless a client may add this many bytes to running work."""
+        if not self.allows(size):
+            reason = f"The node's memory is full, and has no room for {size:,} more bytes."
+            raise CommandRejected(RejectionCode.NO_ROOM, f"{reason} Try again when instances have ended.")
+
+    def check_new_work(self) -> None:
+        """Raise `CommandRejected` during a shortage."""
+        if self.refusal:
+            raise CommandRejected(RejectionCode.NO_ROOM, self.refusal)

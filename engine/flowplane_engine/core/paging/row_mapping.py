@@ -1,0 +1,165 @@
+"""Turns instances, waits and messages into the rows of snapshots and pages, and back."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.tables import snapshot_rows as rows
+from flowplane_engine.core.tables.instances import (
+    ConditionSubscription,
+    ElementInstance,
+    Incident,
+    Job,
+    MessageSubscription,
+    PostponedStep,
+    SignalSubscription,
+    Timer,
+    element_of,
+)
+from flowplane_engine.core.tables.loop_progress import LoopProgress
+from flowplane_engine.core.tables.message_buffer import Message
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping
+
+    from flowplane_engine.core.tables.instances import Wait
+    from flowplane_engine.languages.bpmn.graph import Process
+
+
+def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows.InstanceRow]:
+    """Return the rows of an instance and of what is kept in it."""
+    row = rows.InstanceRow(
+        instance.key,
+        instance.parent.key if instance.parent is not None else 0,
+        instance.element.process.key,
+        instance.element.index,
+        instance.variables,
+        instance.position,
+        instance.entered_children,
+        is_compensating=instance.is_compensating,
+        kept_in=kept_in,
+    )
+    if not instance.rare_fields:
+        return [row]
+    row.arrived_flows, row.correlation_key = instance.arrived_flows, instance.correlation_key
+    row.traceparent, row.business_id, row.tags = instance.traceparent, instance.business_id, instance.tags
+    row.ends_after = instance.ends_after
+    row.listening = instance.listening
+    if (loop := instance.loop) is not None:
+        row.items, row.results, row.has_ended = loop.items, loop.results, loop.has_ended
+        row.terminated_count = loop.terminated_count
+    return [row, *(it for kept in instance.kept.values() for it in list_instance_rows(kept, instance.key))]
+
+
+def make_wait_row(wait: Wait) -> rows.WaitRow:
+    """Return the row of a wait."""
+    key, owner_key = wait.key, wait.owner.key
+    match wait:
+        case Job():
+            return rows.JobRow(
+                key,
+                owner_key,
+                wait.type,
+                wait.retries,
+                wait.due,
+                wait.is_active,
+                wait.is_blocked,
+                wait.own_headers,
+                wait.kind,
+                wait.listener_event,
+            )
+        case Timer():
+            return rows.TimerRow(key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions)
+        case MessageSubscription():
+            return rows.MessageSubscriptionRow(key, owner_key, wait.element.index, wait.name, wait.correlation_key)
+        case SignalSubscription():
+            return rows.SignalSubscriptionRow(key, owner_key, wait.element.index, wait.name)
+        case Incident():
+            return rows.IncidentRow(key, owner_key, wait.reason, wait.message, wait.step, wait.wait_key)
+        case PostponedStep():
+            return rows.PostponedStepRow(key, owner_key, wait.step, wait.due)
+        case ConditionSubscription():
+            return rows.ConditionSubscriptionRow(key, owner_key, wait.element.index, wait.due)
+
+
+def make_message_row(it: Message) -> rows.MessageRow:
+    """Return the row of a message."""
+    return rows.MessageRow(
+        it.key, it.name, it.correlation_key, it.variables, it.expires_at, it.message_id, it.received_by, it.traceparent
+    )
+
+
+def build_instances(
+    processes: Mapping[int, Process], active: dict[int, ElementInstance], table: Iterable[rows.InstanceRow]
+) -> Iterator[ElementInstance]:
+    """Add instances to `active`, and yield each. A row comes after its parent's, and a kept one follows its scope."""
+    kept: dict[int, ElementInstance] = {}
+    for row in table:
+        parent_key = row.kept_in or row.parent_key
+        parent = kept.get(parent_key) or active[parent_key] if parent_key else None
+        element = processes[row.process_key].elements[row.element]
+        assert element is not None
+        instance = ElementInstance(row.key, element, parent)
+        if row.variables != NO_VARIABLES:
+            # All instances without variables share one empty document.
+            instance.document = row.variables
+        instance.position = row.position
+        instance.entered_children, instance.is_compensating = row.entered_children, row.is_compensating
+        if row.arrived_flows or row.correlation_key:
+            instance.arrived_flows, instance.correlation_key = row.arrived_flows, row.correlation_key
+        if row.traceparent:
+            instance.traceparent = row.traceparent
+        if row.business_id or row.tags or row.ends_after:
+            instance.business_id, instance.tags, instance.ends_after = row.business_id, row.tags, row.ends_after
+        if row.items is not None:
+            instance.loop = LoopProgress(row.items, row.results, has_ended=row.has_ended)
+            instance.loop.terminated_count = row.terminated_count
+        if row.listening is not None:
+            instance.listening = row.listening
+        instance.root.tree_size += instance.size
+        if row.kept_in and parent is not None:
+            kept[row.key] = instance
+            parent.keep(instance)
+        else:
+            kept.clear()
+            active[row.key] = instance
+            if parent is not None:
+                parent.link_child(instance)
+        yield instance
+
+
+def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
+    """Return a wait, which is not attached to its owner yet."""
+    match row:
+        case rows.JobRow():
+            job = Job(row.key, owner, row.type, row.retries, row.headers, row.job_kind, row.listener_event)
+            job.is_active, job.is_blocked, job.due = row.is_active, row.is_blocked, row.due
+            return job
+        case rows.TimerRow():
+            element = element_of(owner, row.element)
+            timer = Timer(row.key, owner, element, row.interval, row.repetitions)
+            timer.due = row.due
+            return timer
+        case rows.MessageSubscriptionRow():
+            element = element_of(owner, row.element)
+            return MessageSubscription(row.key, owner, element, row.name, row.correlation_key)
+        case rows.SignalSubscriptionRow():
+            return SignalSubscription(row.key, owner, element_of(owner, row.element), row.name)
+        case rows.IncidentRow():
+            return Incident(row.key, owner, row.reason, row.message, row.step, row.wait_key)
+        case rows.PostponedStepRow():
+            step = PostponedStep(row.key, owner, row.step)
+            step.due = row.due
+            return step
+        case rows.ConditionSubscriptionRow():
+            condition = ConditionSubscription(row.key, owner, element_of(owner, row.element))
+            condition.due = row.due
+            return condition
+
+
+def build_message(row: rows.MessageRow) -> Message:
+    """Return the message of a row."""
+    message = Message(row.key, row.name, row.correlation_key, row.variables, row.expires_at, row.message_id)
+    message.received_by, message.traceparent = row.received_by, row.traceparent
+    return message

@@ -1,0 +1,140 @@
+"""The events that concern a whole partition. The rules of `core.records.events` apply, which also exports them."""
+
+from __future__ import annotations
+
+from flowplane_engine.core.records.event_base import Event
+from flowplane_engine.core.records.freeze import Seal
+from flowplane_engine.core.records.requests import AddResource, Controls, DeliverSignal, PartitionRequest, Subscribe
+
+# Only data with several partitions has the following events.
+
+
+class RequestSent(Event, tag=30):
+    """This partition asks something of another one, or of all others (`core.partitioning.ALL_OTHERS`)."""
+
+    receiver: int
+    request: PartitionRequest
+
+
+class RequestReceived(Event, tag=31):
+    """The sender's request with this number takes effect, by the events that follow."""
+
+    sender: int
+    number: int
+
+
+class RequestsDelivered(Event, tag=32):
+    """The receiver has recorded all requests up to this number."""
+
+    receiver: int
+    number: int
+
+
+class RemoteSubscribed(Event, tag=33):
+    """An instance on another partition waits for a message that belongs to this one."""
+
+    subscription: Subscribe
+
+
+class RemoteUnsubscribed(Event, tag=34):
+    """That instance gets no further messages."""
+
+    key: int
+    name: str
+    correlation_key: str
+
+
+class MessageReturned(Event, tag=35):
+    """The instance of this process did not take the message after all."""
+
+    key: int
+    process_id: str
+
+
+# Only data of format 3 or later has the following events.
+
+
+class FormatRaised(Event, tag=36):
+    """The data now needs a release that reads this format. An earlier one stops here, before it misreads a model."""
+
+    format: int
+
+
+class ResourceDeployed(Event, tag=37):
+    """A version of a DMN file or a form. Its key is higher than those of its decisions."""
+
+    resource: AddResource
+
+
+# Only data of format 5 or later has the following events.
+
+
+class ControlsChanged(Event, tag=41):
+    """A process was paused or resumed, or a limit has changed. These are all controls."""
+
+    controls: Controls
+
+
+class LogPurged(Event, tag=42):
+    """Data was erased, and is to leave the log. Without `padding`, every replica takes a snapshot."""
+
+    padding: bytes
+
+
+class SignalPostponed(Event, tag=43):
+    """A signal has too many receivers on disk, or follows one that has.
+
+    It is owed to the subscriptions with the keys in this range. `until` is 0 while it waits for earlier signals.
+    Those may lead to subscriptions beyond `last_key`, but not in later trees, nor in the tree that is its `thrower`.
+    """
+
+    signal: DeliverSignal
+    after: int
+    until: int
+    last_key: int
+    thrower: int
+
+
+class SignalContinued(Event, tag=44):
+    """The first postponed signal has reached the subscriptions up to the key `after`."""
+
+    after: int
+    until: int
+
+
+class BacklogPostponed(Event, tag=73):
+    """A subscription, here or on another partition, is owed the buffered messages after the key `after`."""
+
+    key: int
+    name: str
+    correlation_key: str
+    after: int
+
+
+class BacklogEnded(Event, tag=74):
+    """That subscription has got them all, or has ended."""
+
+    key: int
+
+
+class PartitionAdded(Event, tag=45):
+    """The cluster has this partition, and all below it. The first one owes it everything that is deployed."""
+
+    partition: int
+    last_key: int
+
+
+class SealChanged(Event, tag=46):
+    """The partition was sealed, or its seal was lifted."""
+
+    seal: Seal
+
+
+class ResourceDeleted(Event, tag=47):
+    """A version of a process, a DMN file with its decisions, or a form is gone. Each partition's log has this.
+
+    `is_in_use`: an instance has started here meanwhile. It keeps its model, which a repetition of this event frees.
+    """
+
+    key: int
+    is_in_use: bool = False

@@ -1,0 +1,139 @@
+"""What one partition asks of another.
+
+Requests are stored like events, so the rules of `core.records.events` apply to them.
+"""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+import msgspec
+
+
+class _Request(msgspec.Struct, array_like=True, gc=False, tag_field="request"):
+    """Base class of all requests."""
+
+
+class AddProcess(_Request, tag=1):
+    """The first partition has deployed a process version. The fields are those of `ProcessDeployed`."""
+
+    key: int
+    version: int
+    process_id: str
+    resource_name: str
+    xml: bytes
+    element_ids: list[str]
+    start_messages: dict[str, int]
+    bound: dict[str, int] = {}
+
+
+class Subscribe(_Request, tag=2):
+    """An instance waits for a message that belongs to the receiver. `is_once`: the first message ends the wait."""
+
+    key: int
+    name: str
+    correlation_key: str
+    process_id: str
+    is_once: bool
+
+
+class Unsubscribe(_Request, tag=3):
+    """The instance no longer waits."""
+
+    key: int
+    name: str
+    correlation_key: str
+
+
+class DeliverMessage(_Request, tag=4):
+    """A message for a subscription. It is complete, because it may have expired by the time that it is returned."""
+
+    subscription_key: int
+    process_id: str
+    message_key: int
+    name: str
+    correlation_key: str
+    variables: bytes
+    traceparent: str = ""
+
+
+class ReturnMessage(_Request, tag=5):
+    """The subscription could not take the message, so another instance of its process may."""
+
+    delivery: DeliverMessage
+
+
+class DeliverSignal(_Request, tag=6):
+    """A signal was broadcast on the sender.
+
+    If a model has thrown it, the other fields continue its `core.limits.chains`.
+    """
+
+    name: str
+    variables: bytes
+    chain: int = 0
+    steps: int = 0
+    causes: tuple[str, ...] = ()
+
+
+class AddDecisions(_Request, tag=7):
+    """The first partition has deployed a DMN file. `decisions` has each decision's key and version, by its id."""
+
+    key: int
+    version: int
+    content: bytes
+    decisions: dict[str, tuple[int, int]]
+    resource_name: str = ""
+
+
+class AddForm(_Request, tag=8):
+    """The first partition has deployed a form."""
+
+    key: int
+    version: int
+    content: bytes
+    form_id: str
+
+
+class Controls(_Request, tag=9):
+    """What people have set for the whole cluster, on the first partition. A limit of 0 means its default."""
+
+    paused: tuple[str, ...] = ()
+    instance_megabytes: int = 0
+    chain_steps: int = 0
+    message_megabytes: int = 0
+    document_megabytes: int = 0
+    document_count: int = 0
+
+
+class AddPartition(_Request, tag=10):
+    """The first partition has added this one, whose keys follow `last_key`."""
+
+    partition: int
+    last_key: int
+
+
+class AddPackedProcess(AddProcess, tag=11):
+    """The same with `xml` compressed by zlib, because all versions together may not fit into memory otherwise."""
+
+
+class DeleteResource(_Request, tag=12):
+    """The first partition has deleted a version of a process, a DMN file or a form."""
+
+    key: int
+
+
+AddResource: TypeAlias = AddDecisions | AddForm
+PartitionRequest: TypeAlias = (
+    AddProcess
+    | Subscribe
+    | Unsubscribe
+    | DeliverMessage
+    | ReturnMessage
+    | DeliverSignal
+    | AddResource
+    | Controls
+    | AddPartition
+    | AddPackedProcess
+    | DeleteResource
+)

@@ -1,0 +1,74 @@
+"""The queue of the times at which waits and messages are due."""
+
+from __future__ import annotations
+
+import heapq
+from typing import TYPE_CHECKING, Final
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.core.paging.pages import Pages
+    from flowplane_engine.core.tables.instances import Wait
+    from flowplane_engine.core.tables.message_buffer import Message
+
+# The queue is rebuilt when it has grown by this many entries since the last time, or by a quarter of all waits: most
+# of its entries no longer matter by then, and a rebuild looks at every wait.
+_NEW_ENTRIES: Final = 1000
+
+
+class DueTimes:
+    """An entry stays when its wait ends or gets another time. One that was taken in vain comes back by `rebuild`."""
+
+    def __init__(self, waits: Mapping[int, Wait], messages: Mapping[int, Message], pages: Pages) -> None:
+        self._pages = pages
+        self._waits = waits
+        self._messages = messages
+        self._heap: list[tuple[int, int]] = []
+        self._entries_after_rebuild = 0
+
+    @property
+    def first(self) -> int | None:
+        """The earliest time."""
+        first = self._find_on_disk(with_timers=True) or next(iter(self._heap), None)
+        return None if first is None else first[0]
+
+    def _find_on_disk(self, *, with_timers: bool) -> tuple[int, int, int] | None:
+        """Return the earliest entry, if that is paged out."""
+        paged = self._pages.find_due(with_timers=with_timers) if self._pages.totals.pages else None
+        return paged if paged and (not self._heap or paged[:2] <= self._heap[0]) else None
+
+    def take(self, now: int, *, loads_timers: bool) -> tuple[int, int] | None:
+        """Remove and return the earliest time and its key, if it has come."""
+        if (paged := self._find_on_disk(with_timers=loads_timers)) and paged[0] <= now:
+            self._pages.take(paged[2])
+        return heapq.heappop(self._heap) if self._heap and self._heap[0][0] <= now else None
+
+    def schedule(self, wait: Wait, due: int) -> None:
+        """Set when a wait is due; 0 is never."""
+        wait.due = due
+        if due:
+            self.add(due, wait.key)
+
+    def add(self, due: int, key: int) -> None:
+        """Add the time of a wait or message."""
+        heapq.heappush(self._heap, (due, key))
+        if len(self._heap) > _NEW_ENTRIES + 2 * self._entries_after_rebuild + len(self._waits) // 4:
+            self.rebuild()
+
+    def bring_forward(self, milliseconds: int) -> None:
+        """Make everything due this much earlier."""
+        self._pages.totals.shift += milliseconds
+        for wait in self._waits.values():
+            if wait.due:
+                wait.due = max(wait.due - milliseconds, 1)
+        for message in self._messages.values():
+            message.expires_at -= milliseconds
+        self.rebuild()
+
+    def rebuild(self) -> None:
+        """Make one entry for each wait and message that has a time."""
+        self._heap = [(wait.due, wait.key) for wait in self._waits.values() if wait.due]
+        self._heap += [(message.expires_at, message.key) for message in self._messages.values()]
+        heapq.heapify(self._heap)
+        self._entries_after_rebuild = len(self._heap)

@@ -1,0 +1,51 @@
+"""The data formats that features need. Data keeps the lowest one, so that an earlier release can take over."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Protocol
+
+from flowplane_engine.core.records.events import FormatRaised
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.records.events import Event
+    from flowplane_engine.core.state.state import State
+
+DECISIONS_FORMAT: Final = 3
+CONDITIONS_FORMAT: Final = 4
+CONTROLS_FORMAT: Final = 5
+LATEST_FORMAT: Final = CONTROLS_FORMAT
+
+# Each format's first release, and the features that a refusal names by default.
+_RELEASES: Final = {
+    DECISIONS_FORMAT: ("1.2.0", "Decisions, forms and cron timers"),
+    CONDITIONS_FORMAT: ("1.3.0", "Conditional events, ad hoc subprocesses and changes to user tasks"),
+    CONTROLS_FORMAT: ("1.7.0", "Paused processes and changed limits"),
+}
+
+
+class _Emitter(Protocol):
+    state: State
+
+    def emit(self, event: Event) -> None: ...
+
+
+def require_format(tokens: _Emitter, needed: int, max_format: int, feature: str = "") -> None:
+    """Raise the data's format if it is lower. `max_format` is the highest one that all nodes read.
+
+    `feature` is a plural for the refusal, such as "Idempotency keys".
+
+    Raises:
+        CommandRejected: a node could not read the data any more.
+    """
+    check_format(tokens.state, needed, max_format, feature)
+    if tokens.state.format < needed:
+        tokens.emit(FormatRaised(needed))
+
+
+def check_format(state: State, needed: int, max_format: int, feature: str = "") -> None:
+    """Refuse as `require_format` does, but change nothing."""
+    if max(state.format, max_format) < needed:
+        release, features = _RELEASES[needed]
+        reason = f"{feature or features} need release {release} on all nodes. Try again after the upgrade."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason)

@@ -1,0 +1,86 @@
+"""Reads a snapshot as the events that would make its instances, for a reader that must not hold the whole state."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.tables import snapshot_rows as rows
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+# The reader of a model creates the process before its elements.
+_PROCESS_INDEX = 0
+
+
+def list_events(tables: rows.Tables) -> Iterator[e.Event]:
+    """Yield the processes, element instances, waits and messages. The outboxes are left out.
+
+    Each element instance is migrated to where it is, because the reader may know it from an earlier version.
+    """
+    for p in rows.unpack(tables.processes, rows.PROCESSES):
+        yield e.ProcessDeployed(p.key, p.version, p.process_id, p.resource_name, p.xml, p.element_ids, p.start_messages)
+    yield from map(e.ResourceDeleted, tables.deleted)
+    for instance in rows.unpack(tables.instances, rows.INSTANCES):
+        yield from _list_instance_events(instance, tables.now)
+    yield from (e.AttachmentBegun(it) for it in rows.unpack(tables.attachments, rows.ATTACHMENTS) if it.id)
+    for wait in rows.unpack(tables.waits, rows.WAITS):
+        yield from _list_wait_events(wait)
+    for m in rows.unpack(tables.messages, rows.MESSAGES):
+        yield e.MessagePublished(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id)
+        yield from (e.MessageCorrelated(m.key, process_id) for process_id in m.received_by)
+
+
+def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
+    if row.element == _PROCESS_INDEX:
+        yield e.InstanceStarted(
+            row.key,
+            row.process_key,
+            row.parent_key,
+            now,
+            row.correlation_key,
+            row.traceparent,
+            row.business_id,
+            row.tags,
+        )
+    else:
+        yield e.ElementEntered(row.key, row.parent_key, row.element, row.position)
+    yield e.ElementMigrated(row.key, row.process_key, row.element)
+    yield from (e.TokenArrived(row.key, flow) for flow in row.arrived_flows)
+    if row.variables != NO_VARIABLES:
+        yield e.VariablesSet(row.key, row.variables)
+    if row.items:
+        yield e.LoopStarted(row.key, b"[%b]" % b",".join(row.items))
+        yield from (e.LoopItemCompleted(row.key, index, it) for index, it in enumerate(row.results) if it != b"null")
+    if row.kept_in:
+        yield e.ElementLeft(row.key, e.Exit.KEPT)
+    elif row.is_compensating:
+        yield e.CompensationStarted(row.key, row.parent_key, row.parent_key)
+
+
+def _list_wait_events(row: rows.WaitRow) -> Iterator[e.Event]:
+    match row:
+        case rows.JobRow():
+            yield e.JobCreated(
+                row.key, row.owner_key, row.type, row.retries, row.headers, row.job_kind, row.listener_event
+            )
+            if row.is_active:
+                yield e.JobActivated(row.key, row.due)
+            elif row.is_blocked or row.due:
+                yield e.JobFailed(row.key, 0 if row.is_blocked else row.retries, row.due, "")
+            else:
+                yield e.JobReleased(row.key)
+            yield e.JobRetriesUpdated(row.key, row.retries)
+        case rows.TimerRow():
+            yield e.TimerStarted(row.key, row.owner_key, row.element, row.due, row.interval, row.repetitions)
+            yield e.TimerRepeated(row.key, row.due, row.repetitions)
+        case rows.MessageSubscriptionRow():
+            yield e.MessageSubscribed(row.key, row.owner_key, row.element, row.name, row.correlation_key)
+        case rows.SignalSubscriptionRow():
+            yield e.SignalSubscribed(row.key, row.owner_key, row.element, row.name)
+        case rows.ConditionSubscriptionRow():
+            yield e.ConditionSubscribed(row.key, row.owner_key, row.element)
+        case rows.IncidentRow():
+            yield e.IncidentRaised(row.key, row.owner_key, row.reason, row.message, row.step, row.wait_key)

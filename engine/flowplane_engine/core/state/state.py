@@ -1,0 +1,470 @@
+"""The state of a partition. Only events change it, and `apply_all` decides nothing: it stores what an event says.
+
+Everything that is active is an element instance in one tree, whose roots are process instances. What an instance waits
+for is attached to it: jobs, timers, subscriptions, incidents. The other tables are indexes, made from these.
+They lack what is paged out: see `core.paging.pages`.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING, Any
+
+from msgspec.structs import replace
+
+from flowplane_engine.core.paging.pages import Pages
+from flowplane_engine.core.partitioning import (
+    ALL_OTHERS,
+    FIRST_PARTITION,
+    PARTITION_SHIFT,
+    partition_of_key,
+    partition_of_message,
+)
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.records.freeze import NO_SEAL
+from flowplane_engine.core.records.requests import DeleteResource
+from flowplane_engine.core.state.attachment_table import AttachmentTable
+from flowplane_engine.core.state.wait_tables import WaitTables
+from flowplane_engine.core.tables.catalogue import VersionCatalogue
+from flowplane_engine.core.tables.instances import ELEMENT_BYTES, ElementInstance, Wait, element_of
+from flowplane_engine.core.tables.loop_progress import LoopProgress
+from flowplane_engine.core.tables.message_buffer import Message
+from flowplane_engine.core.tables.outbox import Outbox
+from flowplane_engine.core.tables.process_versions import ProcessVersions
+from flowplane_engine.core.tables.resources import Resources
+from flowplane_engine.core.tables.snapshot_rows import ProcessRow
+from flowplane_engine.core.tables.start_keys import FirstStart, StartKeys
+from flowplane_engine.core.tables.topics import FEW_ENTRIES, Subscriptions, Topic
+from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables.open_variables import OpenDocuments
+from flowplane_engine.languages.bpmn.graph import Behavior, ResourceKind
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Iterator
+
+    from flowplane_engine.core.records.requests import PartitionRequest, Subscribe
+    from flowplane_engine.languages.bpmn.graph import Element, Process
+
+HOUR_MS = 3_600_000
+# A little over a year. Billing reads the counts much sooner.
+HOURS_KEPT = 10_000
+_EMPTY_ELEMENT_BYTES = ELEMENT_BYTES + len(NO_VARIABLES)
+# The field with which an event names what it changes.
+_TARGETS = {
+    kind: next((name for name in ("parent_key", "owner_key", "key") if name in kind.__struct_fields__), "")
+    for kind in e.EVENTS
+}
+
+
+class State(WaitTables):
+    """All tables of one partition."""
+
+    def __init__(self, partition: int = 1, partitions: int = 1) -> None:
+        """Begin with the number of partitions that the cluster was created with."""
+        super().__init__(partition << PARTITION_SHIFT, Pages(self))
+        self.partition = partition
+        self.partitions = self.message_partitions = partitions
+        # In ms since 1970. Set by the node before a command, and from the records when these are read again.
+        self.now = 1
+        # The lowest data format that can hold this state, apart from the layout.
+        self.format = 1
+        self.seal = NO_SEAL
+        # The node resets this when it begins a snapshot.
+        self.wants_snapshot = False
+        self.catalogue = VersionCatalogue()
+        self.resources = Resources(self.catalogue)
+        self.processes = ProcessVersions(self.catalogue)
+        self.attachments = AttachmentTable(self)
+        self.latest: dict[str, Process] = {}
+        self.documents = OpenDocuments()
+        # The number of process instances started in each hour since 1970, for billing.
+        self.started_by_hour: dict[int, int] = {}
+        self.start_keys = StartKeys()
+        # For each other partition: the requests for it, and the number of its last request that took effect here.
+        self.outboxes = {other: Outbox() for other in range(1, partitions + 1) if other != partition}
+        self.received = dict.fromkeys(self.outboxes, 0)
+        # Instances on other partitions that wait for messages of this one, by name and correlation key.
+        self.remote_subscriptions: Subscriptions[Subscribe] = Subscriptions()
+        self.signals: deque[e.SignalPostponed] = deque()
+        # By the keys of their subscriptions. The first one has waited for the longest time.
+        self.backlogs: dict[int, e.BacklogPostponed] = {}
+
+        # Message name -> process id -> the start event that it triggers, of the latest version.
+        self.message_starts: dict[str, dict[str, Element]] = {}
+        # Process id -> message name -> the last key before such messages began to start it. Older ones never do.
+        self.starts_after: dict[str, dict[str, int]] = {}
+        # (process id, correlation key) -> the instance that a message has started with it.
+        self.locked_keys: dict[tuple[str, str], int] = {}
+        self.appliers = self._find_appliers()
+
+    def apply_all(self, events: Iterable[e.Event]) -> None:
+        """Apply events from the log."""
+        appliers, is_paged, instances, waits = self.appliers, self.pages.totals.pages, self.instances, self.waits
+        for event in events:
+            if is_paged and (key := getattr(event, _TARGETS[type(event)], 0)) not in instances and key not in waits:
+                self.pages.load(key)
+            appliers[type(event)](event)
+
+    def next_key(self) -> int:
+        """Return the key for the next event that needs one."""
+        return self.last_key + 1
+
+    def count_elements(self) -> int:
+        """Count the active element instances."""
+        return len(self.instances) + self.pages.count("elements").get((), 0)
+
+    def find_instance(self, key: int) -> ElementInstance | None:
+        """Return an active element instance, which is loaded if need be. A definition is none."""
+        self.pages.load(key)
+        return None if key in self.processes else self.instances.get(key)
+
+    def find_wait(self, key: int) -> Wait | None:
+        """Return a wait, which is loaded if need be."""
+        if key not in self.waits:
+            self.pages.load(key)
+        return self.waits.get(key)
+
+    def find_message(self, key: int) -> Message | None:
+        """Return a message that is kept, which is loaded if need be."""
+        self.pages.load(key)
+        return self.messages.get(key)
+
+    def list_buffered(
+        self, process_id: str, topic: Topic, *, after: int = 0, count: int = FEW_ENTRIES
+    ) -> Iterator[Message]:
+        """Return the live messages after a key that a process has not got. The first `count` or 8 MB have no gaps."""
+        self.pages.load_messages(process_id, topic, after, count)
+        return (
+            it for it in self.messages.list_new_for(process_id, topic) if it.key > after and it.expires_at > self.now
+        )
+
+    def find_holder(self, process_id: str, correlation_key: str) -> int | None:
+        """Return the key of the running instance that a message with this correlation key has started."""
+        on_disk = (key for _, key, _ in self.pages.list_entries("locks", process_id, correlation_key))
+        return self.locked_keys.get((process_id, correlation_key)) or next(on_disk, None) if correlation_key else None
+
+    def find_remote_home(self, correlation_key: str) -> int:
+        """Return the partition that messages with this correlation key belong to, or 0 if it is this one."""
+        if not self.outboxes:
+            return 0
+        home = partition_of_message(correlation_key, self.message_partitions)
+        return 0 if home == self.partition else home
+
+    def _find_appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
+        return {
+            e.ProcessDeployed: self._deploy_process,
+            e.InstanceStarted: self._start_instance,
+            e.ElementEntered: self._enter_element,
+            e.TokenArrived: self._add_token,
+            e.ElementLeft: self._leave_element,
+            e.VariablesSet: self._set_variables,
+            e.LoopStarted: self._start_loop,
+            e.LoopItemCompleted: self._complete_item,
+            e.LoopEnded: self._end_loop,
+            e.ListeningChanged: self._change_listening,
+            e.ListenersAdvanced: self._advance_listeners,
+            e.CompensationStarted: self._start_compensation,
+            **self._find_wait_appliers(),
+            **self.attachments.appliers,
+            e.MessagePublished: self._publish_message,
+            e.MessageCorrelated: lambda event: self.messages.mark_received(event.key, event.process_id),
+            e.MessageExpired: lambda event: self.messages.remove(event.key),
+            e.ClockSetBack: self._set_clock_back,
+            e.ElementMigrated: self._migrate_element,
+            e.SignalBroadcast: self._broadcast_signal,
+            e.RequestSent: self._send_request,
+            e.RequestReceived: self._receive_request,
+            e.RequestsDelivered: self._drop_requests,
+            e.RemoteSubscribed: self._add_remote_subscription,
+            e.RemoteUnsubscribed: self._remove_remote_subscription,
+            e.MessageReturned: lambda event: self.messages.mark_returned(event.key, event.process_id),
+            e.FormatRaised: self._raise_format,
+            e.ResourceDeployed: self._deploy_resource,
+            e.ResourceDeleted: self._delete_resource,
+            e.ControlsChanged: self._change_controls,
+            e.SealChanged: self._change_seal,
+            e.LogPurged: self._purge_log,
+            e.SignalPostponed: self.signals.append,
+            e.SignalContinued: self._continue_signal,
+            e.BacklogPostponed: self._postpone_backlog,
+            e.BacklogEnded: self._end_backlog,
+            e.PartitionAdded: self._add_partition,
+        }
+
+    # Processes and element instances --------------------------------------------------------------------------------
+
+    def add_process(self, event: e.ProcessDeployed) -> None:
+        """Store a version without compiling it. `make_latest` must follow, for it or a later one."""
+        if partition_of_key(event.key) == self.partition:
+            self.last_key = event.key
+        self.processes.add(ProcessRow(*(getattr(event, name) for name in ProcessRow.__struct_fields__)))
+
+    def _deploy_process(self, event: e.ProcessDeployed) -> None:
+        self.add_process(event)
+        self.make_latest(self.processes[event.key])
+
+    def _raise_format(self, event: e.FormatRaised) -> None:
+        self.format = event.format
+
+    def _change_seal(self, event: e.SealChanged) -> None:
+        self.seal = event.seal
+
+    def _purge_log(self, event: e.LogPurged) -> None:
+        self.wants_snapshot |= not event.padding
+
+    def _deploy_resource(self, event: e.ResourceDeployed) -> None:
+        if partition_of_key(event.resource.key) == self.partition:
+            self.last_key = event.resource.key
+        self.resources.add(event.resource)
+
+    def _delete_resource(self, event: e.ResourceDeleted) -> None:
+        if (key := event.key) in self.catalogue.deployed:
+            self.catalogue.delete(key)
+        if key in self.resources.by_key:
+            self.resources.remove(key)
+            return
+        process_id = self.processes.read_id(key)
+        if (latest := self.latest.get(process_id)) is not None and latest.key == key:
+            self._stop_starting(self.latest.pop(process_id))
+            if previous := self.catalogue.find_latest(ResourceKind.PROCESS, process_id):
+                self.make_latest(self.processes[previous])
+            else:
+                self.starts_after.pop(process_id, None)
+        self.instances.pop(key, None)
+        if not event.is_in_use:
+            self.processes.remove(key)
+
+    def _stop_starting(self, process: Process) -> None:
+        for name in process.start_messages:
+            del self.message_starts[name][process.id]
+        if not self.instances[process.key].waits:
+            del self.instances[process.key]
+
+    def make_latest(self, process: Process) -> None:
+        """Let a version take the place of the latest one."""
+        if (previous := self.latest.get(process.id)) is not None:
+            self._stop_starting(previous)
+        earlier = self.starts_after.pop(process.id, {})
+        if process.start_messages:
+            self.starts_after[process.id] = {it: earlier.get(it, self.last_key) for it in process.start_messages}
+        self.latest[process.id] = process
+        # Represents the definition, and owns the timers and signals that start instances.
+        definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
+        for name, index in process.start_messages.items():
+            self.message_starts.setdefault(name, {})[process.id] = element_of(definition, index)
+
+    def _start_instance(self, event: e.InstanceStarted) -> None:
+        process = self.processes[event.process_key]
+        parent = self.instances[event.parent_key] if event.parent_key else None
+        instance = self._add_instance(event.key, process.root, parent)
+        if event.traceparent:
+            instance.traceparent = event.traceparent
+        if event.business_id or event.tags or event.ends_after:
+            instance.business_id, instance.tags, instance.ends_after = event.business_id, event.tags, event.ends_after
+            instance.root.tree_size += instance.size - _EMPTY_ELEMENT_BYTES
+        if event.fingerprint:
+            self.start_keys.add(event.fingerprint, FirstStart(event.key, event.process_key), event.started_at)
+        if event.correlation_key:
+            instance.correlation_key = event.correlation_key
+            self.locked_keys[process.id, event.correlation_key] = event.key
+        if parent is None:
+            self._count_start(event.started_at // HOUR_MS)
+
+    def _count_start(self, hour: int) -> None:
+        counts = self.started_by_hour
+        if hour not in counts:
+            self.start_keys.expire(hour * HOUR_MS)
+            if len(counts) >= HOURS_KEPT:
+                del counts[min(counts)]
+        counts[hour] = counts.get(hour, 0) + 1
+
+    def _set_clock_back(self, event: e.ClockSetBack) -> None:
+        self.due.bring_forward(event.milliseconds)
+        if self.start_keys.counts:
+            self.start_keys.shift += event.milliseconds
+
+    def _enter_element(self, event: e.ElementEntered) -> None:
+        parent = self.instances[event.parent_key]
+        element = parent.element.process.elements[event.element]
+        assert element is not None
+        self._add_instance(event.key, element, parent).position = event.position
+
+    def _add_instance(self, key: int, element: Element, parent: ElementInstance | None) -> ElementInstance:
+        self.last_key = key
+        instance = self.instances[key] = ElementInstance(key, element, parent)
+        (instance.top or instance).tree_size += _EMPTY_ELEMENT_BYTES
+        if parent is not None:
+            parent.add_child(instance)
+        return instance
+
+    def _add_token(self, event: e.TokenArrived) -> None:
+        instance = self.instances[event.key]
+        instance.arrived_flows = (*instance.arrived_flows, event.flow)
+
+    def _leave_element(self, event: e.ElementLeft) -> None:
+        instance = self.instances.pop(event.key)
+        for wait in instance.waits:
+            del self.waits[wait.key]
+            self._remove_from_index(wait)
+        instance.waits = ()
+        if not isinstance(instance.document, bytes):
+            self.documents.close(instance)
+        root = instance.top or instance
+        root.tree_size -= instance.size
+        if instance.rare_fields:
+            if instance.correlation_key:
+                self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+            if event.how is not e.Exit.KEPT:
+                root.tree_size -= instance.drop_kept()
+        parent = instance.parent
+        if parent is not None:
+            parent.remove_child(instance)
+            if event.how is e.Exit.KEPT:
+                instance.forget_progress()
+                root.tree_size += instance.size
+                if parent.element.behavior is Behavior.AD_HOC_FLOW:
+                    # Any flow of the subprocess can compensate it, also after its own flow has ended.
+                    assert parent.parent is not None
+                    parent = instance.parent = parent.parent
+                parent.keep(instance)
+
+    def _set_variables(self, event: e.VariablesSet) -> None:
+        instance = self.instances[event.key]
+        before = len(instance.document)
+        self.documents.write(instance, event.variables)
+        instance.root.tree_size += len(instance.document) - before
+
+    def _start_loop(self, event: e.LoopStarted) -> None:
+        instance = self.instances[event.key]
+        before, instance.loop = instance.size, LoopProgress(documents.split_list(event.items))
+        instance.root.tree_size += instance.size - before
+
+    def _complete_item(self, event: e.LoopItemCompleted) -> None:
+        instance = self.instances[event.key]
+        assert instance.loop is not None
+        before = instance.size
+        instance.loop.set_result(event.index, event.result)
+        instance.loop.terminated_count += event.is_terminated
+        instance.root.tree_size += instance.size - before
+
+    def _end_loop(self, event: e.LoopEnded) -> None:
+        loop = self.instances[event.key].loop
+        assert loop is not None
+        loop.has_ended = True
+
+    def _change_listening(self, event: e.ListeningChanged) -> None:
+        instance = self.instances[event.key]
+        before, instance.listening = instance.size, event.listening
+        instance.root.tree_size += instance.size - before
+
+    def _advance_listeners(self, event: e.ListenersAdvanced) -> None:
+        before = self.instances[event.key].listening
+        assert before is not None
+        after = replace(before, done=event.done, changes=before.changes | event.corrections)
+        self._change_listening(e.ListeningChanged(event.key, after))
+
+    def _start_compensation(self, event: e.CompensationStarted) -> None:
+        instance = self.instances[event.scope_key].take_kept(event.key)
+        parent = self.instances[event.parent_key]
+        instance.parent, instance.is_compensating = parent, True
+        self.instances[event.key] = instance
+        parent.link_child(instance)
+
+    def _migrate_element(self, event: e.ElementMigrated) -> None:
+        element = self.processes[event.process_key].elements[event.element]
+        assert element is not None
+        instance = self.instances[event.key]
+        if instance.correlation_key:
+            del self.locked_keys[instance.element.process.id, instance.correlation_key]
+            self.locked_keys[element.process.id, instance.correlation_key] = instance.key
+        instance.element, instance.child_index = element, None
+        instance.open_joins = None
+        if self.paused:
+            self._update_holds([instance] if instance.top else instance.walk())
+
+    # Messages -------------------------------------------------------------------------------------------------------
+
+    def _publish_message(self, event: e.MessagePublished) -> None:
+        self.last_key = event.key
+        message = Message(
+            event.key, event.name, event.correlation_key, event.variables, event.expires_at, event.message_id
+        )
+        message.traceparent = event.traceparent
+        self.messages.add(message)
+        self.due.add(event.expires_at, event.key)
+
+    def _postpone_backlog(self, event: e.BacklogPostponed) -> None:
+        self.backlogs.pop(event.key, None)
+        self.backlogs[event.key] = event
+
+    def _end_backlog(self, event: e.BacklogEnded) -> None:
+        del self.backlogs[event.key]
+
+    def _continue_signal(self, event: e.SignalContinued) -> None:
+        first = self.signals.popleft()
+        if event.after < event.until:
+            self.signals.appendleft(replace(first, after=event.after, until=event.until))
+
+    # Other partitions -------------------------------------------------------------------------------------------------
+
+    def list_definitions(self) -> Iterator[PartitionRequest]:
+        """Yield what every other partition needs from the first one."""
+        yield self.controls
+        yield from self.resources.by_key.values()
+        yield from self.processes.list_packed()
+        yield from map(DeleteResource, self.catalogue.deleted)
+
+    def _add_partition(self, event: e.PartitionAdded) -> None:
+        self.partitions = event.partition
+        for other in range(1, event.partition + 1):
+            if other != self.partition and other not in self.outboxes:
+                self.outboxes[other], self.received[other] = Outbox(), 0
+        if self.partition == event.partition:
+            self.last_key = max(self.last_key, event.last_key)
+        elif self.partition == FIRST_PARTITION:
+            for request in self.list_definitions():
+                self.outboxes[event.partition].add(request)
+
+    def _send_request(self, event: e.RequestSent) -> None:
+        for receiver in self.outboxes if event.receiver == ALL_OTHERS else (event.receiver,):
+            self.outboxes[receiver].add(event.request)
+
+    def _receive_request(self, event: e.RequestReceived) -> None:
+        self.received[event.sender] = event.number
+
+    def _drop_requests(self, event: e.RequestsDelivered) -> None:
+        self.outboxes[event.receiver].drop_through(event.number)
+
+    def _add_remote_subscription(self, event: e.RemoteSubscribed) -> None:
+        self.pages.load_remote((event.subscription.name, event.subscription.correlation_key))
+        self.remote_subscriptions.add(event.subscription)
+
+    def _remove_remote_subscription(self, event: e.RemoteUnsubscribed) -> None:
+        self.pages.load_remote((event.name, event.correlation_key))
+        self.remote_subscriptions.remove((event.name, event.correlation_key), event.key)
+
+    # Loading ----------------------------------------------------------------------------------------------------------
+
+    def lock_key(self, instance: ElementInstance) -> None:
+        """Index an instance from a snapshot or a page."""
+        if instance.rare_fields and instance.correlation_key:
+            self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
+
+    def restore_message(self, message: Message) -> None:
+        """Add a message from a snapshot or a page."""
+        self.messages.insert(message)
+        self.due.add(message.expires_at, message.key)
+
+    def drop_tree(self, instances: Iterable[ElementInstance]) -> None:
+        """Take the instances of a tree out of memory."""
+        for instance in instances:
+            del self.instances[instance.key]
+            for wait in instance.waits:
+                del self.waits[wait.key]
+                self._remove_from_index(wait)
+            if not isinstance(instance.document, bytes):
+                self.documents.close(instance)
+            if instance.rare_fields and instance.correlation_key:
+                self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
+            instance.unlink()

@@ -1,0 +1,1 @@
+"""The rows and tables from which a partition's state is built."""

@@ -1,0 +1,62 @@
+"""Finds versions by id and number, and remembers the numbers of deleted ones."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, TypeAlias
+
+from flowplane_engine.languages.bpmn.graph import ResourceKind
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+# A kind, an id and a version.
+VersionName: TypeAlias = tuple[ResourceKind, str, int]
+
+
+class VersionCatalogue:
+    """The versions of all kinds. A decision is listed under the key of its file.
+
+    Attributes:
+        deployed, deleted: what each key holds or held.
+    """
+
+    def __init__(self) -> None:
+        self.deployed: dict[int, list[VersionName]] = {}
+        self.deleted: dict[int, list[VersionName]] = {}
+        self._keys: dict[tuple[ResourceKind, str], dict[int, int]] = {}
+        self._highest: dict[tuple[ResourceKind, str], int] = {}
+
+    def add(self, key: int, names: list[VersionName]) -> None:
+        """List what was deployed."""
+        self.deployed[key] = names
+        for kind, model_id, version in names:
+            self._keys.setdefault((kind, model_id), {})[version] = key
+            self._highest[kind, model_id] = max(self._highest.get((kind, model_id), 0), version)
+
+    def delete(self, key: int) -> None:
+        """Let nothing find a key's versions any more."""
+        self.deleted[key] = self.deployed.pop(key)
+        for kind, model_id, version in self.deleted[key]:
+            # A salvaged first partition may have given out a number twice.
+            if (keys := self._keys[kind, model_id]).get(version) == key:
+                del keys[version]
+
+    def has_had(self, key: int) -> bool:
+        """Return whether a key was ever added."""
+        return key in self.deployed or key in self.deleted
+
+    def identify(self, key: int) -> tuple[str, int]:
+        """Return the id and the version of a process or a file, which may be deleted."""
+        return (self.deployed.get(key) or self.deleted[key])[0][1:]
+
+    def list_keys(self, kind: ResourceKind, model_id: str) -> Mapping[int, int]:
+        """Return the keys of an id's versions, by their numbers."""
+        return self._keys.get((kind, model_id), {})
+
+    def find_latest(self, kind: ResourceKind, model_id: str, without: int = 0) -> int:
+        """Return the key of the latest version apart from one, or 0."""
+        return max((key for key in self.list_keys(kind, model_id).values() if key != without), default=0)
+
+    def next_version(self, kind: ResourceKind, model_id: str) -> int:
+        """Return a number that no version has had."""
+        return self._highest.get((kind, model_id), 0) + 1

@@ -1,0 +1,67 @@
+"""Tells the kinds of deployed files apart by their content, and reads them."""
+
+from __future__ import annotations
+
+import json
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.reader import ModelError, parse_new_file, read_processes
+from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
+from flowplane_engine.languages.dmn.reader import read_file
+
+if TYPE_CHECKING:
+    from collections.abc import Container, Sequence
+
+    from flowplane_engine.languages.bpmn.graph import Process
+    from flowplane_engine.languages.dmn.model import DecisionFile
+
+
+@dataclass(frozen=True, slots=True)
+class Form:
+    """A form for user tasks. The engine reads only its id."""
+
+    id: str
+    content: bytes
+    warnings: Sequence[ModelWarning] = field(default=(), kw_only=True)
+
+
+def read_models(
+    name: str, content: bytes, deployed_forms: Container[bytes] = ()
+) -> Sequence[Process | DecisionFile | Form]:
+    """Return what a new file holds. A form is known by its name. Raises `ModelError`.
+
+    Earlier releases took forms that are not quite JSON, and programs deploy theirs again at every start.
+    """
+    if name.strip().lower().endswith(".form"):
+        return [_read_form(content, content in deployed_forms)]
+    root = parse_new_file(content)
+    return [read_file(root, content)] if document.has_decisions(root) else read_processes(root, content)
+
+
+def _read_form(content: bytes, is_deployed: bool) -> Form:
+    constants: list[str] = []
+    try:
+        form = json.loads(content, parse_constant=constants.append)
+    except (ValueError, RecursionError) as error:
+        where = f" (line {error.lineno})" if isinstance(error, json.JSONDecodeError) else ""
+        raise ModelError([f"The form is not valid JSON in UTF-8{where}."]) from None
+    form_id = form.get("id") if isinstance(form, dict) else None
+    if not isinstance(form_id, str) or not form_id.strip() or not form_id.isprintable():
+        raise ModelError(["The form has no id."])
+    problems = [f"The form has {it}, which is not valid JSON: write a number, a text or null." for it in constants[:1]]
+    if problems and not is_deployed:
+        raise ModelError(problems)
+    warnings = [ModelWarning("", WarningCode.INVALID_FORM, it) for it in problems]
+    return Form(form_id.strip(), content, warnings=warnings)
+
+
+def read_form_tag(content: bytes) -> str:
+    """Return the version tag of a deployed form, or ""."""
+    try:
+        tag = json.loads(content).get("versionTag")
+    except (ValueError, RecursionError):
+        # A replay may have less of the stack left than the deployment had.
+        return ""
+    return tag.strip() if isinstance(tag, str) else ""

@@ -1,0 +1,480 @@
+"""The rows of the state: element instances, and what they wait for."""
+
+from __future__ import annotations
+
+from collections import OrderedDict
+from sys import intern
+from typing import TYPE_CHECKING, Any, Generic, TypeAlias, TypeVar
+
+from flowplane_engine.core.records.listening import Listening
+from flowplane_engine.core.tables.loop_progress import ITEM_BYTES, LoopProgress
+from flowplane_engine.core.tables.topics import discard
+from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
+from flowplane_engine.languages.variable_json import NO_VARIABLES, OpenDocument
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from flowplane_engine.core.records.events import IncidentReason, Step
+    from flowplane_engine.languages.bpmn.graph import Condition, Element, Process
+
+
+T = TypeVar("T")
+
+# Roughly the memory of a row with its index entries, besides its texts.
+ELEMENT_BYTES = 280
+_WAIT_BYTES = 280
+# Up to this many children are searched one by one.
+FEW_CHILDREN = 16
+# Shared by all instances that keep nothing, and never written to.
+NO_INSTANCES: dict[int, ElementInstance] = {}
+
+
+class _RareField(Generic[T]):
+    """An attribute that few element instances set. Such attributes share one slot, so the others are smaller."""
+
+    def __init__(self, default: T) -> None:
+        self._default = default
+
+    def __get__(self, instance: ElementInstance, _: type) -> T:
+        fields: dict[object, T] | None = instance.rare_fields
+        return self._default if fields is None else fields.get(self, self._default)
+
+    def __set__(self, instance: ElementInstance, value: T) -> None:
+        if instance.rare_fields is not None:
+            instance.rare_fields[self] = value
+        elif value is not self._default:
+            instance.rare_fields = {self: value}
+
+
+class ElementInstance:
+    """An activity, event, gateway or scope that is active, with everything in it.
+
+    Attributes:
+        parent: the instance around it; for a called process the call activity; None for a top-level process instance.
+        top: its `root`, or None if it is that itself.
+        tree_size: of a root, the `size` of all instances and waits in it.
+        position: the incoming flow that its token took, or its item in a loop; -1 when there is neither.
+        entered_children: how many children it has had. In a loop this is the next item.
+        document: the variables of this scope.
+        arrived_flows: at a joining gateway, the flows whose tokens are here.
+        first_child, last_child, next_sibling, previous_sibling: the linked list of an instance's active children.
+        kept: activities that completed in here and can be compensated.
+        is_compensating: a completed activity that is active again, to be undone.
+        correlation_key: of the message that started this process instance.
+        traceparent: of a process instance; see `core.flow.tracing`.
+        business_id, tags: what the client has named a top-level instance.
+        ends_after: the ids of the elements whose end terminates a top-level instance.
+        child_index: what `group_children` has found among many.
+        open_joins: for a gateway and a flow, the keys of instances that `core.flow.joins` has found without its token.
+    """
+
+    __slots__ = (
+        "child_count",
+        "document",
+        "element",
+        "entered_children",
+        "first_child",
+        "is_compensating",
+        "key",
+        "last_child",
+        "next_sibling",
+        "parent",
+        "position",
+        "previous_sibling",
+        "rare_fields",
+        "top",
+        "tree_size",
+        "waits",
+    )
+
+    arrived_flows = _RareField[tuple[int, ...]](())
+    loop = _RareField[LoopProgress | None](None)
+    listening = _RareField[Listening | None](None)
+    kept = _RareField(NO_INSTANCES)
+    correlation_key = _RareField("")
+    traceparent = _RareField("")
+    business_id = _RareField("")
+    ends_after = _RareField[tuple[str, ...]](())
+    tags = _RareField[tuple[str, ...]](())
+    open_joins: _RareField[dict[tuple[Element, int], list[int]] | None] = _RareField(None)
+    child_index: _RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = _RareField(None)
+
+    def __init__(self, key: int, element: Element, parent: ElementInstance | None) -> None:
+        self.key = key
+        self.element = element
+        self.parent = parent
+        self.top: ElementInstance | None = parent and (parent.top or parent)
+        self.tree_size = 0
+        self.position = -1
+        # A linked list takes a fifth of the memory of a dictionary with one child, and most scopes have just one.
+        self.first_child: ElementInstance | None = None
+        self.last_child: ElementInstance | None = None
+        self.previous_sibling: ElementInstance | None = None
+        self.next_sibling: ElementInstance | None = None
+        self.child_count = 0
+        self.entered_children = 0
+        self.document: bytes | OpenDocument = NO_VARIABLES
+        self.waits: tuple[Wait, ...] = ()
+        self.is_compensating = False
+        self.rare_fields: dict[object, Any] | None = None
+
+    def __repr__(self) -> str:
+        """Show the element, but never its variables."""
+        return f"<{self.key} of {self.element}>"
+
+    @property
+    def variables(self) -> bytes:
+        """The variables of this scope as JSON."""
+        return self.document.__bytes__()
+
+    @property
+    def is_process_instance(self) -> bool:
+        """Whether this is a process instance, top-level or called."""
+        return self.element.scope is None
+
+    @property
+    def process_instance(self) -> ElementInstance:
+        """The process instance that this belongs to; within a called process, the called one."""
+        instance = self
+        while instance.element.scope is not None:
+            assert instance.parent is not None
+            instance = instance.parent
+        return instance
+
+    @property
+    def root(self) -> ElementInstance:
+        """The top-level process instance around this, beyond all call activities."""
+        return self.top or self
+
+    @property
+    def size(self) -> int:
+        """Roughly the bytes of memory that it takes, without its waits and what is in it."""
+        size = ELEMENT_BYTES + len(self.document)
+        if self.rare_fields:
+            if self.parent is None:
+                size += len(self.business_id) + sum(ITEM_BYTES + len(it) for it in self.tags + self.ends_after)
+            elif (loop := self.loop) is not None:
+                size += loop.size
+            if (listening := self.listening) is not None:
+                size += listening.size
+        return size
+
+    @property
+    def is_cancelled(self) -> bool:
+        """Whether it was terminated, and only waits for listeners (`core.flow.cancelling`)."""
+        listening = self.listening
+        return listening is not None and listening.event in (ListenerEvent.CANCEL, ListenerEvent.CANCELING)
+
+    @property
+    def children(self) -> list[ElementInstance]:
+        """The active direct children, in the order in which they were added."""
+        children = []
+        child = self.first_child
+        while child is not None:
+            children.append(child)
+            child = child.next_sibling
+        return children
+
+    def group_children(self) -> Mapping[Element, OrderedDict[int, ElementInstance]]:
+        """Return the active children by their elements. Among thousands, a gateway must not search for each token."""
+        groups = self.child_index
+        if groups is None:
+            groups = {}
+            for child in self.children:
+                groups.setdefault(child.element, OrderedDict())[child.key] = child
+            if self.child_count > FEW_CHILDREN:
+                self.child_index = groups
+        return groups
+
+    def add_child(self, child: ElementInstance) -> None:
+        """Add a new child."""
+        self.link_child(child)
+        self.entered_children += 1
+
+    def link_child(self, child: ElementInstance) -> None:
+        """Link a child without counting it as entered, for compensation or when loading a snapshot."""
+        last = self.last_child
+        if last is None:
+            self.first_child = child
+        else:
+            last.next_sibling, child.previous_sibling = child, last
+        self.last_child = child
+        self.child_count += 1
+        if self.child_count > FEW_CHILDREN and (groups := self.child_index) is not None:
+            groups.setdefault(child.element, OrderedDict())[child.key] = child
+
+    def remove_child(self, child: ElementInstance) -> None:
+        """Remove a child."""
+        previous, following = child.previous_sibling, child.next_sibling
+        if previous is None:
+            self.first_child = following
+        else:
+            previous.next_sibling = following
+        if following is None:
+            self.last_child = previous
+        else:
+            following.previous_sibling = previous
+        child.previous_sibling = child.next_sibling = None
+        self.child_count -= 1
+        if self.child_count >= FEW_CHILDREN and (groups := self.child_index) is not None:
+            discard(groups, child.element, child.key)
+            if self.child_count == FEW_CHILDREN:
+                self.child_index = None
+
+    def keep(self, child: ElementInstance) -> None:
+        """Keep a completed activity for its compensation."""
+        if self.kept is NO_INSTANCES:
+            self.kept = {}
+        self.kept[child.key] = child
+
+    def take_kept(self, key: int) -> ElementInstance:
+        """Remove and return a kept activity."""
+        instance = self.kept.pop(key)
+        if not self.kept:
+            self.kept = NO_INSTANCES
+        return instance
+
+    def drop_kept(self) -> int:
+        """Forget the kept activities and return their size. They refer to this one, so they would outlive it."""
+        kept, self.kept = self.kept, NO_INSTANCES
+        return sum(it.size + it.drop_kept() for it in kept.values())
+
+    def unlink(self) -> None:
+        """Forget all that is in it, so that no cycle keeps a tree in memory. The scopes around it stay known."""
+        self.first_child = self.last_child = self.previous_sibling = self.next_sibling = None
+        self.waits = ()
+        if self.rare_fields:
+            self.drop_kept()
+            self.child_index = None
+
+    def forget_progress(self) -> None:
+        """Drop what only an active instance needs."""
+        self.position, self.entered_children = -1, 0
+        self.arrived_flows, self.loop, self.listening = (), None, None
+
+    def walk(self) -> Iterator[ElementInstance]:
+        """Yield this instance and its active descendants in pre-order."""
+        pending = [self]
+        while pending:
+            instance = pending.pop()
+            yield instance
+            pending.extend(reversed(instance.children))
+
+
+class _Wait:
+    """Base class of waits. `due` is when the engine next processes the wait, or 0 for never."""
+
+    __slots__ = ("due", "key", "owner")
+
+    def __init__(self, key: int, owner: ElementInstance) -> None:
+        self.key = key
+        self.owner = owner
+        self.due = 0
+
+    @property
+    def size(self) -> int:
+        """Roughly the bytes of memory that it takes."""
+        return _WAIT_BYTES
+
+
+class Job(_Wait):
+    """Work for a worker. `due` is its deadline while it is activated, and its retry time after a failure.
+
+    A blocked job has failed with no retries left, and waits until its incident is resolved. Ready jobs are activated in
+    the order of their `rank`, in memory and on disk.
+    """
+
+    __slots__ = ("is_active", "is_blocked", "kind", "listener_event", "own_headers", "rank", "retries", "type")
+
+    def __init__(
+        self,
+        key: int,
+        owner: ElementInstance,
+        type_: str,
+        retries: int,
+        own_headers: bytes,
+        kind: JobKind,
+        listener_event: ListenerEvent,
+    ) -> None:
+        super().__init__(key, owner)
+        # All jobs of a type share one string, even after a replay.
+        self.type = intern(type_)
+        self.kind = kind
+        self.listener_event = listener_event
+        self.retries = retries
+        self.own_headers = own_headers
+        self.rank = key
+        self.is_active = False
+        self.is_blocked = False
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`."""
+        return _WAIT_BYTES + len(self.type) + len(self.own_headers)
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether it only waits for a worker."""
+        return not self.is_active and not self.is_blocked and not self.due
+
+    @property
+    def deadline(self) -> int:
+        """When the worker's activation expires."""
+        return self.due
+
+    @property
+    def headers(self) -> bytes:
+        """The headers for the worker, as JSON."""
+        if self.own_headers or self.owner.element.job is None:
+            return self.own_headers or b"{}"
+        return self.owner.element.job.headers
+
+    @property
+    def process(self) -> Process:
+        """The process version that it belongs to."""
+        return self.owner.element.process
+
+    @property
+    def process_instance(self) -> ElementInstance:
+        """The process instance that it belongs to."""
+        return self.owner.process_instance
+
+
+class Timer(_Wait):
+    """A timer of `element`, which repeats after `interval`: `repetitions` times more, or forever when negative."""
+
+    __slots__ = ("element", "interval", "repetitions")
+
+    def __init__(self, key: int, owner: ElementInstance, element: Element, interval: str, repetitions: int) -> None:
+        super().__init__(key, owner)
+        self.element = element
+        self.interval = interval
+        self.repetitions = repetitions
+
+
+class MessageSubscription(_Wait):
+    """Waits for a message on behalf of `element`."""
+
+    __slots__ = ("correlation_key", "element", "name")
+
+    def __init__(self, key: int, owner: ElementInstance, element: Element, name: str, correlation_key: str) -> None:
+        super().__init__(key, owner)
+        self.element = element
+        self.name = _copy(name)
+        self.correlation_key = _copy(correlation_key)
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`. Most have a topic of their own."""
+        return 2 * _WAIT_BYTES + len(self.name) + len(self.correlation_key)
+
+    @property
+    def process_id(self) -> str:
+        """The id of the process that waits."""
+        return self.owner.element.process.id
+
+    @property
+    def is_once(self) -> bool:
+        """Whether the first message ends the wait."""
+        return self.element is self.owner.element or self.element.is_interrupting
+
+
+class SignalSubscription(_Wait):
+    """Waits for a signal on behalf of `element`."""
+
+    __slots__ = ("element", "name")
+
+    def __init__(self, key: int, owner: ElementInstance, element: Element, name: str) -> None:
+        super().__init__(key, owner)
+        self.element = element
+        self.name = _copy(name)
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`."""
+        return _WAIT_BYTES + len(self.name)
+
+    @property
+    def is_once(self) -> bool:
+        """Whether the first signal ends the wait."""
+        return self.element is self.owner.element or self.element.is_interrupting
+
+
+class ConditionSubscription(_Wait):
+    """Waits for the condition of `element`. It is `due` while a check is postponed."""
+
+    __slots__ = ("element",)
+
+    def __init__(self, key: int, owner: ElementInstance, element: Element) -> None:
+        super().__init__(key, owner)
+        self.element = element
+
+    @property
+    def condition(self) -> Condition:
+        """What it waits for."""
+        condition = self.element.condition
+        assert condition is not None
+        return condition
+
+    @property
+    def incident(self) -> Incident | None:
+        """The open incident of its last check."""
+        return next((it for it in self.owner.waits if isinstance(it, Incident) and it.wait_key == self.key), None)
+
+
+class Incident(_Wait):
+    """Blocks its owner until resolved. Then `step` is retried, or the job or timer `wait_key` resumes."""
+
+    __slots__ = ("message", "reason", "step", "wait_key")
+
+    def __init__(
+        self, key: int, owner: ElementInstance, reason: IncidentReason, message: str, step: Step, wait_key: int
+    ) -> None:
+        super().__init__(key, owner)
+        self.reason = reason
+        self.message = _copy(message)
+        self.step = step
+        self.wait_key = wait_key
+
+    @property
+    def size(self) -> int:
+        """See `_Wait`."""
+        return _WAIT_BYTES + len(self.message)
+
+    @property
+    def stops_tree(self) -> bool:
+        """Whether it holds everything in its owner (`State.is_held`)."""
+        return self.wait_key == self.owner.key
+
+
+class PostponedStep(_Wait):
+    """Continues with `step` when it is due."""
+
+    __slots__ = ("step",)
+
+    def __init__(self, key: int, owner: ElementInstance, step: Step) -> None:
+        super().__init__(key, owner)
+        self.step = step
+
+
+Subscription: TypeAlias = Timer | MessageSubscription | SignalSubscription | ConditionSubscription
+Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
+
+
+def find_task(instance: ElementInstance) -> Job | None:
+    """Return an element instance's open user task."""
+    return next((it for it in instance.waits if isinstance(it, Job) and it.type == NATIVE_USER_TASK_TYPE), None)
+
+
+def element_of(owner: ElementInstance, index: int) -> Element:
+    """Return an element of an instance's process."""
+    element = owner.element.process.elements[index]
+    assert element is not None
+    return element
+
+
+def _copy(text: str) -> str:
+    """Return a text of its own, as after a restart. If rows shared one, a node could accept more than it can load."""
+    return f"{text} "[:-1]

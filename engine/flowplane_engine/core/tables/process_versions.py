@@ -1,0 +1,97 @@
+"""The deployed versions of processes. Only those in use are kept compiled."""
+
+from __future__ import annotations
+
+import gc
+import zlib
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, Final
+from weakref import WeakValueDictionary
+
+from msgspec.structs import asdict, replace
+
+from flowplane_engine.core.records.requests import AddPackedProcess
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
+from flowplane_engine.languages.bpmn.reader import restore_process
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.tables.catalogue import VersionCatalogue
+    from flowplane_engine.core.tables.snapshot_rows import ProcessRow
+
+# A compiled model refers to itself, so only the garbage collector frees it. That seldom runs by itself in a node.
+_BYTES_BETWEEN_COLLECTIONS: Final = 2 * 1024 * 1024
+# A compiled model takes about this many times the bytes of its file.
+MODEL_FACTOR: Final = 3
+
+
+class ProcessVersions(Mapping[int, Process]):
+    """The versions by their keys. Reading one compiles it, unless an instance in memory or `State.latest` has it."""
+
+    def __init__(self, catalogue: VersionCatalogue) -> None:
+        self._catalogue = catalogue
+        self._tags: dict[int, str] = {}
+        self._packed: dict[int, ProcessRow] = {}
+        self._compiled: WeakValueDictionary[int, Process] = WeakValueDictionary()
+        self._compiled_bytes = 0
+
+    def __contains__(self, key: object) -> bool:
+        return key in self._packed
+
+    def __iter__(self) -> Iterator[int]:
+        return iter(self._packed)
+
+    def __len__(self) -> int:
+        return len(self._packed)
+
+    def __getitem__(self, key: int) -> Process:
+        return self._compiled.get(key) or self._compile(self.read_row(key))
+
+    @property
+    def size(self) -> int:
+        """Roughly the bytes of memory that they take."""
+        compiled = sum(len(it.xml) for it in self._compiled.values())
+        return MODEL_FACTOR * compiled + sum(len(it.xml) for it in self._packed.values())
+
+    def add(self, row: ProcessRow) -> None:
+        """Add a version."""
+        self._packed[row.key] = replace(row, xml=zlib.compress(row.xml, 1))
+        self._catalogue.add(row.key, [(ResourceKind.PROCESS, row.process_id, row.version)])
+
+    def remove(self, key: int) -> None:
+        """Free a version that no instance uses."""
+        del self._packed[key]
+        self._tags.pop(key, None)
+        self._compiled.pop(key, None)
+
+    def read_id(self, key: int) -> str:
+        """Return a version's process id."""
+        return self._packed[key].process_id
+
+    def read_tag(self, key: int) -> str:
+        """Return a version's tag, without compiling it."""
+        if key not in self._tags:
+            row = self.read_row(key)
+            processes = document.children(document.parse_xml(row.xml), "process")
+            own = next(it for it in processes if document.attribute(it, "id") == row.process_id)
+            self._tags[key] = document.read_version_tag(own)
+        return self._tags[key]
+
+    def read_row(self, key: int) -> ProcessRow:
+        """Return a version as it was added."""
+        return replace(self._packed[key], xml=zlib.decompress(self._packed[key].xml))
+
+    def list_packed(self) -> Iterator[AddPackedProcess]:
+        """Yield all versions for another partition, without copying their files."""
+        return (AddPackedProcess(**asdict(row)) for row in self._packed.values())
+
+    def _compile(self, row: ProcessRow) -> Process:
+        if self._compiled_bytes > _BYTES_BETWEEN_COLLECTIONS:
+            self._compiled_bytes = 0
+            gc.collect()
+        self._compiled_bytes += len(row.xml)
+        process = restore_process(row.xml, row.process_id, row.element_ids, row.key, row.version)
+        process.resource_name, process.start_messages = row.resource_name, row.start_messages
+        process.bound = row.bound
+        self._compiled[row.key], self._tags[row.key] = process, process.version_tag
+        return process

@@ -1,0 +1,269 @@
+"""The layout of a snapshot.
+
+Rows are arrays, as events are: new fields come last, with a default. They are written and read in blocks, so that
+they never need much memory beside the state itself.
+"""
+
+from __future__ import annotations
+
+import mmap
+import struct
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, BinaryIO, TypeAlias, TypeVar, cast
+
+import msgspec
+from msgspec.structs import astuple
+
+from flowplane_engine.core.records.attachment_rows import Attachment, AttachmentPiece
+from flowplane_engine.core.records.events import BacklogPostponed, IncidentReason, SignalPostponed, Step
+from flowplane_engine.core.records.freeze import NO_SEAL, Seal
+from flowplane_engine.core.records.listening import Listening
+from flowplane_engine.core.records.requests import AddResource, Controls, PartitionRequest, Subscribe
+from flowplane_engine.core.tables.start_keys import StartKeys
+from flowplane_engine.languages.bpmn.graph import ResourceKind
+from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+_T = TypeVar("_T")
+
+_BLOCK_BYTES = 128 * 1024
+# MessagePack's head of a list, with the widest count, so that it can be filled in afterwards.
+_LIST_HEAD = struct.Struct(">BI")
+_LIST_TAG = 0xDD
+
+
+class _Row(msgspec.Struct, array_like=True, gc=False, omit_defaults=True):
+    """One line of a table."""
+
+
+class ProcessRow(_Row):
+    """A version of a process."""
+
+    key: int
+    version: int
+    process_id: str
+    xml: bytes
+    element_ids: list[str]
+    resource_name: str = ""
+    start_messages: dict[str, int] = {}
+    bound: dict[str, int] = {}
+
+
+class InstanceRow(_Row):
+    """An element instance. `kept_in` is the scope that keeps it for compensation, or 0 when it is active."""
+
+    key: int
+    parent_key: int
+    process_key: int
+    element: int
+    variables: bytes = NO_VARIABLES
+    position: int = -1
+    entered_children: int = 0
+    arrived_flows: tuple[int, ...] = ()
+    items: list[bytes] | None = None
+    results: list[bytes] = []
+    has_ended: bool = False
+    is_compensating: bool = False
+    correlation_key: str = ""
+    kept_in: int = 0
+    traceparent: str = ""
+    business_id: str = ""
+    tags: tuple[str, ...] = ()
+    ends_after: tuple[str, ...] = ()
+    listening: Listening | None = None
+    terminated_count: int = 0
+
+
+class JobRow(_Row, tag_field="kind", tag=1):
+    """A job."""
+
+    key: int
+    owner_key: int
+    type: str
+    retries: int
+    due: int = 0
+    is_active: bool = False
+    is_blocked: bool = False
+    headers: bytes = b""
+    job_kind: JobKind = JobKind.BPMN_ELEMENT
+    listener_event: ListenerEvent = ListenerEvent.UNSPECIFIED
+
+
+class TimerRow(_Row, tag_field="kind", tag=2):
+    """A timer."""
+
+    key: int
+    owner_key: int
+    element: int
+    due: int
+    interval: str = ""
+    repetitions: int = 0
+
+
+class MessageSubscriptionRow(_Row, tag_field="kind", tag=3):
+    """A wait for a message."""
+
+    key: int
+    owner_key: int
+    element: int
+    name: str
+    correlation_key: str
+
+
+class SignalSubscriptionRow(_Row, tag_field="kind", tag=4):
+    """A wait for a signal."""
+
+    key: int
+    owner_key: int
+    element: int
+    name: str
+
+
+class IncidentRow(_Row, tag_field="kind", tag=5):
+    """An open incident."""
+
+    key: int
+    owner_key: int
+    reason: IncidentReason
+    message: str
+    step: Step
+    wait_key: int
+
+
+class PostponedStepRow(_Row, tag_field="kind", tag=6):
+    """A step that runs later."""
+
+    key: int
+    owner_key: int
+    step: Step
+    due: int
+
+
+class ConditionSubscriptionRow(_Row, tag_field="kind", tag=7):
+    """A wait for a condition."""
+
+    key: int
+    owner_key: int
+    element: int
+    due: int
+
+
+SubscriptionRow: TypeAlias = TimerRow | MessageSubscriptionRow | SignalSubscriptionRow | ConditionSubscriptionRow
+TimedRow: TypeAlias = JobRow | TimerRow | PostponedStepRow | ConditionSubscriptionRow
+WaitRow: TypeAlias = JobRow | SubscriptionRow | IncidentRow | PostponedStepRow
+
+
+class MessageRow(_Row):
+    """A buffered message."""
+
+    key: int
+    name: str
+    correlation_key: str
+    variables: bytes
+    expires_at: int
+    message_id: str
+    received_by: tuple[str, ...]
+    traceparent: str = ""
+
+
+class PartitionRow(_Row):
+    """The requests to and from another partition."""
+
+    partition: int
+    received: int
+    sent: int
+    pending: list[PartitionRequest]
+
+
+class Tables(_Row):
+    """The state. Each table is a list of blocks, which are read without being copied, or made by `pack`."""
+
+    partition: int
+    last_key: int
+    now: int
+    started_by_hour: dict[int, int]
+    processes: list[memoryview]
+    instances: list[memoryview]
+    waits: list[memoryview]
+    messages: list[memoryview]
+    other_partitions: list[PartitionRow] = []
+    remote_subscriptions: list[memoryview] = []
+    format: int = 1
+    resources: list[AddResource] = []
+    controls: Controls = msgspec.field(default_factory=Controls)
+    signals: list[SignalPostponed] = []
+    # Before release 1.7.0, both followed from `other_partitions`.
+    partitions: int = 0
+    message_partitions: int = 0
+    seal: Seal = NO_SEAL
+    start_keys: StartKeys = msgspec.field(default_factory=StartKeys)
+    deleted: dict[int, list[tuple[ResourceKind, str, int]]] = {}
+    attachments: list[memoryview] = []
+    pieces: list[memoryview] = []
+    starts_after: dict[str, dict[str, int]] = {}
+    backlogs: list[BacklogPostponed] = []
+
+
+_encoder = msgspec.msgpack.Encoder()
+_split_block = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
+read_tables = msgspec.msgpack.Decoder(Tables).decode
+ATTACHMENTS = msgspec.msgpack.Decoder(list[Attachment])
+PIECES = msgspec.msgpack.Decoder(list[AttachmentPiece])
+PROCESSES = msgspec.msgpack.Decoder(list[ProcessRow])
+INSTANCES = msgspec.msgpack.Decoder(list[InstanceRow])
+WAITS = msgspec.msgpack.Decoder(list[WaitRow])
+MESSAGES = msgspec.msgpack.Decoder(list[MessageRow])
+REMOTE_SUBSCRIPTIONS = msgspec.msgpack.Decoder(list[Subscribe])
+
+
+def pack(rows: Iterable[object]) -> list[memoryview]:
+    """Return a table for `write_tables`, which makes its blocks one at a time."""
+    return cast("list[memoryview]", _make_blocks(rows))
+
+
+def _make_blocks(rows: Iterable[object]) -> Iterator[bytes]:
+    block, count = bytearray(), 0
+    for row in rows:
+        _encoder.encode_into(row, block, -1)
+        count += 1
+        if len(block) >= _BLOCK_BYTES:
+            yield _LIST_HEAD.pack(_LIST_TAG, count) + block
+            block, count = bytearray(), 0
+    if count:
+        yield _LIST_HEAD.pack(_LIST_TAG, count) + block
+
+
+def write_tables(tables: Tables, file: BinaryIO) -> None:
+    """Write the state in pieces. The file must be able to seek."""
+    _write_list(astuple(tables), file)
+
+
+def _write_list(values: Iterable[object], file: BinaryIO) -> None:
+    start, count = file.tell(), 0
+    file.write(bytes(_LIST_HEAD.size))
+    for value in values:
+        count += 1
+        if isinstance(value, PartitionRow | StartKeys):
+            _write_list(astuple(value), file)
+        elif isinstance(value, list | Iterator):
+            _write_list(value, file)
+        else:
+            file.write(_encoder.encode(value))
+    end = file.tell()
+    file.seek(start)
+    file.write(_LIST_HEAD.pack(_LIST_TAG, count))
+    file.seek(end)
+
+
+def unpack(blocks: list[memoryview], decoder: msgspec.msgpack.Decoder[list[_T]]) -> Iterator[_T]:
+    """Yield the rows of a table."""
+    for block in blocks:
+        # Before release 1.7.0, a block had a thousand rows of any size.
+        for piece in _make_blocks(_split_block(block)) if len(block) > 8 * _BLOCK_BYTES else (block,):
+            yield from decoder.decode(piece)
+            if isinstance(block.obj, mmap.mmap):
+                # The pages that were read would count as this process's memory.
+                block.obj.madvise(mmap.MADV_DONTNEED)

@@ -1,0 +1,1 @@
+"""Reads and writes variables, and decides which scope has each of them."""

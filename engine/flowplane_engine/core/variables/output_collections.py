@@ -1,0 +1,84 @@
+"""Output collections: the local variable with the results of a multi-instance activity or an ad hoc subprocess.
+
+The log has one event for each result. The variable of a multi-instance activity is put together for whoever reads it,
+because writing the whole list after each item would take quadratic space.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Final
+
+import msgspec
+
+from flowplane_engine.core.records.causes import FROM_CLIENT
+from flowplane_engine.core.records.events import LoopItemCompleted, LoopStarted
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.languages.bpmn.reading.activities import may_process_read
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.records.events import Event
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Process
+
+# A larger collection reaches only the workers that ask for it by name.
+MAX_BYTES_IN_A_JOB: Final = 256 * 1024
+# The copies for the called processes of all items together, unless these processes read the collection.
+MAX_COPIED_BYTES: Final = 4 * 1024 * 1024
+_MAX_AD_HOC_RESULTS: Final = 10_000
+
+_split_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
+_split_ad_hoc_list = msgspec.json.Decoder(
+    Annotated[list[msgspec.Raw], msgspec.Meta(max_length=_MAX_AD_HOC_RESULTS)] | None
+).decode
+
+
+def name_collection(scope: ElementInstance) -> str:
+    """Return the name of the output collection that a scope is filling, or ""."""
+    settings = scope.element.loop or scope.element.ad_hoc
+    return "" if settings is None or scope.loop is None else settings.results_name
+
+
+def list_results(scope: ElementInstance, *new: bytes) -> msgspec.Raw:
+    """Return the JSON list of a scope's results so far, and then the new ones."""
+    results = [] if scope.loop is None else scope.loop.results
+    return msgspec.Raw(b"[%b]" % b",".join([*results, *new]))
+
+
+def fits_in_job(body: ElementInstance) -> bool:
+    """Return whether a worker that asks for all variables gets a multi-instance activity's collection."""
+    assert body.loop is not None
+    return body.loop.size_of_list <= MAX_BYTES_IN_A_JOB
+
+
+def is_copied_to(called: Process, body: ElementInstance) -> bool:
+    """Return whether a called process that inherits all variables gets a multi-instance activity's collection."""
+    assert body.loop is not None
+    is_small = body.loop.size_of_list * len(body.loop.items) <= MAX_COPIED_BYTES
+    return is_small or may_process_read(called, name_collection(body))
+
+
+def plan_replacement(scope: ElementInstance, value: msgspec.Raw) -> list[Event]:
+    """Return the events that give a scope's collection another value.
+
+    Raises:
+        CommandRejected: the collection cannot have this value.
+    """
+    assert scope.loop is not None
+    before = scope.loop.results
+    is_ad_hoc = scope.element.loop is None
+    try:
+        after = [bytes(it) for it in (_split_ad_hoc_list(value) or () if is_ad_hoc else _split_list(value))]
+    except msgspec.ValidationError:
+        after = None
+    if after is None or not (is_ad_hoc or len(after) == len(before)):
+        count = f"at most {_MAX_AD_HOC_RESULTS:,}" if is_ad_hoc else f"exactly {len(before):,}"
+        reason = f"{name_collection(scope)!r} is the output collection, so it must be a list of {count} items."
+        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
+    events: list[Event] = []
+    if len(after) < len(before):
+        events.append(LoopStarted(scope.key, b"[]"))
+        before = []
+    for index, result in enumerate(after):
+        if index >= len(before) or result != before[index]:
+            events.append(LoopItemCompleted(scope.key, index, result, FROM_CLIENT))
+    return events

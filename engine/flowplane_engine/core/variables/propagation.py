@@ -1,0 +1,71 @@
+"""Which scope gets a variable that is written: the nearest one that has its name, else the process instance."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.records.causes import FROM_CLIENT
+from flowplane_engine.core.variables.output_collections import name_collection, plan_replacement
+from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.languages.bpmn.graph import Behavior
+from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Collection, Iterator
+
+    import msgspec
+
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.variables.open_variables import OpenDocuments
+
+# In Python 3.11, reading an enum's member costs as much as a call.
+_AD_HOC = Behavior.AD_HOC
+
+
+def distribute(
+    documents: OpenDocuments,
+    instance: ElementInstance,
+    patch: bytes,
+    source: int,
+    differs: Callable[[msgspec.Raw, msgspec.Raw], bool] = lambda *_: True,
+) -> Iterator[tuple[ElementInstance, bytes]]:
+    """Yield which scope gets which variables. For `source`, see `VariablesSet`.
+
+    A completed subprocess that is being compensated passes its variables on, since it could not keep them for the
+    instance. `differs` tells a result from a value that a worker or a called process has only sent back.
+    """
+    for scope in scopes_of(instance):
+        if patch == NO_VARIABLES:
+            return
+        around = scope.element.scope
+        if around is None:
+            yield scope, patch
+        elif scope.document != NO_VARIABLES or scope.rare_fields or around.behavior is _AD_HOC:
+            present, new = documents.read_fields(scope), split(patch)
+            claimed = () if source == FROM_CLIENT else _list_result_names(scope)
+            collection = name_collection(scope) or None
+            local = {name: it for name, it in new.items() if name in present or name in claimed or name == collection}
+            if not local:
+                continue
+            kept = {name for name in local if not (scope.is_compensating and differs(present[name], new[name]))}
+            patch = join({name: value for name, value in new.items() if name not in kept})
+            if collection and source not in (FROM_CLIENT, scope.key):
+                # An item may send back an older value, which lacks the results of the others.
+                local.pop(collection, None)
+            if local:
+                yield scope, join(local)
+
+
+def _list_result_names(scope: ElementInstance) -> Collection[str]:
+    """Return the variables that stay in a flow or an event subprocess of an ad hoc subprocess."""
+    around = scope.element.scope
+    if around is None or around.ad_hoc is None or around.behavior is not _AD_HOC or scope.is_compensating:
+        return ()
+    return {*around.ad_hoc.local_names, around.ad_hoc.own_result_name} - {""}
+
+
+def check_collections(documents: OpenDocuments, instance: ElementInstance, patch: bytes, *, is_local: bool) -> None:
+    """Raise `CommandRejected` if a client's variables would give an output collection an impossible value."""
+    for scope, variables in [(instance, patch)] if is_local else distribute(documents, instance, patch, FROM_CLIENT):
+        if (name := name_collection(scope)) and (value := split(variables).get(name)) is not None:
+            plan_replacement(scope, value)

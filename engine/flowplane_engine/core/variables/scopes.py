@@ -1,0 +1,48 @@
+"""Which scopes' variables an element instance sees: its own, then those around it, up to its process instance."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element
+
+
+def ancestors_of(instance: ElementInstance) -> Iterator[ElementInstance]:
+    """Yield an instance, and all instances around it in its process instance."""
+    yield instance
+    while instance.element.scope is not None:
+        assert instance.parent is not None
+        instance = instance.parent
+        yield instance
+
+
+def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
+    """Yield the instances whose variables this one sees, the innermost first."""
+    if instance.is_compensating and not _has_handler(instance):
+        yield instance
+    while not instance.is_compensating:
+        yield instance
+        if instance.element.scope is None:
+            return
+        assert instance.parent is not None
+        instance = instance.parent
+    # A handler runs within its completed activity and the throw event, but the model has it beside that activity.
+    around = {scope.id for scope in list_scopes(instance.element)}
+    for ancestor in ancestors_of(instance):
+        if ancestor is not instance and (ancestor.element.id in around or ancestor.is_process_instance):
+            yield ancestor
+
+
+def _has_handler(compensated: ElementInstance) -> bool:
+    """A handler keeps running when a migration detaches it from its activity."""
+    child = compensated.first_child
+    return compensated.element.compensation_handler is not None or (child is not None and not child.is_compensating)
+
+
+def list_scopes(element: Element) -> list[Element]:
+    """Return the scopes around an element, the innermost first."""
+    return [] if element.scope is None else [element.scope, *list_scopes(element.scope)]

@@ -1,0 +1,115 @@
+"""Gives a subscription that takes every message the buffered ones in portions.
+
+All at once could fill the node's memory, and keep it silent for so long that it loses its partitions. What does not fit
+into a portion is the subscription's backlog, which `core.commands.due_items` continues.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from itertools import chain, islice
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.records.events import BacklogEnded, BacklogPostponed
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.requests import Subscribe
+    from flowplane_engine.core.tables.instances import MessageSubscription
+    from flowplane_engine.core.tables.message_buffer import Message
+
+MESSAGES_AT_ONCE = 1000
+# A backlog that moves is assumed to be through within this time, so a message that lives as long can wait in it.
+_MIN_QUEUED_MS: Final = 60_000
+
+
+@dataclass(slots=True)
+class Portion:
+    """What the subscriptions of one run of steps have got so far."""
+
+    count: int = 0
+    size: int = 0
+    is_full: bool = False
+
+    def take(self, message: Message) -> bool:
+        """Count a message if it fits. The first one always does."""
+        self.count, self.size = self.count + 1, self.size + message.size
+        self.is_full = self.count > MESSAGES_AT_ONCE or (self.count > 1 and self.size > MAX_LOADED_BYTES)
+        return not self.is_full
+
+
+class Backlogs:
+    """Decides which buffered messages such a subscription gets, and when."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        # By partition: the number of the request that carries the end of its last portion.
+        self._sent: dict[int, int] = {}
+
+    def take_portion(
+        self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int = 0
+    ) -> list[Message]:
+        """Return the next messages after a key, and postpone the rest."""
+        tokens, key = self._tokens, subscription.key
+        messages: list[Message] = []
+        while portion.is_full or not self._fill(messages, subscription, portion, after):
+            after = messages[-1].key if messages else after
+            if tokens.can_use_format(CONTROLS_FORMAT):
+                require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
+                tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after))
+                if outbox := self._state.outboxes.get(receiver := partition_of_key(key)):
+                    self._sent[receiver] = outbox.sent + len(messages)
+                return messages
+            # A node of an earlier release could not read that event.
+            portion = Portion()
+        self.end(key)
+        return messages
+
+    def _fill(
+        self, messages: list[Message], subscription: MessageSubscription | Subscribe, portion: Portion, after: int
+    ) -> bool:
+        """Add what fits, and return whether that was all."""
+        topic, count = (subscription.name, subscription.correlation_key), MESSAGES_AT_ONCE - portion.count + 1
+        for message in self._state.list_buffered(subscription.process_id, topic, after=after, count=count):
+            if not portion.take(message):
+                return False
+            messages.append(message)
+        return True
+
+    def end(self, key: int) -> None:
+        """Drop a subscription's backlog, if it has one. Its messages stay buffered."""
+        if key in self._state.backlogs:
+            self._tokens.emit(BacklogEnded(key))
+
+    def list_ready(self) -> Iterator[int]:
+        """Return the keys of the subscriptions that can take a portion now, in their turn."""
+        return (it for it in list(self._state.backlogs) if self._has_arrived(it) and not self._is_held(it))
+
+    def _has_arrived(self, key: int) -> bool:
+        """Further portions for another partition would only pile up in the outbox."""
+        outbox = self._state.outboxes.get(receiver := partition_of_key(key))
+        return outbox is None or outbox.delivered >= self._sent.get(receiver, 0)
+
+    def _is_held(self, key: int) -> bool:
+        """A tree that is too large already must not grow. Stopped trees are never on disk."""
+        states = self._state, *self._tokens.budgets.room.list_others()
+        return any(key in it.waits and it.waits[key].owner.root.key in it.stopped for it in states)
+
+    def queues(self, message: Message, process_id: str) -> bool:
+        """Return whether a process gets a message by a backlog, in its turn. Its subscriptions must be loaded."""
+        state, topic = self._state, (message.name, message.correlation_key)
+        local, remote = state.message_subscriptions.by_process(topic), state.remote_subscriptions.by_process(topic)
+        keys = list(islice(chain(local.get(process_id, ()), remote.get(process_id, ())), 2))
+        # Several instances share the messages, so there is no order to keep.
+        backlog = state.backlogs.get(keys[0]) if len(keys) == 1 else None
+        if backlog is None or message.key <= backlog.after:
+            return False
+        # A message that could expire before its turn overtakes the others.
+        is_moving = self._tokens.budgets.room.max_growth is None and not self._is_held(backlog.key)
+        return is_moving and message.expires_at >= state.now + _MIN_QUEUED_MS

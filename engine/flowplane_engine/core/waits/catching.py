@@ -1,0 +1,406 @@
+"""Catch events: opens subscriptions and timers, and handles the events when they occur."""
+
+from __future__ import annotations
+
+from math import inf
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.flow.cancelling import hold_boundary_event, hold_event_subprocess
+from flowplane_engine.core.flow.command_limits import (
+    BYTES_FOR_EACH_RECEIVER,
+    MAX_VISIBLE_BYTES,
+    MAX_WRITTEN_BYTES,
+    find_excess,
+    has_room,
+)
+from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
+from flowplane_engine.core.partitioning import ALL_OTHERS
+from flowplane_engine.core.records.events import (
+    ConditionSubscribed,
+    Exit,
+    FormatRaised,
+    IncidentReason,
+    ListeningChanged,
+    MessageSubscribed,
+    SignalContinued,
+    SignalPostponed,
+    SignalSubscribed,
+    Step,
+    TimerRepeated,
+    TimerStarted,
+    WaitEnded,
+)
+from flowplane_engine.core.records.listening import Listening
+from flowplane_engine.core.records.requests import DeliverSignal
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, require_format
+from flowplane_engine.core.tables.instances import (
+    ConditionSubscription,
+    MessageSubscription,
+    SignalSubscription,
+    Subscription,
+    Timer,
+)
+from flowplane_engine.core.waits.timers import check_interval, first_schedule, format_of_interval
+from flowplane_engine.languages.bpmn.graph import Behavior, EventType
+from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.languages.bpmn.times import next_due
+from flowplane_engine.languages.feel import as_text
+from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable
+    from typing import TypeAlias
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.events import Event
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.feel import Context
+
+    # Builds the event that opens a wait, from its key and its owner's key.
+    PlannedWait: TypeAlias = Callable[[int, int], Event]
+
+
+# If more of a signal's receivers are on disk, it is delivered in portions of this size.
+RECEIVERS_AT_ONCE = 500
+
+
+class EventCatcher:
+    """Manages subscriptions and timers, and propagates errors and escalations."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+
+    # Opening waits ----------------------------------------------------------------------------------------------------
+
+    def plan_waits(self, elements: Iterable[Element], context: Context) -> list[PlannedWait]:
+        """Evaluate the subscriptions and timers of elements, without changing state.
+
+        Errors and escalations need no subscription: their catcher is looked up when they are thrown.
+
+        Raises:
+            EvaluationError, CannotContinue: an expression gives nothing to wait for.
+        """
+        return [wait for element in elements if (wait := self._plan_wait(element, context)) is not None]
+
+    def _plan_wait(self, element: Element, context: Context) -> PlannedWait | None:
+        event, index = element.event, element.index
+        assert event is not None
+        match event.type:
+            case EventType.TIMER:
+                schedule = first_schedule(element, context, self._state.now)
+                check_interval(self._tokens, element, schedule.interval)
+                return lambda key, owner_key: TimerStarted(key, owner_key, index, *schedule)
+            case EventType.MESSAGE:
+                name: str = event.name.evaluate(context, "string")
+                correlation_key = as_text(event.correlation_key.evaluate(context, "string", "number"))
+                return lambda key, owner_key: MessageSubscribed(key, owner_key, index, name, correlation_key)
+            case EventType.SIGNAL:
+                signal: str = event.name.evaluate(context, "string")
+                return lambda key, owner_key: SignalSubscribed(key, owner_key, index, signal)
+            case EventType.CONDITIONAL:
+                return lambda key, owner_key: ConditionSubscribed(key, owner_key, index)
+        return None
+
+    def open_waits(self, owner: ElementInstance, waits: Iterable[PlannedWait]) -> None:
+        """Open the planned subscriptions and timers."""
+        for wait in waits:
+            key = self._state.next_key()
+            self._tokens.emit(wait(key, owner.key))
+            opened = self._state.waits[key]
+            if isinstance(opened, MessageSubscription):
+                self._tokens.new_subscriptions.append(opened)
+                self._tokens.written_bytes += len(opened.name) + len(opened.correlation_key)
+            elif isinstance(opened, SignalSubscription):
+                self._tokens.written_bytes += len(opened.name)
+            elif isinstance(opened, ConditionSubscription):
+                self._tokens.changes.unchecked[key] = opened
+            elif isinstance(opened, Timer) and self._state.format < (needed := format_of_interval(opened.interval)):
+                # The cycle came from an expression, so the deployment could not know.
+                self._tokens.emit(FormatRaised(needed))
+            elif opened.due <= self._state.now + PAUSE_MS:
+                # A timer without a real wait, such as for a date in the past, is no outside cause.
+                self._tokens.chains.put_off(owner, opened.due)
+
+    # Triggering events ------------------------------------------------------------------------------------------------
+
+    def trigger(self, owner: ElementInstance, element: Element, variables: bytes) -> None:
+        """Handle the event of `element` occurring while `owner` is active.
+
+        A start event is finished by its scope, once that has begun without an incident.
+        """
+        tokens = self._tokens
+        if element is owner.element:
+            tokens.complete(owner, variables)
+        elif owner.key == element.process.key:
+            # The owner represents the definition: this is a start event.
+            self.start_instance(element, variables)
+        elif element.behavior is Behavior.SCOPE:
+            start = self._enter_event_subprocess(owner, element)
+            if element.local_payload_names:
+                variables = self._keep_local_payload(start, element.local_payload_names, variables)
+            tokens.take_results(start, variables)
+        else:
+            parent = owner.parent
+            assert parent is not None
+            if element.is_interrupting:
+                self._interrupt(owner)
+            event = tokens.place(parent, element)
+            if owner.is_cancelled:
+                hold_boundary_event(tokens, event, owner)
+            elif ListenerEvent.START in element.listeners:
+                # Behind an event-based gateway, an event is entered only when it has occurred.
+                tokens.emit(ListeningChanged(event.key, Listening(ListenerEvent.START, is_finishing=True)))
+            tokens.complete(event, variables)
+
+    def start_instance(
+        self, element: Element, variables: bytes, correlation_key: str = "", traceparent: str = ""
+    ) -> ElementInstance:
+        """Start a process instance at a start event that has occurred. `traceparent` is the caller's."""
+        tokens = self._tokens
+        traceparent = tokens.choose_traceparent(variables, traceparent)
+        started = tokens.start(element.process, correlation_key=correlation_key, traceparent=traceparent)
+        start = tokens.place(started, element)
+        tokens.take_results(start, variables)
+        if element.outputs and ListenerEvent.START not in started.element.listeners:
+            # Do this first, because event subprocesses may depend on variables that these mappings create.
+            tokens.steps.append((start, Step.FINISH))
+        tokens.steps.append((started, Step.BEGIN))
+        return started
+
+    def _interrupt(self, owner: ElementInstance) -> None:
+        is_event_based_gateway = owner.element.behavior is Behavior.CATCH and owner.element.event is None
+        if is_event_based_gateway:
+            self._tokens.leave(owner, Exit.COMPLETED)
+        else:
+            self._tokens.terminate(owner)
+
+    def _enter_event_subprocess(self, owner: ElementInstance, element: Element) -> ElementInstance:
+        tokens = self._tokens
+        if element.is_interrupting:
+            for child in owner.children:
+                tokens.terminate(child, ends_scope=True)
+            for wait in owner.waits:
+                if isinstance(wait, Subscription) and is_event_subprocess(wait.element):
+                    tokens.end_wait(wait)
+            tokens.cancel_jobs(owner, JobKind.AD_HOC_SUB_PROCESS)
+        if element.is_interrupting and owner.child_count:
+            subprocess = tokens.place(owner, element)
+            hold_event_subprocess(tokens, subprocess)
+        else:
+            subprocess = tokens.enter(owner, element)
+        assert element.start is not None
+        return tokens.place(subprocess, element.start)
+
+    def _keep_local_payload(self, start: ElementInstance, names: frozenset[str], variables: bytes) -> bytes:
+        """Keep variables at a start event until its subprocess has mapped its inputs, and return the others."""
+        fields = split(variables)
+        if local := {name: value for name, value in fields.items() if name in names}:
+            self._tokens.write(start.key, join(local), start.key)
+        return join({name: value for name, value in fields.items() if name not in names})
+
+    def fire_timer(self, timer: Timer) -> None:
+        """Fire a due timer and schedule its next repetition."""
+        now = self._state.now
+        if timer.repetitions:
+            left = timer.repetitions - 1 if timer.repetitions > 0 else timer.repetitions
+            self._tokens.emit(TimerRepeated(timer.key, next_due(timer.interval, timer.due or now, now), left))
+        else:
+            self._tokens.emit(WaitEnded(timer.key))
+        self.trigger(timer.owner, timer.element, NO_VARIABLES)
+
+    def broadcast(self, name: str, variables: bytes) -> None:
+        """Deliver a client's signal on all partitions. Raises `CommandRejected`."""
+        subscriptions, room = self._list_subscriptions(name), self._tokens.budgets.room
+        if excess := find_excess(variables, len(subscriptions or ())):
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
+        if room.refusal or room.is_tight:
+            receivers = self._list_everywhere(name)
+            if self._only_starts(name, receivers):
+                room.check_new_work()
+                self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
+            adds_tokens = any(_is_start(it) or not it.is_once for it in receivers)
+            size = len(receivers) * max(len(variables) - BYTES_FOR_EACH_RECEIVER, 0)
+            room.check_growth(size + adds_tokens * BYTES_OF_NEW_WORK)
+        self._send_signal(subscriptions, DeliverSignal(name, variables))
+
+    def throw_signal(self, instance: ElementInstance, name: str) -> None:
+        """Deliver an element's signal on all partitions.
+
+        Raises:
+            CannotContinue: there is no room for its variables, or for what it starts. None receives the signal.
+            StepHeld: it has led to itself too often.
+        """
+        subscriptions = self._list_subscriptions(name)
+        if excess := find_excess(instance.variables, len(subscriptions or ())):
+            raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
+        receivers = self._list_everywhere(name)
+        if self._tokens.budgets.room.is_tight and self._only_starts(name, receivers):
+            try:
+                self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
+            except CommandRejected as rejection:
+                raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
+        starts = sum(map(_is_start, receivers))
+        self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, starts), instance.root.key)
+
+    def _only_starts(self, name: str, receivers: list[SignalSubscription]) -> bool:
+        """Return whether no running instance waits for a signal, in memory or on disk."""
+        states = self._state, *self._tokens.budgets.room.list_others()
+        return all(map(_is_start, receivers)) and not any(any(it.pages.list_entries("signals", name)) for it in states)
+
+    def _list_everywhere(self, name: str) -> list[SignalSubscription]:
+        states = self._state, *self._tokens.budgets.room.list_others()
+        return [it for state in states for it in state.signal_subscriptions.get(name, {}).values()]
+
+    def _list_subscriptions(self, name: str) -> list[SignalSubscription] | None:
+        """Return a signal's subscriptions, or None if it must be postponed. Later signals then wait for it."""
+        state = self._state
+        if state.signals:
+            return None
+        while state.pages.load_receivers(name, 0, RECEIVERS_AT_ONCE) < inf:
+            # A node of an earlier release has them all in memory, so they fit.
+            if self._tokens.can_use_format(CONTROLS_FORMAT):
+                return None
+        return [it for _, it in sorted(state.signal_subscriptions.get(name, {}).items())]
+
+    def _send_signal(
+        self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal, thrower: int = 0
+    ) -> None:
+        self._tokens.written_bytes += len(signal.variables) if self._state.outboxes else 0
+        self._tokens.send(ALL_OTHERS, signal)
+        self._deliver_signal(subscriptions, signal, thrower)
+
+    def take_signal(self, signal: DeliverSignal) -> None:
+        """Deliver another partition's signal. One that is too large cannot be rejected now, and raises incidents."""
+        name, subscriptions = signal.name, self._list_subscriptions(signal.name)
+        self._tokens.chains.receive(signal)
+        if not (excess := find_excess(signal.variables, len(subscriptions or ()))):
+            self._deliver_signal(subscriptions, signal)
+            return
+        for wait in subscriptions or ():
+            if _is_start(wait):
+                self._deliver_signal([wait], signal)
+            else:
+                reason = f"The signal {name!r} {excess}"
+                self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, wait.key)
+
+    def take_receivers(self) -> list[SignalSubscription]:
+        """Return the next portion of the first postponed signal's subscriptions. It is no longer owed to them."""
+        state, owed = self._state, self._state.signals[0]
+        limit = min(RECEIVERS_AT_ONCE, MAX_WRITTEN_BYTES // (len(owed.signal.variables) + 1) or 1)
+        until = owed.until or state.last_key
+        end = int(min(state.pages.load_receivers(owed.signal.name, owed.after, limit), until))
+        waiting = state.signal_subscriptions.get(owed.signal.name, {})
+        keys = sorted(key for key, it in waiting.items() if owed.after < key <= end and not _is_start(it))[:limit]
+        self._tokens.emit(SignalContinued(keys[-1] if len(keys) == limit else end, until))
+        keys = [it for it in keys if it <= owed.last_key or owed.thrower != waiting[it].owner.root.key <= owed.last_key]
+        # Start events come first, because a deployment gives them new keys.
+        return [*(() if owed.after else filter(_is_start, waiting.values())), *(waiting[key] for key in keys)]
+
+    def continue_signal(self) -> None:
+        """Deliver the first postponed signal to its next receivers."""
+        signal = self._state.signals[0].signal
+        self._tokens.chains.receive(signal)
+        self._deliver_signal(self.take_receivers(), signal)
+
+    def _deliver_signal(
+        self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal, thrower: int = 0
+    ) -> None:
+        if subscriptions is None:
+            last_key = self._state.last_key
+            require_format(self._tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
+            self._tokens.emit(SignalPostponed(signal, 0, 0 if self._state.signals else last_key, last_key, thrower))
+        for subscription in subscriptions or ():
+            if subscription.key in self._state.waits and self.check_room(subscription, signal.variables):
+                receiver = self._state.next_key() if _is_start(subscription) else subscription.owner.root.key
+                self._tokens.chains.note_receiver(receiver, signal)
+                self.receive(subscription, signal.variables)
+
+    def check_room(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> bool:
+        """Return whether an event's variables fit in the receiver. Create an incident if they do not."""
+        owner = subscription.owner
+        if has_room(owner, variables):
+            return True
+        reason = (
+            f"{subscription.name!r} came with {len(variables):,} bytes of variables, which exceeds the limit: "
+            f"{owner.element.id!r} can see {MAX_VISIBLE_BYTES // MEGABYTE} MB. Make some variables smaller."
+        )
+        self._tokens.raise_incident(owner, IncidentReason.LIMIT, reason, Step.CONTINUE, subscription.key)
+        return False
+
+    def receive(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> None:
+        """Trigger a subscription's event."""
+        if subscription.element is subscription.owner.element:
+            # The owner is left only in its next step, and must not get a second one until then.
+            self._tokens.end_wait(subscription)
+        self.trigger(subscription.owner, subscription.element, variables)
+
+    # Errors and escalations -----------------------------------------------------------------------------------------
+
+    def propagate(self, instance: ElementInstance, type: EventType, code: str, variables: bytes) -> bool:  # noqa: A002
+        """Propagate an error or escalation outwards, also through call activities. Return whether it was caught."""
+        found = self.find_catcher(instance, type, code)
+        if found is None:
+            return False
+        self.trigger(*found, variables)
+        return True
+
+    def find_catcher(
+        self,
+        instance: ElementInstance,
+        type: EventType,  # noqa: A002
+        code: str,
+    ) -> tuple[ElementInstance, Element] | None:
+        """Return the active instance and the element that catch an error or escalation."""
+        scope: ElementInstance | None = instance
+        inner: ElementInstance | None = None
+        while scope is not None:
+            catching = [] if scope.is_compensating else self._catching(scope, inner, type, code)
+            if catching:
+                # Event subprocesses are inside the scope, so they are nearer than the events on its boundary.
+                catching = [element for element in catching if is_event_subprocess(element)] or catching
+                # A catcher for the specific code takes precedence over a catch-all.
+                named = [element for element in catching if element.event is not None and element.event.name.text]
+                return scope, (named or catching)[0]
+            scope, inner = scope.parent, scope
+        return None
+
+    @staticmethod
+    def _catching(scope: ElementInstance, inner: ElementInstance | None, type: EventType, code: str) -> list[Element]:  # noqa: A002
+        """Return the elements of `scope` that catch an error that comes out of `inner`.
+
+        An event subprocess does not catch its own errors, and one that interrupts has ended the others.
+        """
+        source = inner.element if inner is not None and is_event_subprocess(inner.element) else None
+        return [
+            element
+            for element in scope.element.catches
+            if element.event is not None
+            and element.event.type is type
+            and element.event.name.text in ("", code)
+            and not (
+                source is not None
+                and element.behavior is Behavior.SCOPE
+                and (source is element or source.is_interrupting)
+            )
+        ]
+
+
+def _is_start(subscription: SignalSubscription) -> bool:
+    return subscription.owner.key == subscription.element.process.key
+
+
+def is_interrupted(scope: ElementInstance) -> bool:
+    """Return whether an event subprocess has ended everything else in a scope."""
+    first = scope.first_child
+    while first is not None and first.is_cancelled:
+        first = first.next_sibling
+    return first is not None and is_event_subprocess(first.element) and first.element.is_interrupting
+
+
+def is_event_subprocess(element: Element) -> bool:
+    """Return whether an element is a subprocess that an event starts."""
+    return element.behavior is Behavior.SCOPE and element.event is not None

@@ -1,0 +1,325 @@
+"""Messages: published, kept until they expire, and correlated once with each process.
+
+A message belongs to the partition of its correlation key. An instance on another partition subscribes there, and gets
+the message by a request. If it has moved on meanwhile, it returns the message for another instance.
+"""
+
+from __future__ import annotations
+
+from itertools import islice
+from typing import TYPE_CHECKING, NamedTuple
+
+from flowplane_engine.core.flow.command_limits import find_excess
+from flowplane_engine.core.flow.tracing import clean_traceparent
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, MessageReceipt
+from flowplane_engine.core.records.events import (
+    ElementEntered,
+    MessageCorrelated,
+    MessageExpired,
+    MessagePublished,
+    MessageReturned,
+    RemoteSubscribed,
+    RemoteUnsubscribed,
+    WaitEnded,
+)
+from flowplane_engine.core.records.requests import DeliverMessage, ReturnMessage, Subscribe
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tables.instances import MessageSubscription
+from flowplane_engine.core.tables.message_buffer import Message
+from flowplane_engine.core.waits.backlogs import Backlogs, Portion
+from flowplane_engine.core.waits.message_quota import check_message
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.topics import Topic
+    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.languages.bpmn.graph import Element
+
+
+# A message that is not kept is offered to this many instances of a process on other partitions, until one takes it.
+MAX_REMOTE_CANDIDATES = 1000
+
+
+class Correlation(NamedTuple):
+    """Who got a message. For each further process, `remote_subscriptions` has those that wait on other partitions."""
+
+    message_key: int
+    instance_keys: list[int]
+    remote_subscriptions: list[list[int]]
+
+
+class MessageBroker:
+    """Correlates messages with subscriptions."""
+
+    def __init__(self, tokens: Tokens, catcher: EventCatcher) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._catcher = catcher
+        self.backlogs = Backlogs(tokens)
+
+    def publish(
+        self, name: str, correlation_key: str, variables: bytes, ttl_ms: int, message_id: str, traceparent: str
+    ) -> int:
+        """Publish and correlate a message, and return its key.
+
+        Raises:
+            CommandRejected: a message with this id is still kept, or there is no room for it or its variables.
+        """
+        state = self._state
+        if message_id:
+            state.pages.load_named("messages", name, correlation_key, message_id)
+        earlier = state.messages.by_id.get((name, correlation_key, message_id))
+        if earlier is not None and earlier.expires_at > state.now:
+            raise CommandRejected(
+                RejectionCode.ALREADY_EXISTS,
+                f"A message {name!r} with the id {message_id!r} and the same correlation key has been published "
+                "already and has not expired.",
+            )
+        state.pages.load_subscribers((name, correlation_key))
+        check_message(self._tokens, (name, correlation_key), variables, is_kept=ttl_ms > 0)
+        # One instance of each process gets it.
+        processes = {
+            *state.message_subscriptions.by_process((name, correlation_key)),
+            *state.remote_subscriptions.by_process((name, correlation_key)),
+            *state.message_starts.get(name, ()),
+        }
+        message = self._add(
+            name,
+            correlation_key,
+            variables,
+            len(processes),
+            ttl_ms=ttl_ms,
+            message_id=message_id,
+            traceparent=traceparent,
+        )
+        self._offer(message, processes)
+        if ttl_ms <= 0:
+            self._tokens.emit(MessageExpired(message.key))
+        return message.key
+
+    def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
+        """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
+        state, topic = self._state, (name, correlation_key)
+        state.pages.load_subscribers(topic)
+        waiting = set(state.message_subscriptions.by_process(topic))
+        remote = {
+            process_id: list(islice(keys, MAX_REMOTE_CANDIDATES))
+            for process_id, keys in state.remote_subscriptions.by_process(topic).items()
+            if process_id not in waiting
+        }
+        processes = waiting | (state.message_starts.get(name, {}).keys() - remote.keys())
+        if not processes and not remote:
+            return Correlation(0, [], [])
+        check_message(self._tokens, topic, variables, is_kept=False)
+        message = self._add(name, correlation_key, variables, len(processes), traceparent=traceparent)
+        instance_keys = self._offer(message, processes)
+        self._tokens.emit(MessageExpired(message.key))
+        return Correlation(message.key, instance_keys, list(remote.values()))
+
+    def deliver(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
+        """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
+        subscription = self._state.find_wait(subscription_key)
+        if not isinstance(subscription, MessageSubscription) or not self._catcher.check_room(subscription, variables):
+            return []
+        return self._receive(subscription, variables, message_key)
+
+    def _receive(self, subscription: MessageSubscription, variables: bytes, message_key: int) -> list[int]:
+        instance_key, before = subscription.owner.process_instance.key, len(self._tokens.events)
+        self._catcher.receive(subscription, variables)
+        self._note_receipt(MessageReceipt(message_key, subscription.key), before)
+        return [instance_key]
+
+    def _note_receipt(self, receipt: MessageReceipt, before: int) -> None:
+        """Add it to the last event of its effect. An event of its own would keep release 1.6.0 from reading the log."""
+        for event in reversed(self._tokens.events[before:]):
+            if type(event) is ElementEntered or (type(event) is WaitEnded and event.key == receipt.subscription_key):
+                event.cause = receipt
+                return
+
+    def _add(
+        self,
+        name: str,
+        correlation_key: str,
+        variables: bytes,
+        receivers: int,
+        *,
+        ttl_ms: int = 0,
+        message_id: str = "",
+        traceparent: str,
+    ) -> Message:
+        if excess := find_excess(variables, receivers):
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
+        key, expires_at = self._state.next_key(), self._state.now + max(ttl_ms, 0)
+        may_begin_trace = self._tokens.tracer is not None and name in self._state.message_starts
+        traceparent = clean_traceparent(traceparent) if may_begin_trace else ""
+        self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id, traceparent))
+        return self._state.messages[key]
+
+    def _offer(self, message: Message, processes: set[str]) -> list[int]:
+        """Give a message to a waiting instance of each of these processes, or else start one with it.
+
+        Return the keys of the process instances of this partition that got it, beginning with those that it started.
+        """
+        started_keys, instance_keys = [], []
+        state, topic = self._state, (message.name, message.correlation_key)
+        if state.backlogs:
+            processes = {it for it in processes if not self.backlogs.queues(message, it)}
+        for process_id, subscriptions in state.message_subscriptions.by_process(topic).items():
+            for subscription in subscriptions.values() if process_id in processes else ():
+                if subscription.key in state.waits and (receivers := self._correlate(message, subscription)):
+                    instance_keys += receivers
+                    break
+        for process_id, remote in state.remote_subscriptions.by_process(topic).items():
+            if process_id in processes:
+                self._send(message, next(iter(remote.values())))
+        for process_id, start in list(state.message_starts.get(message.name, {}).items()):
+            if process_id in processes:
+                started_keys += self._start_instance(message, start)
+        return started_keys + instance_keys
+
+    def _mark_received(self, message: Message, process_id: str) -> None:
+        if message.key in self._state.messages:
+            self._tokens.emit(MessageCorrelated(message.key, process_id))
+        else:
+            # It was returned after its expiry, and exists only during this command.
+            message.received_by += (process_id,)
+
+    def _correlate(self, message: Message, subscription: MessageSubscription) -> list[int]:
+        process_id = subscription.process_id
+        if process_id in message.received_by or not self._catcher.check_room(subscription, message.variables):
+            return []
+        self._mark_received(message, process_id)
+        return self._receive(subscription, message.variables, message.key)
+
+    def _start_instance(self, message: Message, start: Element) -> list[int]:
+        """Start an instance, unless one started by the same correlation key is still running."""
+        process = start.process
+        is_locked = self._state.find_holder(process.id, message.correlation_key)
+        if process.id in message.received_by or is_locked:
+            return []
+        self._mark_received(message, process.id)
+        before = len(self._tokens.events)
+        started = self._catcher.start_instance(start, message.variables, message.correlation_key, message.traceparent)
+        self._note_receipt(MessageReceipt(message.key, 0, message.correlation_key[:MAX_CAUSE_LENGTH]), before)
+        return [started.key]
+
+    # Buffered messages ------------------------------------------------------------------------------------------------
+
+    def correlate_buffered_messages(self, portion: Portion) -> None:
+        """Correlate buffered messages that match new subscriptions or can now start an instance."""
+        tokens = self._tokens
+        while tokens.new_subscriptions:
+            subscription = tokens.new_subscriptions.popleft()
+            if home := self._state.find_remote_home(subscription.correlation_key):
+                self._subscribe_at(home, subscription)
+                continue
+            if subscription.key in self._state.waits:
+                self._correlate_buffered(subscription, portion)
+            if tokens.steps:
+                # These may end other subscriptions, which must not use up a message then.
+                return
+        while tokens.released_keys:
+            process_id, correlation_key = tokens.released_keys.popleft()
+            names = latest.start_messages if (latest := self._state.latest.get(process_id)) else {}
+            oldest = [it for name in names if (it := self._find_next_start(process_id, (name, correlation_key)))]
+            if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
+                self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
+
+    def _correlate_buffered(self, subscription: MessageSubscription, portion: Portion, after: int = 0) -> None:
+        for message in self._buffered_for(subscription, portion, after):
+            if self._correlate(message, subscription) and subscription.is_once:
+                break
+
+    def continue_backlog(self, key: int) -> None:
+        """Give a subscription the next portion of its backlog."""
+        state, backlog = self._state, self._state.backlogs[key]
+        state.pages.load_remote(topic := (backlog.name, backlog.correlation_key))
+        if remote := state.remote_subscriptions.get(topic, {}).get(key):
+            self._send_buffered(remote, backlog.after)
+        elif isinstance(local := state.find_wait(key), MessageSubscription):
+            self._correlate_buffered(local, Portion(), backlog.after)
+        else:
+            self.backlogs.end(key)
+
+    def _find_next_start(self, process_id: str, topic: Topic) -> Message | None:
+        """Return the oldest message that was published while the process had a start event for it."""
+        state = self._state
+        first, after = next(state.list_buffered(process_id, topic), None), state.starts_after[process_id][topic[0]]
+        if first is None or first.key > after:
+            return first
+        return next(state.list_buffered(process_id, topic, after=after), None)
+
+    def _buffered_for(
+        self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int
+    ) -> Iterable[Message]:
+        """Return the messages that a subscription gets now. One that takes a single message must not read further."""
+        if subscription.is_once:
+            return self._state.list_buffered(subscription.process_id, (subscription.name, subscription.correlation_key))
+        return self.backlogs.take_portion(subscription, portion, after)
+
+    # On the partition of the instance ---------------------------------------------------------------------------------
+
+    def _subscribe_at(self, home: int, wait: MessageSubscription) -> None:
+        if wait.key in self._state.waits:
+            self._tokens.send(home, Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once))
+
+    def take_delivery(self, delivery: DeliverMessage) -> None:
+        """Give a message from another partition to its subscription, or return it."""
+        if not self.deliver(delivery.subscription_key, delivery.variables, delivery.message_key):
+            self._tokens.send(partition_of_key(delivery.message_key), ReturnMessage(delivery))
+
+    # On the partition of the message ----------------------------------------------------------------------------------
+
+    def subscribe(self, subscription: Subscribe) -> None:
+        """Add the subscription of an instance on another partition, and send it the buffered messages."""
+        self._tokens.emit(RemoteSubscribed(subscription))
+        self._send_buffered(subscription)
+
+    def _send_buffered(self, subscription: Subscribe, after: int = 0) -> None:
+        for message in self._buffered_for(subscription, Portion(), after):
+            if self._send(message, subscription) and subscription.is_once:
+                break
+
+    def unsubscribe(self, key: int, name: str, correlation_key: str) -> None:
+        """Remove the subscription of an instance on another partition, if it is still here."""
+        self._state.pages.load_remote((name, correlation_key))
+        if key in self._state.remote_subscriptions.get((name, correlation_key), ()):
+            self._tokens.emit(RemoteUnsubscribed(key, name, correlation_key))
+
+    def _send(self, message: Message, subscription: Subscribe) -> bool:
+        key, process_id = subscription.key, subscription.process_id
+        if process_id in message.received_by:
+            return False
+        self._mark_received(message, process_id)
+        self._tokens.written_bytes += len(message.variables)
+        if subscription.is_once:
+            self.unsubscribe(key, message.name, message.correlation_key)
+        self._tokens.send(
+            partition_of_key(key),
+            DeliverMessage(
+                key,
+                process_id,
+                message.key,
+                message.name,
+                message.correlation_key,
+                message.variables,
+                message.traceparent,
+            ),
+        )
+        return True
+
+    def take_back(self, delivery: DeliverMessage) -> None:
+        """Offer a returned message to the other instances of its process."""
+        # A subscription that had no room subscribes again when its incident is resolved.
+        self.unsubscribe(delivery.subscription_key, delivery.name, delivery.correlation_key)
+        self._state.pages.load_subscribers((delivery.name, delivery.correlation_key))
+        message = self._state.find_message(delivery.message_key)
+        if message is None:
+            message = Message(delivery.message_key, delivery.name, delivery.correlation_key, delivery.variables, 0, "")
+            message.traceparent = delivery.traceparent
+        else:
+            self._tokens.emit(MessageReturned(message.key, delivery.process_id))
+        self._offer(message, {delivery.process_id})

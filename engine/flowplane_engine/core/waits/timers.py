@@ -1,0 +1,66 @@
+"""Evaluates when a timer is due."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.flow.mappings import describe
+from flowplane_engine.core.flow.tokens import CannotContinue, Tokens
+from flowplane_engine.core.records.events import IncidentReason
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, DECISIONS_FORMAT
+from flowplane_engine.core.tables.instances import Timer
+from flowplane_engine.languages.bpmn.cron import is_cron
+from flowplane_engine.languages.bpmn.graph import TimerKind
+from flowplane_engine.languages.bpmn.times import Schedule, is_recent_interval, read_cycle, respell
+from flowplane_engine.languages.feel import due_time
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.languages.bpmn.graph import Element
+    from flowplane_engine.languages.feel import Context
+
+
+def first_schedule(element: Element, context: Context, now: int) -> Schedule:
+    """Evaluate a timer.
+
+    Raises:
+        CannotContinue: the expression gives no time.
+    """
+    assert element.event is not None
+    value = element.event.timer.evaluate(context)
+    try:
+        if element.event.timer_kind is TimerKind.CYCLE:
+            return read_cycle(str(value).strip(), now)
+        return Schedule(max(due_time(respell(value) if isinstance(value, str) else value, now), now), "", 0)
+    except (ValueError, TypeError, OverflowError):
+        timer, kind = element.event.timer, element.event.timer_kind.value
+        reason = f"{timer.text!r} gave {describe(value)}, but the timer of {element.id!r} needs a {kind}"
+        if context.notes:
+            reason += f": {'; '.join(context.notes)}"
+        raise CannotContinue(IncidentReason.EVALUATION, reason) from None
+
+
+def format_of_interval(interval: str) -> int:
+    """Return the lowest data format that can hold a timer which repeats like this."""
+    if is_recent_interval(interval):
+        return CONTROLS_FORMAT
+    return DECISIONS_FORMAT if is_cron(interval) else 1
+
+
+def check_interval(tokens: Tokens, element: Element, interval: str) -> None:
+    """Raise `CannotContinue` while a node could not repeat the timer."""
+    if is_recent_interval(interval) and not tokens.can_use_format(CONTROLS_FORMAT):
+        reason = f"the cycle of {element.id!r} needs release 1.7.0 on all nodes: try again after the upgrade"
+        raise CannotContinue(IncidentReason.EVALUATION, reason)
+
+
+def find_waiting_timer(state: State, key: int) -> Timer:
+    """Return an instance's timer that only waits for its time. Raises `CommandRejected`."""
+    timer = state.find_wait(key)
+    if not isinstance(timer, Timer) or timer.owner.key in state.processes:
+        raise CommandRejected(RejectionCode.NOT_FOUND, f"No instance has the timer {key}: it may have fired.")
+    if not timer.due or state.is_held(timer.owner):
+        reason = "The timer stands still. Resume its process, or resolve the instance's incident."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+    return timer

@@ -1,0 +1,115 @@
+"""Reads BPMN 2.0 files: each executable process becomes a graph that the core walks.
+
+A new file is validated, and rejected with a list of all its problems. A file from the log was validated by the release
+that deployed it, perhaps by other rules. It is read as far as possible, and an instance that reaches an invalid part
+gets an incident.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.graph import Process
+from flowplane_engine.languages.bpmn.problems import ModelError
+from flowplane_engine.languages.bpmn.reading.ad_hoc import check_joins, list_elements
+from flowplane_engine.languages.bpmn.reading.checks import check_graph, check_ids, check_size
+from flowplane_engine.languages.bpmn.reading.draft import Draft
+from flowplane_engine.languages.bpmn.reading.elements import read_process
+from flowplane_engine.languages.bpmn.reading.flows import connect_elements
+from flowplane_engine.languages.bpmn.reading.ignored import check_process, check_surroundings
+from flowplane_engine.languages.bpmn.reading.portability import check_portability
+from flowplane_engine.languages.bpmn.reading.precomputed import complete_graph
+from flowplane_engine.languages.bpmn.reading.source import Source
+
+if TYPE_CHECKING:
+    from collections.abc import Sequence
+
+    from flowplane_engine.languages.bpmn.document import XmlElement
+    from flowplane_engine.languages.bpmn.warnings import ModelWarning
+
+__all__ = ["MAX_BYTES", "ModelError", "find_warnings", "parse_new_file", "read_processes", "restore_process"]
+
+MAX_BYTES = 4 * 1024 * 1024
+
+
+def parse_new_file(xml: bytes) -> XmlElement:
+    """Return the root element of a new file. Raises `ModelError`."""
+    if len(xml) > MAX_BYTES:
+        raise ModelError([f"The file has {len(xml):,} bytes; at most {MAX_BYTES:,} are allowed."])
+    try:
+        return document.parse_xml(xml)
+    except document.DocumentError as error:
+        raise ModelError([str(error)]) from None
+
+
+def read_processes(root: XmlElement, xml: bytes) -> list[Process]:
+    """Return all executable processes of a new file, without key and version.
+
+    Raises:
+        ModelError: The file cannot be deployed.
+    """
+    if root.tag != f"{document.BPMN}definitions":
+        raise ModelError([f"The file is neither BPMN 2.0 nor DMN: its root element is {root.tag!r}."])
+    source = Source(root, is_new=True)
+    executable = _find_executable(source.processes)
+    if not executable:
+        source.problems.add_message("The file has no executable process: none is marked with isExecutable.")
+    check_size(source, executable)
+    check_ids(source, executable)
+    drafts = [_read_with_warnings(source, node, xml) for node in executable]
+    for draft in drafts:
+        check_graph(draft)
+        check_joins(draft)
+    source.problems.check()
+    check_surroundings(source, executable)
+    drafts[-1].process.warnings += source.warnings.take()
+    return [draft.process for draft in drafts]
+
+
+def find_warnings(xml: bytes, process_id: str) -> list[ModelWarning]:
+    """Return the warnings about a process that was deployed before, also by an earlier release, and about its file."""
+    source = Source(document.parse_xml(xml), is_new=False)
+    node = next(it for it in source.processes if document.attribute(it, "id") == process_id)
+    own = _read_with_warnings(source, node, xml).process.warnings
+    check_surroundings(source, _find_executable(source.processes))
+    return own + source.warnings.take()
+
+
+def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key: int, version: int) -> Process:
+    """Return a process that was deployed before. `element_ids` gives each element the index that the log knows.
+
+    Raises:
+        LookupError: The file has no such process.
+    """
+    source = Source(document.parse_xml(xml), is_new=False)
+    for process_xml in source.processes:
+        if document.attribute(process_xml, "id") == process_id:
+            process = Process(process_id, key, version, xml, element_ids=list(element_ids))
+            return _read(source, process_xml, process).process
+    raise LookupError(f"there is no process {process_id!r} in its file")
+
+
+def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
+    draft = _read(source, node, Process(document.attribute(node, "id"), 0, 0, xml))
+    check_process(source.warnings, node)
+    check_portability(draft)
+    draft.process.recent_feature = source.recent_feature
+    draft.process.warnings = source.warnings.take()
+    return draft
+
+
+def _read(source: Source, xml: XmlElement, process: Process) -> Draft:
+    draft = Draft(source, process, xml)
+    read_process(draft)
+    connect_elements(draft)
+    complete_graph(draft)
+    list_elements(draft)
+    return draft
+
+
+def _find_executable(processes: list[XmlElement]) -> list[XmlElement]:
+    """Return the processes that are marked as executable; if none has a mark, all of them."""
+    if any(document.attribute(xml, "isExecutable") for xml in processes):
+        return [xml for xml in processes if document.flag(xml, "isExecutable")]
+    return processes

@@ -1,0 +1,63 @@
+"""A parsed file while its processes are read: their references, expressions and problems."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.problems import Problems, shorten
+from flowplane_engine.languages.bpmn.warnings import Warnings
+from flowplane_engine.languages.feel import Expression
+
+if TYPE_CHECKING:
+    from flowplane_engine.languages.bpmn.document import XmlElement
+
+NOTHING = Expression("")
+NULL = Expression("=null")
+# The memory that an expression takes grows faster than its length.
+MAX_EXPRESSION_LENGTH = 20_000
+RECENT_FEEL = "The newer functions and names in these expressions"
+
+
+class Source:
+    """A file whose processes are being read."""
+
+    def __init__(self, root: XmlElement, *, is_new: bool) -> None:
+        """Accept the file's root element. A file that is not new already passed the limits when it was deployed."""
+        self._is_new = is_new
+        product = document.find_other_product(root)
+        hint = f"The file was made for {product}, whose settings are not read: change it to Camunda 8 in a modeller."
+        self.problems = Problems(hint if product else "")
+        # Those of the process that is being read.
+        self.warnings = Warnings()
+        self.recent_feature = ""
+        self.processes = list(document.children(root, "process"))
+        # Messages, signals, errors and similar definitions are siblings of the processes that use them.
+        self.definitions = {document.attribute(xml, "id"): xml for xml in root.iterchildren() if document.kind(xml)}
+
+    def find_definition(self, owner: XmlElement, xml: XmlElement, name: str) -> XmlElement | None:
+        """Return the definition that an attribute refers to, or None."""
+        definition_id = document.reference(xml, name)
+        found = self.definitions.get(definition_id) if definition_id else None
+        if definition_id and found is None:
+            self.problems.add(owner, f"refers to {shorten(definition_id)!r}, which does not exist")
+        return found
+
+    def read_value(self, owner: XmlElement, purpose: str, text: str) -> Expression:
+        """Return a text that is a constant, or an expression if it begins with "="."""
+        is_constant = not text.lstrip().startswith("=")
+        if self._is_new and not is_constant and len(text) > MAX_EXPRESSION_LENGTH:
+            length = f"{len(text):,} characters; at most {MAX_EXPRESSION_LENGTH:,} are allowed"
+            self.problems.add(owner, f"has {purpose} of {length}")
+            return NULL
+        expression = Expression(text if is_constant else text.strip())
+        if expression.error:
+            self.problems.add(owner, f"has {purpose} that cannot be read: {expression.error}")
+        elif expression.is_recent:
+            self.recent_feature = RECENT_FEEL
+        return expression
+
+    def read_expression(self, owner: XmlElement, purpose: str, text: str) -> Expression:
+        """Return an expression where a constant makes no sense, so that the "=" before it may be missing."""
+        text = text.strip()
+        return self.read_value(owner, purpose, text if text.startswith("=") else f"={text}")

@@ -1,0 +1,124 @@
+"""The texts of timers: their spellings, and when a cycle is due. Times are in milliseconds since 1970."""
+
+from __future__ import annotations
+
+import re
+from decimal import Decimal
+from typing import Final, NamedTuple
+
+from flowplane_engine.languages.bpmn.cron import is_cron, is_extended, next_occurrence
+from flowplane_engine.languages.feel import due_time, parse_temporal
+from flowplane_engine.languages.feel.days import DAY, MILLISECOND, add_months, day_of, offset_at
+from flowplane_engine.languages.feel.temporal import DateTime
+
+FOREVER: Final = -1
+
+_MAX_LENGTH: Final = 200
+# R3/PT10S: three times, every ten seconds; R/PT10S: forever; R3/2030-01-01T00:00:00Z/PT10S: from then on.
+_CYCLE: Final = re.compile(r"R(?P<times>\d{0,18})/(?:(?P<start>.+)/)?(?P<interval>P[^/]+)")
+_ZONE_NAME: Final = re.compile(r"(\[.*\]|@.*(?=/[Pp][\dTt])|@.*)")
+_SHORT_OFFSET: Final = re.compile(r"(T[\d:.]+[-+]\d\d)(\d\d)?(?![\d:])")
+_WITHOUT_OFFSET: Final = re.compile(r"(T[\d:.]+)\[(.+)\]")
+_CLOCK_PART: Final = re.compile(r"([-+]?\d+(?:\.\d+)?)([HMS])")
+# A duration whose hours or minutes have a fraction, or whose parts have signs.
+_UNUSUAL_DURATION: Final = re.compile(rf"(?<!-)PT(?=.*(?:[-+]|\.\d+[HM]))(?:{_CLOCK_PART.pattern})+$")
+_INTERVAL: Final = re.compile(r"P(?:(\d+)Y)?(?:(\d+)M)?(?:(\d+)W)?(?:(\d+)D)?(T.+)?")
+_SECONDS: Final = {"H": 3600, "M": 60, "S": 1}
+
+
+class Schedule(NamedTuple):
+    """The first time that a timer is due, and how it repeats. In a named zone, `interval` begins with the start."""
+
+    due: int
+    interval: str
+    repetitions: int
+
+
+def respell(text: str) -> str:
+    """Return a date, duration or cycle of ISO 8601 in the one spelling that FEEL reads."""
+    text = text.strip()
+    if len(text) > _MAX_LENGTH:
+        return text
+    parts = _ZONE_NAME.split(text)
+    parts[::2] = (part.upper().replace(",", ".").replace("+P", "P").replace("R-1/", "R/") for part in parts[::2])
+    parts[0] = _SHORT_OFFSET.sub(lambda found: f"{found[1]}:{found[2] or '00'}", parts[0])
+    return _UNUSUAL_DURATION.sub(_write_seconds, "".join(parts))
+
+
+def _write_seconds(duration: re.Match[str]) -> str:
+    seconds = sum(Decimal(number) * _SECONDS[unit] for number, unit in _CLOCK_PART.findall(duration[0]))
+    return f"{'-' if seconds < 0 else ''}PT{abs(seconds):f}S"
+
+
+def read_cycle(text: str, now: int) -> Schedule:
+    """Return the schedule of a cycle that begins now. Raises `ValueError` or `OverflowError`."""
+    if is_cron(text):
+        return Schedule(next_occurrence(text, now), text, FOREVER)
+    found = _CYCLE.fullmatch(respell(text))
+    if found is None or int(found["times"] or 1) < 1:
+        raise ValueError(text)
+    start, interval = found["start"], found["interval"]
+    first = next_due(interval, now, now)
+    if start:
+        if "/" in start:
+            start = _WITHOUT_OFFSET.sub(r"\1@\2", start)
+            interval = f"{start}/{interval}"
+        first = max(due_time(start, now), now)
+    return Schedule(first, interval, int(found["times"]) - 1 if found["times"] else FOREVER)
+
+
+def next_due(interval: str, previous: int, now: int) -> int:
+    """Return the next due time of a repeating timer, skipping any that were missed during downtime."""
+    if is_cron(interval):
+        return next_occurrence(interval, max(previous, now))
+    if "/" in interval:
+        return _next_in_zone(interval, max(previous, now))
+    due = due_time(interval, previous)
+    if due <= previous:
+        raise ValueError(f"an interval must be positive: {interval}")
+    return due if due > now else due_time(interval, now)
+
+
+def _next_in_zone(cycle: str, after: int) -> int:
+    """Count from the start, so that neither a skipped hour, a short month nor downtime shifts the later times."""
+    start_text, _, interval = cycle.rpartition("/")
+    start, parts = parse_temporal(start_text), _INTERVAL.fullmatch(interval)
+    assert isinstance(start, DateTime)
+    assert parts is not None
+    years, months, weeks, days = (int(it or 0) for it in parts.groups()[:4])
+    months, days, clock_ms = 12 * years + months, 7 * weeks + days, due_time(f"P{parts[5] or '0D'}", 0)
+    # Hours pass in real time, and days by the zone's calendar. Taking the longest month keeps the estimate low.
+    longest_ms = (31 * months + days) * DAY // MILLISECOND + clock_ms
+    count, due = 0, start.position // MILLISECOND
+    while due <= after:
+        count += max((after - due) // longest_ms, 1)
+        day = add_months(start.day, count * months) + count * days
+        local = start if day == start.day else DateTime(day, start.nanosecond, start.zone)
+        due = local.position // MILLISECOND + count * clock_ms
+    return due
+
+
+def describe_ignored_zone(text: str) -> str:
+    """Return how a valid timer disregards its zone, or "". Earlier releases ran these, so their times must stay."""
+    cycle = _CYCLE.fullmatch(respell(text))
+    start = cycle["start"] or "" if cycle else respell(text)
+    if is_cron(text) or not (named := _ZONE_NAME.search(start)) or (cycle and "/" in start):
+        return ""
+    offsets = {offset_at(named[0].strip("@[]"), day_of(2030, month, 1), 0) for month in (1, 7)}
+    if _WITHOUT_OFFSET.search(start) and offsets != {0}:
+        return "has a time without an offset before its zone, which is read as UTC: write 10:00:00@Europe/Berlin"
+    if cycle and len(offsets) > 1 and not cycle["interval"].startswith("PT"):
+        return "has a cycle that ignores summer time: name its zone by area and city, such as Europe/Berlin"
+    return ""
+
+
+def is_recent_interval(interval: str) -> bool:
+    """Return whether releases before 1.7.0 cannot repeat a timer with the interval of a `Schedule`."""
+    return is_extended(interval) if is_cron(interval) else "/" in interval
+
+
+def is_recent_timer(text: str) -> bool:
+    """Return whether releases before 1.7.0 cannot read a valid timer."""
+    if is_cron(text):
+        return is_extended(text)
+    return respell(text) != text or (text.startswith("R") and text.count("/") > 2)

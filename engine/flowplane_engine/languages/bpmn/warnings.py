@@ -1,0 +1,67 @@
+"""Warnings about what a deployment accepts but will not do. They quote the model, so they are never logged."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.problems import name_element, shorten
+
+if TYPE_CHECKING:
+    from flowplane_engine.languages.bpmn.document import XmlElement
+
+MAX_WARNINGS: Final = 100
+_MAX_LENGTH: Final = 400
+
+
+class WarningCode(StrEnum):
+    """The kinds of warnings. Programs may rely on these values."""
+
+    NEEDS_WORKER = "NEEDS_WORKER"
+    NEEDS_RUNTIME = "NEEDS_RUNTIME"
+    CONNECTORS_OFF = "CONNECTORS_OFF"
+    CONNECTOR_SETTING = "CONNECTOR_SETTING"
+    OTHER_PRODUCT = "OTHER_PRODUCT"
+    UNKNOWN_SETTING = "UNKNOWN_SETTING"
+    IGNORED_SETTING = "IGNORED_SETTING"
+    NOT_PORTABLE = "NOT_PORTABLE"
+    MISSING_VALUE = "MISSING_VALUE"
+    NOT_EXECUTABLE = "NOT_EXECUTABLE"
+    INVALID_FORM = "INVALID_FORM"
+    MISSING_MODEL = "MISSING_MODEL"
+    # Only previews have this one.
+    MOVED_DECISION = "MOVED_DECISION"
+    MORE_WARNINGS = "MORE_WARNINGS"
+
+
+class ModelWarning(NamedTuple):
+    """One warning. Its message names the element."""
+
+    element_id: str
+    code: WarningCode
+    message: str
+
+
+MORE_WARNINGS: Final = ModelWarning("", WarningCode.MORE_WARNINGS, "There are more warnings than can be listed.")
+
+
+class Warnings:
+    """Collects the first warnings of a model."""
+
+    def __init__(self) -> None:
+        self._found: dict[ModelWarning, None] = {}
+
+    def add(self, xml: XmlElement, code: WarningCode, text: str) -> None:
+        """Record a warning about a BPMN element. `text` follows its name: "needs a worker"."""
+        self.add_message(document.attribute(xml, "id"), code, f"The {name_element(xml)} {text}.")
+
+    def add_message(self, element_id: str, code: WarningCode, message: str) -> None:
+        """Record a warning that is a whole sentence."""
+        warning = ModelWarning(shorten(element_id, _MAX_LENGTH), code, shorten(message, _MAX_LENGTH))
+        self._found[warning if len(self._found) < MAX_WARNINGS else MORE_WARNINGS] = None
+
+    def take(self) -> list[ModelWarning]:
+        """Return the warnings, and begin a new list."""
+        found, self._found = self._found, {}
+        return list(found)

@@ -1,0 +1,81 @@
+"""Evaluates a decision after those that it requires, and records how each came to its result."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import dataclass
+from graphlib import TopologicalSorter
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.languages.dmn.boxes import bind_knowledge, evaluate_logic
+from flowplane_engine.languages.dmn.model import Table
+from flowplane_engine.languages.dmn.tables import TableTrace, apply_table
+from flowplane_engine.languages.feel import Context, EvaluationError, check_size
+
+if TYPE_CHECKING:
+    from flowplane_engine.languages.dmn.model import Decision
+
+
+@dataclass(slots=True)
+class EvaluatedDecision(TableTrace):
+    """One decision's result. Only a table has inputs and matches. A failed one has them in `before_failure`."""
+
+    decision: Decision
+    result: Any = None
+    before_failure: TableTrace | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class Evaluation:
+    """The decisions in the order of their evaluation. The last is the one that was asked for, or that has failed."""
+
+    decisions: list[EvaluatedDecision]
+    failure: str = ""
+
+    @property
+    def result(self) -> Any:
+        """The result; null after a failure."""
+        return None if self.failure else self.decisions[-1].result
+
+
+def evaluate(decision: Decision, context: Context) -> Evaluation:
+    """Evaluate a decision within the context's budget. The context's variables stay as they are."""
+    given, evaluated = context.variables, dict[Any, EvaluatedDecision]()
+    try:
+        for current in list_in_order(decision):
+            evaluated[current] = found = EvaluatedDecision(current)
+            required = {name: evaluated[it].result for it in current.required for name in list_result_names(it)}
+            required |= bind_knowledge(current.knowledge, given, context)
+            context.variables = {**given, **required} if required else given
+            context.spend(len(given) if required else 0)
+            if isinstance(logic := current.logic, Table):
+                found.result = apply_table(logic, found, context)
+            else:
+                found.result = evaluate_logic(logic, context.variables, context)
+            # A table may give the same large variable in every rule.
+            check_size([found.result, found.inputs, *(values for _, values in found.matches)], context)
+    except EvaluationError as error:
+        # The failure may be that these are too large.
+        with suppress(EvaluationError):
+            check_size([found.inputs, *(values for _, values in found.matches)], context)
+            found.before_failure = TableTrace(inputs=found.inputs, matches=found.matches)
+        found.result, found.inputs, found.matches = None, [], []
+        return Evaluation(list(evaluated.values()), f"The decision {current.id!r} cannot be evaluated: {error}")
+    finally:
+        context.variables = given
+    return Evaluation(list(evaluated.values()))
+
+
+def list_in_order(decision: Decision) -> list[Decision]:
+    """Return a decision after all that it requires."""
+    graph, waiting = {}, [decision]
+    while waiting:
+        if (current := waiting.pop()) not in graph:
+            graph[current] = current.required
+            waiting += current.required
+    return list(TopologicalSorter(graph).static_order())
+
+
+def list_result_names(decision: Decision) -> list[str]:
+    """Return the names under which other decisions read a result."""
+    return [decision.id, decision.variable] if decision.variable else [decision.id]

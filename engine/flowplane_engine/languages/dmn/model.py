@@ -1,0 +1,179 @@
+"""Decisions as the engine evaluates them, built once for each version by `reader`."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from enum import StrEnum
+from functools import cached_property
+from typing import TYPE_CHECKING, TypeAlias
+
+from flowplane_engine.languages.feel import Expression
+
+if TYPE_CHECKING:
+    from flowplane_engine.languages.bpmn.warnings import ModelWarning
+    from flowplane_engine.languages.feel import UnaryTests
+
+
+class HitPolicy(StrEnum):
+    """Which of the matching rules make a table's result."""
+
+    UNIQUE = "UNIQUE"
+    ANY = "ANY"
+    FIRST = "FIRST"
+    RULE_ORDER = "RULE ORDER"
+    COLLECT = "COLLECT"
+    PRIORITY = "PRIORITY"
+    OUTPUT_ORDER = "OUTPUT ORDER"
+
+
+class Aggregation(StrEnum):
+    """How the hit policy COLLECT makes one number of its results."""
+
+    NONE = ""
+    SUM = "SUM"
+    MIN = "MIN"
+    MAX = "MAX"
+    COUNT = "COUNT"
+
+
+@dataclass(frozen=True, slots=True)
+class Input:
+    """A column whose value the rules test."""
+
+    id: str
+    label: str
+    expression: Expression
+
+
+@dataclass(frozen=True, slots=True)
+class Output:
+    """A column of results. `default` applies if no rule matches. `priorities` lists its values, the highest first."""
+
+    id: str
+    label: str
+    name: str
+    default: Expression | None
+    priorities: Expression | None = None
+
+
+@dataclass(frozen=True)
+class Rule:
+    """A row. `number` counts from 1."""
+
+    id: str
+    number: int
+    conditions: list[UnaryTests]
+    result_texts: list[str]
+    functions: frozenset[str]
+
+    @cached_property
+    def results(self) -> list[Expression]:
+        """The cells of the output columns, compiled at their first use."""
+        return [Expression(text, self.functions) for text in self.result_texts]
+
+
+@dataclass(frozen=True)
+class Table:
+    """A decision table."""
+
+    hit_policy: HitPolicy
+    aggregation: Aggregation
+    inputs: list[Input]
+    outputs: list[Output]
+    rules: list[Rule]
+
+    @cached_property
+    def characters(self) -> int:
+        """The length of all its FEEL."""
+        columns = [it.expression for it in self.inputs]
+        columns += [it for column in self.outputs for it in (column.default, column.priorities) if it]
+        tests = sum(len(it.text) for rule in self.rules for it in rule.conditions)
+        return sum(len(it.text) for it in columns) + tests + sum(len(it) for r in self.rules for it in r.result_texts)
+
+
+@dataclass(frozen=True, slots=True)
+class BoxedContext:
+    """Named values, each of which sees those before it. An entry without a name is the result."""
+
+    entries: list[tuple[str, Logic]]
+
+
+@dataclass(frozen=True, slots=True)
+class BoxedList:
+    """A list. A relation is a list of contexts."""
+
+    items: list[Logic]
+
+
+@dataclass(frozen=True, slots=True)
+class BoxedFunction:
+    """The definition of a function."""
+
+    parameters: list[str]
+    body: Logic
+
+
+@dataclass(frozen=True, slots=True)
+class Invocation:
+    """A call of the function with this name. A parameter without an argument is null."""
+
+    name: str
+    arguments: dict[str, Logic]
+
+
+@dataclass(frozen=True, slots=True)
+class BoxedControl:
+    """A conditional, a filter or a loop. FEEL runs it, and calls each of its parts as a function."""
+
+    expression: Expression
+    parts: dict[str, BoxedFunction]
+    is_filter: bool
+
+
+Logic: TypeAlias = Table | Expression | BoxedContext | BoxedList | BoxedFunction | Invocation | BoxedControl
+
+
+@dataclass(slots=True, eq=False, repr=False)
+class KnowledgeModel:
+    """A business knowledge model. `knowledge` has those that it may call, by their names."""
+
+    function: BoxedFunction = field(init=False)
+    knowledge: dict[str, KnowledgeModel] = field(default_factory=dict)
+
+
+@dataclass(slots=True, eq=False, repr=False)
+class Decision:
+    """One version of a decision.
+
+    Attributes:
+        variable: a further name for its result, besides its id, in the decisions that require it.
+        required: the decisions whose results it reads.
+        knowledge: the business knowledge models that it may call, by their names.
+        key, version: given by the engine at deployment; 0 before.
+    """
+
+    id: str
+    name: str
+    variable: str
+    logic: Logic
+    file: DecisionFile
+    required: list[Decision] = field(default_factory=list)
+    knowledge: dict[str, KnowledgeModel] = field(default_factory=dict)
+    key: int = 0
+    version: int = 0
+    version_tag: str = ""
+
+
+@dataclass(slots=True, eq=False, repr=False)
+class DecisionFile:
+    """One version of a DMN file, which the protocol calls decision requirements. `key` and `version` as above."""
+
+    id: str
+    name: str
+    xml: bytes
+    decisions: list[Decision] = field(default_factory=list)
+    # What releases before 1.7.0 cannot read in a new file, as a plural, or "".
+    recent_feature: str = ""
+    warnings: list[ModelWarning] = field(default_factory=list)
+    key: int = 0
+    version: int = 0

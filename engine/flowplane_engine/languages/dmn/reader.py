@@ -1,0 +1,213 @@
+"""Reads DMN files. A new one is rejected with all its problems; one from the log is read as far as possible."""
+
+from __future__ import annotations
+
+from collections import Counter
+from copy import copy
+from functools import lru_cache
+from graphlib import CycleError, TopologicalSorter
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.missing_values import list_missing_names
+from flowplane_engine.languages.bpmn.problems import Problems, name_kind, shorten
+from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode, Warnings
+from flowplane_engine.languages.dmn.logic_reader import (
+    BOXES,
+    RANKING_POLICIES,
+    RECENT_LOGIC,
+    LogicReader,
+    children_of,
+    name_of,
+    variable_of,
+)
+from flowplane_engine.languages.dmn.model import (
+    Decision,
+    DecisionFile,
+    KnowledgeModel,
+)
+from flowplane_engine.languages.feel.plain_cells import PLAIN_RESULT, PLAIN_TEST
+
+if TYPE_CHECKING:
+    from flowplane_engine.languages.bpmn.document import XmlElement
+
+MAX_DECISIONS: Final = 500
+# A node serves nothing while it reads a stored file or first evaluates it. That must stay well below `DEAD_TICKS`.
+MAX_CELLS: Final = 20_000
+# Cells with a single number, text or range of numbers count for neither of these two.
+MAX_COMPUTED_CELLS: Final = 10_000
+MAX_CHARACTERS: Final = 100_000
+MAX_BOXES: Final = 5_000
+_LARGE_BYTES: Final = 200_000
+
+
+def read_file(root: XmlElement, xml: bytes) -> DecisionFile:
+    """Return the decisions of a new file, without keys and versions. Raises `ModelError`."""
+    problems = Problems()
+    _check_size(root, problems)
+    file = _Reader(root, xml, problems, is_new=True).read()
+    problems.check()
+    return file
+
+
+def restore_file(xml: bytes) -> DecisionFile:
+    """Return the decisions of a file that was deployed before. Their keys and versions are the caller's to set."""
+    if len(xml) < _LARGE_BYTES:
+        return _read_stored(xml)
+    file = copy(_read_large(xml))
+    copies = {it: copy(it) for it in file.decisions}
+    file.decisions = list(copies.values())
+    for decision in file.decisions:
+        decision.file, decision.required = file, [copies[it] for it in decision.required]
+    return file
+
+
+def prepare_file(xml: bytes) -> None:
+    """Make `restore_file` quick for a file that is about to be stored."""
+    if len(xml) >= _LARGE_BYTES:
+        _read_large(xml)
+
+
+def _read_stored(xml: bytes) -> DecisionFile:
+    return _Reader(document.parse_xml(xml), xml, Problems(), is_new=False).read()
+
+
+# A node's partitions share the tables, so that it reads and compiles them once.
+_read_large = lru_cache(maxsize=4)(_read_stored)
+
+
+def _check_size(root: XmlElement, problems: Problems) -> None:
+    cells = sum(1 for _ in root.iter("{*}inputEntry", "{*}outputEntry"))
+    computed = characters = 0
+    for element in root.iter("{*}text"):
+        text, kind = document.text(element), element.getparent().tag.rpartition("}")[2]
+        plain = {"inputEntry": PLAIN_TEST, "outputEntry": PLAIN_RESULT}.get(kind)
+        if plain is None or not plain.fullmatch(text):
+            computed, characters = computed + (plain is not None), characters + len(text)
+    boxes = (*BOXES, "contextEntry", "binding", "formalParameter", "businessKnowledgeModel", "literalExpression")
+    limits = {
+        "decisions": (MAX_DECISIONS, len(children_of(root, "decision"))),
+        "cells": (MAX_CELLS, cells),
+        "cells with more than a plain value": (MAX_COMPUTED_CELLS, computed),
+        "characters of FEEL besides plain values": (MAX_CHARACTERS, characters),
+        "parts of boxed expressions": (MAX_BOXES, sum(1 for _ in root.iter(*(f"{{*}}{it}" for it in boxes)))),
+    }
+    for label, (limit, count) in limits.items():
+        if count > limit:
+            problems.add_message(f"A file can have at most {limit:,} {label}, and this one has {count:,}.")
+    problems.check()
+
+
+class _Reader:
+    def __init__(self, root: XmlElement, xml: bytes, problems: Problems, *, is_new: bool) -> None:
+        self._root = root
+        self._is_new = is_new
+        self._problems = problems
+        self._file = DecisionFile(document.attribute(root, "id"), document.attribute(root, "name"), xml)
+        self._model_elements = {document.attribute(it, "id"): it for it in children_of(root, "businessKnowledgeModel")}
+        self._decision_elements = {document.attribute(it, "id"): it for it in children_of(root, "decision")}
+        # Only those that are required are read, so an unfinished one beside them does no harm.
+        self._models: dict[str, KnowledgeModel] = {}
+        self._unread: list[str] = []
+
+    def read(self) -> DecisionFile:
+        file, elements = self._file, children_of(self._root, "decision")
+        file.decisions = [self._read_decision(element) for element in elements]
+        while self._unread:
+            self._read_model(self._unread.pop())
+        if not file.id:
+            self._problems.add_message("The file's definitions have no id.")
+        if not file.decisions:
+            self._problems.add_message("The file has no decision.")
+        for decision_id, count in Counter(decision.id for decision in file.decisions).items():
+            if count > 1 or not decision_id:
+                self._problems.add_message(f"Each decision needs an id of its own, and {count} have {decision_id!r}.")
+        self._connect(elements)
+        file.warnings = _find_ignored(self._root)
+        return file
+
+    def _reader_for(self, element_id: str, kind: str = "decision") -> LogicReader:
+        return LogicReader(self._file, self._problems, self._is_new, f"{kind} {shorten(element_id)!r}")
+
+    def _connect(self, elements: list[XmlElement]) -> None:
+        decisions = self._file.decisions
+        by_id = {decision.id: decision for decision in decisions}
+        for decision, element in zip(decisions, elements, strict=True):
+            for reference in _list_required(element):
+                if required := by_id.get(reference.removeprefix("#")):
+                    decision.required.append(required)
+                else:
+                    problem = f"requires {shorten(reference)!r}, which is not a decision of this file"
+                    self._reader_for(decision.id).report(problem)
+        try:
+            TopologicalSorter({decision: decision.required for decision in decisions}).prepare()
+        except CycleError as error:
+            self._reader_for(error.args[1][0].id).report("requires itself, directly or through other decisions")
+
+    def _read_decision(self, element: XmlElement) -> Decision:
+        decision_id = document.attribute(element, "id")
+        reader = self._reader_for(decision_id)
+        knowledge = self._find_knowledge(element, reader)
+        # A required decision may give a function too.
+        functions = set(knowledge)
+        for reference in _list_required(element):
+            required = self._decision_elements.get(reference.removeprefix("#"))
+            if required is not None:
+                functions |= {reference.removeprefix("#"), variable_of(required)}
+        logic = reader.with_functions(functions).read_within(element)
+        decision = Decision(decision_id, document.attribute(element, "name"), variable_of(element), logic, self._file)
+        decision.knowledge, decision.version_tag = knowledge, document.read_version_tag(element)
+        return decision
+
+    def _find_knowledge(self, element: XmlElement, reader: LogicReader) -> dict[str, KnowledgeModel]:
+        found: dict[str, KnowledgeModel] = {}
+        for requirement in children_of(element, "knowledgeRequirement"):
+            self._file.recent_feature = RECENT_LOGIC
+            reference = "".join(document.attribute(it, "href") for it in children_of(requirement, "requiredKnowledge"))
+            if reference.removeprefix("#") in self._model_elements:
+                found |= self._name_model(reference.removeprefix("#"))
+            else:
+                reader.report(f"requires {shorten(reference)!r}, which is no business knowledge model of this file")
+        return found
+
+    def _name_model(self, model_id: str) -> dict[str, KnowledgeModel]:
+        if model_id not in self._models:
+            self._models[model_id] = KnowledgeModel()
+            self._unread.append(model_id)
+        element = self._model_elements[model_id]
+        return dict.fromkeys({name_of(element) or model_id, variable_of(element)} - {""}, self._models[model_id])
+
+    def _read_model(self, model_id: str) -> None:
+        model, element = self._models[model_id], self._model_elements[model_id]
+        reader = self._reader_for(model_id, "business knowledge model")
+        model.knowledge = self._name_model(model_id) | self._find_knowledge(element, reader)
+        logic = next(iter(children_of(element, "encapsulatedLogic")), element)
+        model.function = reader.with_functions(model.knowledge).read_function(logic)
+
+
+def _list_required(decision: XmlElement) -> list[str]:
+    return [document.attribute(it, "href") for it in decision.iterfind("{*}informationRequirement/{*}requiredDecision")]
+
+
+def _find_ignored(root: XmlElement) -> list[ModelWarning]:
+    warnings = Warnings()
+
+    def warn(element: XmlElement, text: str, code: WarningCode = WarningCode.IGNORED_SETTING) -> None:
+        element_id, kind = document.attribute(element, "id"), name_kind(element.tag.rpartition("}")[2])
+        warnings.add_message(element_id, code, f"The {kind} {shorten(element_id or name_of(element))!r} {text}.")
+
+    for element in children_of(root, "decisionService", "import"):
+        warn(element, "is ignored: only this file's decisions can be evaluated")
+    for owner in children_of(root, "decision", "businessKnowledgeModel"):
+        for expression in owner.iter("{*}text"):
+            if not expression.getparent().tag.endswith("annotationEntry"):
+                for text in list_missing_names(document.text(expression)):
+                    warn(owner, text, WarningCode.MISSING_VALUE)
+        for table in owner.iter("{*}decisionTable"):
+            has_values = any(map(document.text, table.iterfind("{*}output/{*}outputValues")))
+            if document.attribute(table, "hitPolicy") in RANKING_POLICIES and not has_values:
+                warn(owner, "lists no output values to rank by, so the order of its rules decides")
+            settings = (setting for column in children_of(table, "input") for setting in column.items())
+            if any(name.endswith("}inputVariable") and value for name, value in settings):
+                warn(owner, "has Camunda 7's inputVariable, which is ignored: write ?", WarningCode.OTHER_PRODUCT)
+    return warnings.take()

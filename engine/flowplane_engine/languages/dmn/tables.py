@@ -1,0 +1,98 @@
+"""Applies a decision table by its hit policy."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Rule, Table
+from flowplane_engine.languages.feel import Context, EvaluationError, Expression
+from flowplane_engine.languages.feel.values import is_in
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+_AGGREGATES: Final = {it: Expression(f"={it.lower()}(results)") for it in Aggregation if it is not Aggregation.NONE}
+_ARE_EQUAL: Final = Expression("=count(distinct values(results)) = 1")
+
+
+@dataclass(slots=True, kw_only=True)
+class TableTrace:
+    """The values of a table's input columns, and of its matching rules."""
+
+    inputs: list[Any] = field(default_factory=list)
+    matches: list[tuple[Rule, list[Any]]] = field(default_factory=list)
+
+
+def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
+    """Return a table's result, and record in `found` how it came about. Raises `EvaluationError`."""
+    found.inputs = [column.expression.evaluate(context) for column in table.inputs]
+    for rule in table.rules:
+        try:
+            if all(cell.matches(value, context) for cell, value in zip(rule.conditions, found.inputs, strict=False)):
+                found.matches.append((rule, [cell.evaluate(context) for cell in rule.results]))
+        except EvaluationError as error:
+            raise EvaluationError(f"rule {rule.number}: {error}") from None
+        if found.matches and table.hit_policy is HitPolicy.FIRST:
+            break
+    if found.matches:
+        return _combine(table, found, context)
+    if any(column.default for column in table.outputs):
+        return _as_result(table, [column.default and column.default.evaluate(context) for column in table.outputs])
+    return 0 if table.aggregation is Aggregation.COUNT else None
+
+
+def _combine(table: Table, found: TableTrace, context: Context) -> Any:
+    if table.hit_policy in (HitPolicy.PRIORITY, HitPolicy.OUTPUT_ORDER):
+        orders = [column.priorities.evaluate(context, "list") if column.priorities else [] for column in table.outputs]
+        found.matches.sort(key=lambda match: [_rank(*it, context) for it in zip(match[1], orders, strict=False)])
+        if table.hit_policy is HitPolicy.PRIORITY:
+            del found.matches[1:]
+    results = [_as_result(table, values) for _, values in found.matches]
+    if table.aggregation is not Aggregation.NONE:
+        # An empty cell adds nothing, and must not make the sum null.
+        values = [it for it in results if it is not None or table.aggregation is Aggregation.COUNT]
+        return _calculate(_AGGREGATES[table.aggregation], values, context) if values else None
+    if table.hit_policy in (HitPolicy.RULE_ORDER, HitPolicy.OUTPUT_ORDER, HitPolicy.COLLECT):
+        return results
+    if len(results) > 1 and (table.hit_policy is HitPolicy.UNIQUE or not _calculate(_ARE_EQUAL, results, context)):
+        numbers = ", ".join(str(rule.number) for rule, _ in found.matches[:10])
+        allowed = "only one may" if table.hit_policy is HitPolicy.UNIQUE else "their results must be equal"
+        rules = " ".join(_describe_rule(table, rule) for rule, _ in found.matches[:3])
+        raise EvaluationError(
+            f"the rules {numbers} match, but with the hit policy {table.hit_policy} {allowed}. {rules}"
+        )
+    return results[0]
+
+
+def _rank(value: Any, order: list[Any], context: Context) -> int:
+    """A value that is not listed comes last."""
+    context.spend(len(order))
+    try:
+        return next((rank for rank, it in enumerate(order) if is_in(value, it, context)), len(order))
+    except TypeError as error:
+        raise EvaluationError(f"the output values cannot rank a result: {error}") from None
+
+
+def _describe_rule(table: Table, rule: Rule) -> str:
+    tests = (
+        f"{column.label or column.expression.text.removeprefix('=')} is {cell.text}"
+        for column, cell in zip(table.inputs, rule.conditions, strict=False)
+        if cell.text not in ("", "-")
+    )
+    condition = " and ".join(tests)[:200]
+    return f"Rule {rule.number} matches {f'if {condition}' if condition else 'always'}."
+
+
+def _as_result(table: Table, values: list[Any]) -> Any:
+    names = (column.name for column in table.outputs)
+    return values[0] if len(table.outputs) == 1 else dict(zip(names, values, strict=False))
+
+
+def _calculate(expression: Expression, results: list[Any], context: Context) -> Any:
+    variables: Mapping[str, Any] = context.variables
+    context.variables = {"results": results}
+    try:
+        return expression.evaluate(context)
+    finally:
+        context.variables = variables

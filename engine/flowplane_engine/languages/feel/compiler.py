@@ -1,0 +1,377 @@
+"""Compiles the syntax tree of an expression to closures, which evaluate it without looking at the tree again."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Callable
+from typing import Any
+
+from flowplane_engine.languages.feel import arithmetic, syntax
+from flowplane_engine.languages.feel.context import Evaluate, Frame, Scope
+from flowplane_engine.languages.feel.errors import OPERATION_ERRORS, FeelSyntaxError, OperationError
+from flowplane_engine.languages.feel.functions import FUNCTIONS, compile_call
+from flowplane_engine.languages.feel.loops import Loop, compile_for, compile_quantifier
+from flowplane_engine.languages.feel.operators import (
+    compile_membership,
+    compile_operation,
+    null_on_error,
+    refuse,
+    refuse_condition,
+)
+from flowplane_engine.languages.feel.properties import WITHOUT_PROPERTIES, read_property
+from flowplane_engine.languages.feel.text import check_size
+from flowplane_engine.languages.feel.tokens import shorten
+from flowplane_engine.languages.feel.type_tests import compile_type
+from flowplane_engine.languages.feel.values import Function, Range, UnaryTest, make_range, type_name
+
+# Their results may contain the same large value many times.
+_MAKES_DATA = (syntax.ListLiteral, syntax.ContextLiteral, syntax.Loop, syntax.Call)
+
+MAX_HEIGHT = 250
+"""The maximum nesting depth. Each operator in a chain counts as one level."""
+
+
+class Compiler:
+    """Compiles one expression."""
+
+    def __init__(self, text: str, scope_names: set[str] | None = None) -> None:
+        """With `scope_names`, the expression may be evaluated in a `Scope`, and may call these variables."""
+        self.is_recent = False
+        self._given = scope_names
+        self._text = text.strip()
+        self._height = 0
+        # The names that scopes define, from outside to inside.
+        self._defined: list[set[str]] = [scope_names] if scope_names else []
+        self._uses_partial = False
+        self._count = 0
+        self._makes_data = False
+
+    def compile_whole(self, node: syntax.Node) -> Evaluate:
+        """Compile the whole expression.
+
+        Raises:
+            FeelSyntaxError: It calls a function or names a type that does not exist, or is too long.
+        """
+        evaluate = self.compile(node)
+        if not self._makes_data:
+            return evaluate
+
+        def evaluate_and_check(frame: Frame) -> Any:
+            value = evaluate(frame)
+            if type(value) in (list, dict):
+                check_size(value, frame.context)
+            return value
+
+        return evaluate_and_check
+
+    def compile(self, node: syntax.Node) -> Evaluate:
+        """Compile a part of the expression."""
+        self._makes_data = self._makes_data or type(node) in _MAKES_DATA
+        self._count += 1
+        self._height += 1
+        if self._height > MAX_HEIGHT:
+            raise self._error("this has too many nested parts")
+        evaluate = _RULES[type(node)](self, node)
+        self._height -= 1
+        return evaluate
+
+    def _error(self, problem: str) -> FeelSyntaxError:
+        return FeelSyntaxError(f"{shorten(self._text)!r}: {problem}")
+
+    def _location(self, node: syntax.Node) -> str:
+        """Return the location for a note, unless it is about the whole expression."""
+        return "" if node.source == self._text else f" in {shorten(node.source, 80)}"
+
+    def _compile_repeated(self, names: set[str], node: syntax.Node) -> tuple[Evaluate, int]:
+        """Compile a repeatedly evaluated part with extra names in scope. Also return its steps per evaluation."""
+        before = self._count
+        self._defined.append(names)
+        evaluate = self.compile(node)
+        self._defined.pop()
+        return evaluate, self._count - before
+
+    # Values
+
+    def literal(self, node: syntax.Literal) -> Evaluate:
+        value = node.value
+        return lambda frame: value
+
+    def name(self, node: syntax.Name) -> Evaluate:
+        name = node.name
+        if name == "partial":
+            self._uses_partial = True
+        if not self._defined:
+
+            def read_variable(frame: Frame) -> Any:
+                try:
+                    return frame.variables[name]
+                except KeyError:
+                    return frame.context.null(f"there is no variable {name!r}")
+
+            return read_variable
+
+        def find_variable(frame: Frame) -> Any:
+            value = _look_up(frame, name)
+            return frame.context.null(f"there is no variable {name!r}") if value is _NOTHING else value
+
+        return find_variable
+
+    def list_literal(self, node: syntax.ListLiteral) -> Evaluate:
+        items = [self.compile(item) for item in node.items]
+        return lambda frame: [item(frame) for item in items]
+
+    def test_list(self, node: syntax.TestList) -> Evaluate:
+        raise self._error(f"{shorten(node.source, 80)} is not a value: write a list in square brackets")
+
+    def context_literal(self, node: syntax.ContextLiteral) -> Evaluate:
+        known: set[str] = set()
+        self._defined.append(known)
+        entries = []
+        for key, value in node.entries.items():
+            known.add(key)  # before its value: a function may call itself
+            entries.append((key, self.compile(value)))
+        self._defined.pop()
+
+        def evaluate(frame: Frame) -> dict[str, Any]:
+            context: dict[str, Any] = {}
+            scope = Scope(context, frame)  # an entry sees those before it
+            for key, value in entries:
+                context[key] = value(scope)
+            return context
+
+        return evaluate
+
+    def range_literal(self, node: syntax.RangeLiteral) -> Evaluate:
+        low, high, location = self.compile(node.low), self.compile(node.high), self._location(node)
+        low_included, high_included = node.low_included, node.high_included
+        make = Range if node.is_bare else make_range  # a loop may go backwards
+
+        def evaluate(frame: Frame) -> Any:
+            ends = low(frame), high(frame)
+            try:
+                return make(*ends, low_included=low_included, high_included=high_included)
+            except ValueError as error:
+                raise OperationError(f"{error}{location}") from None
+            except OPERATION_ERRORS:
+                return refuse(frame, "..", ends, location)
+
+        return evaluate
+
+    def comparison(self, node: syntax.Comparison) -> Evaluate:
+        operator, operand = node.operator, self.compile(node.operand)
+        return lambda frame: UnaryTest(operator, operand(frame))
+
+    # Operators
+
+    def operation(self, node: syntax.Operation) -> Evaluate:
+        left, right = self.compile(node.left), self.compile(node.right)
+        if node.operator in ("=", "!="):
+            if _is_null(node.left):
+                right = null_on_error(right)
+            elif _is_null(node.right):
+                left = null_on_error(left)
+        return compile_operation(node.operator, left, right, self._location(node))
+
+    def negation(self, node: syntax.Negation) -> Evaluate:
+        operand, location = self.compile(node.operand), self._location(node)
+
+        def evaluate(frame: Frame) -> Any:
+            value = operand(frame)
+            try:
+                return arithmetic.multiply(value, -1)
+            except OPERATION_ERRORS:
+                return refuse(frame, "-", (value,), location)
+
+        return evaluate
+
+    def between(self, node: syntax.Between) -> Evaluate:
+        low, high = self.compile(node.low), self.compile(node.high)
+        return compile_membership(
+            self.compile(node.value), lambda frame: Range(low(frame), high(frame)), self._location(node)
+        )
+
+    def membership(self, node: syntax.Membership) -> Evaluate:
+        test = (
+            syntax.ListLiteral(node.test.source, node.test.tests) if type(node.test) is syntax.TestList else node.test
+        )
+        return compile_membership(self.compile(node.value), self.compile(test), self._location(node))
+
+    def instance_of(self, node: syntax.InstanceOf) -> Evaluate:
+        value, has_type = self.compile(node.value), compile_type(node.type)
+        return lambda frame: has_type(value(frame))
+
+    # Parts of values
+
+    def property(self, node: syntax.Property) -> Evaluate:
+        subject, name, location = self.compile(node.subject), node.name, self._location(node)
+
+        def evaluate(frame: Frame) -> Any:
+            value = subject(frame)
+            if type(value) is dict:
+                return value[name] if name in value else frame.context.null(f"there is no {name!r}{location}")
+            if type(value) in WITHOUT_PROPERTIES:
+                return frame.context.null(f"a {type_name(value)} has no {name!r}{location}")
+            try:
+                return read_property(value, name, frame.context)
+            except LookupError:
+                return refuse(frame, f".{name}", (value,), location)
+
+        return evaluate
+
+    def filter(self, node: syntax.Filter) -> Evaluate:
+        subject, location = self.compile(node.subject), self._location(node)
+        condition, steps = self._compile_repeated({"item"}, node.condition)
+
+        def evaluate(frame: Frame) -> Any:
+            value = subject(frame)
+            if value is None:
+                return refuse(frame, "[ ]", (value,), location)
+            items = value if type(value) is list else [value]
+            kept: list[Any] = []
+            is_charged = False
+            for item in items or [None]:
+                scope = Scope({"item": item}, frame)
+                result = condition(Scope(item, scope) if type(item) is dict else scope)
+                if type(result) in arithmetic.NUMBER_TYPES:
+                    index = int(result)
+                    if index == 0:
+                        raise OperationError(f"the first item has the position 1, not 0{location}")
+                    if abs(index) <= len(items):
+                        return items[index - 1 if index > 0 else index]
+                    return frame.context.null(f"there is no item {index}{location}")
+                if not is_charged:  # a position is found at the first item already
+                    frame.context.spend(steps * len(items))
+                    is_charged = True
+                if result is True:
+                    kept.append(item)
+                elif result is not False and result is not None:
+                    refuse_condition(result, location)
+            return kept if items else []
+
+        return evaluate
+
+    # Functions
+
+    def call(self, node: syntax.Call) -> Evaluate:
+        arguments = [self.compile(argument) for argument in node.arguments]
+        name = node.function.name if type(node.function) is syntax.Name else ""
+        is_own = not name or any(name in names for names in self._defined)
+        if not is_own and name not in FUNCTIONS:
+            close = difflib.get_close_matches(name, FUNCTIONS, 1)
+            raise self._error(f"there is no function {name!r}" + (f"; did you mean {close[0]!r}?" if close else ""))
+        builtin = None
+        if name in FUNCTIONS:
+            try:
+                builtin = compile_call(name, arguments, node.names, self._location(node))
+            except ValueError as error:
+                if not is_own:
+                    raise self._error(str(error)) from None
+        if builtin and not is_own:
+            fitting = (it for it in FUNCTIONS[name] if it.accepts(len(arguments), node.names))
+            self.is_recent |= next((it.is_recent for it in fitting), False)
+            return builtin
+        own = _compile_own_call(self.compile(node.function), arguments, node.names, self._location(node))
+        if not builtin:
+            self.is_recent |= bool(name) and all(it is self._given for it in self._defined if name in it)
+            return own
+        # In {count: count(items)}, the name of the entry is not a function.
+        return lambda frame: own(frame) if type(_look_up(frame, name)) is Function else builtin(frame)
+
+    def function_definition(self, node: syntax.FunctionDefinition) -> Evaluate:
+        names = [name for name, _ in node.parameters]
+        types = [compile_type(declared) if declared else _has_any_type for _, declared in node.parameters]
+        body, steps = self._compile_repeated(set(names), node.body)
+        return lambda frame: Function(names, types, body, steps, frame)
+
+    # Control
+
+    def conditional(self, node: syntax.Conditional) -> Evaluate:
+        condition, first, second = self.compile(node.condition), self.compile(node.first), self.compile(node.second)
+        location = self._location(node)
+
+        def evaluate(frame: Frame) -> Any:
+            result = condition(frame)
+            if result is True:
+                return first(frame)
+            if result is not False and result is not None:  # null counts as false, as the standard has it
+                refuse_condition(result, location)
+            return second(frame)
+
+        return evaluate
+
+    def loop(self, node: syntax.Loop) -> Evaluate:
+        outer_names, outer_uses_partial = len(self._defined), self._uses_partial
+        self._defined.append({"partial"})
+        sources = []
+        for name, source in node.sources:
+            sources.append((name, self.compile(source)))
+            self._defined.append({name})
+        self._uses_partial = False
+        body, steps = self._compile_repeated(set(), node.body)
+        uses_partial = self._uses_partial
+        self._uses_partial = outer_uses_partial or uses_partial
+        del self._defined[outer_names:]
+
+        loop = Loop(sources, body, steps, self._location(node))
+        return (
+            compile_for(loop, uses_partial=uses_partial) if node.kind == "for" else compile_quantifier(node.kind, loop)
+        )
+
+
+_NOTHING = object()
+
+
+def _look_up(frame: Frame, name: str) -> Any:
+    """Find a variable in the scopes around a part of the expression."""
+    scope: Frame | None = frame
+    while scope is not None:
+        if name in scope.variables:
+            return scope.variables[name]
+        scope = scope.outer
+    return _NOTHING
+
+
+def _compile_own_call(function: Evaluate, arguments: list[Evaluate], names: list[str], location: str) -> Evaluate:
+    """Compile the call of a function that the expression defines."""
+
+    def evaluate(frame: Frame) -> Any:
+        called = function(frame)
+        values = [argument(frame) for argument in arguments]
+        if type(called) is not Function:
+            return refuse(frame, "a call", (called,), location)
+        try:
+            return called.call_by_name(dict(zip(names, values, strict=True))) if names else called(*values)
+        except ValueError as error:
+            raise OperationError(f"{error}{location}") from None
+
+    return evaluate
+
+
+def _has_any_type(value: Any) -> bool:
+    return True
+
+
+def _is_null(node: syntax.Node) -> bool:
+    return type(node) is syntax.Literal and node.value is None
+
+
+_RULES: dict[type[syntax.Node], Callable[[Compiler, Any], Evaluate]] = {
+    syntax.Literal: Compiler.literal,
+    syntax.Name: Compiler.name,
+    syntax.ListLiteral: Compiler.list_literal,
+    syntax.TestList: Compiler.test_list,
+    syntax.ContextLiteral: Compiler.context_literal,
+    syntax.RangeLiteral: Compiler.range_literal,
+    syntax.Comparison: Compiler.comparison,
+    syntax.Operation: Compiler.operation,
+    syntax.Negation: Compiler.negation,
+    syntax.Between: Compiler.between,
+    syntax.Membership: Compiler.membership,
+    syntax.InstanceOf: Compiler.instance_of,
+    syntax.Property: Compiler.property,
+    syntax.Filter: Compiler.filter,
+    syntax.Call: Compiler.call,
+    syntax.FunctionDefinition: Compiler.function_definition,
+    syntax.Conditional: Compiler.conditional,
+    syntax.Loop: Compiler.loop,
+}

@@ -1,0 +1,93 @@
+"""The evaluation context: variables, the time, and the remaining work budget."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from flowplane_engine.languages.feel.errors import EvaluationError
+
+_MAX_NOTES = 10
+_STEPS = 1_000_000
+_SIZE = 10_000_000
+_PATTERN_SECONDS = 0.5
+
+
+class Context:
+    """Hold the variables and the time of one step of the engine, and limit the work of all its expressions together.
+
+    Args:
+        variables: The variables by name, with values as `decode_json` makes them.
+        now_ms: The time that `now()` gives, in milliseconds since 1970.
+        steps: How many items, loop iterations and calls are allowed.
+        size: How many bytes of text and lists may be created, roughly.
+        depth: How deeply functions may call each other.
+        pattern_seconds: How long regular expressions may take, all together.
+    """
+
+    __slots__ = ("depth", "notes", "now_ms", "pattern_seconds", "size", "steps", "variables")
+
+    outer = None
+
+    def __init__(
+        self,
+        variables: Mapping[str, Any],
+        now_ms: int,
+        *,
+        steps: int = _STEPS,
+        size: int = _SIZE,
+        depth: int = 50,
+        pattern_seconds: float = _PATTERN_SECONDS,
+    ) -> None:
+        self.variables = variables
+        self.now_ms = now_ms
+        self.steps = steps
+        self.size = size
+        self.depth = depth
+        self.pattern_seconds = pattern_seconds
+        self.notes: list[str] = []
+
+    @property
+    def context(self) -> Context:
+        """Return this context, as every nested scope does."""
+        return self
+
+    @property
+    def used_share(self) -> float:
+        """Return the used share of the default limits, where 1 is one whole limit."""
+        return 3 - self.steps / _STEPS - self.size / _SIZE - self.pattern_seconds / _PATTERN_SECONDS
+
+    def spend(self, steps: int, size: int = 0) -> None:
+        """Count work before it is done.
+
+        Raises:
+            EvaluationError: More was done than one step of the engine may do.
+        """
+        self.steps -= steps
+        self.size -= size
+        if self.steps < 0:
+            raise EvaluationError("the expression takes too many steps")
+        if self.size < 0:
+            raise EvaluationError("the expression produces too much data")
+
+    def null(self, reason: str) -> Any:
+        """Return null, and record the reason in case null turns out to be an error."""
+        if len(self.notes) < _MAX_NOTES:
+            self.notes.append(reason)
+        return None
+
+
+class Scope:
+    """Hold what a part of an expression defines, such as the variable of a loop."""
+
+    __slots__ = ("context", "outer", "variables")
+
+    def __init__(self, variables: dict[str, Any], outer: Frame) -> None:
+        self.variables = variables
+        self.outer = outer
+        self.context: Context = outer.context
+
+
+Frame = Context | Scope
+Evaluate = Callable[[Frame], Any]
+"""A compiled part of an expression."""

@@ -1,0 +1,71 @@
+"""Functions for contexts."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from flowplane_engine.languages.feel.functions.registry import builtin
+
+
+@builtin("get value(context: context, key: string)")
+@builtin("get value(m: context, key: string)")
+def get_value(context: dict[str, Any], key: str) -> Any:
+    """Return the value of a key, or null without it."""
+    return context.get(key)
+
+
+@builtin("get value(context: context, keys: list)")
+def get_value_by_path(context: Any, keys: list[str]) -> Any:
+    """Return the value at the end of a path of keys, or null without it."""
+    for key in keys:
+        if type(context) is not dict:
+            return None
+        context = context.get(key)
+    return context if keys else None
+
+
+@builtin("get entries(context: context)")
+@builtin("get entries(m: context)")
+def get_entries(context: dict[str, Any]) -> list[dict[str, Any]]:
+    """List the keys with their values."""
+    return [{"key": key, "value": value} for key, value in context.items()]
+
+
+@builtin("context(entries: list)")
+def make_context(entries: list[dict[str, Any]]) -> dict[str, Any]:
+    """Create a context out of keys with their values; of the same key, the last value counts."""
+    context = {entry["key"]: entry["value"] for entry in entries}
+    if not all(type(key) is str for key in context):
+        raise ValueError("keys must be strings")
+    return context
+
+
+@builtin("context put(context: context, key: string, value: any)")
+def put(context: dict[str, Any], key: str, value: Any) -> dict[str, Any]:
+    """Set the value of a key."""
+    return {**context, key: value}
+
+
+builtin("put(context: context, key: string, value: any)")(put)  # the name in older models
+
+
+@builtin("context put(context: context, keys: list, value: any)")
+def put_by_path(context: dict[str, Any], keys: list[str], value: Any) -> dict[str, Any]:
+    """Set the value at the end of a path of keys."""
+    if not keys or not all(type(key) is str for key in keys):
+        raise ValueError("the path must be a non-empty list of strings")
+    changed = inner = dict(context)
+    for key in keys[:-1]:
+        next_inner = inner.get(key)
+        inner[key] = inner = dict(next_inner) if type(next_inner) is dict else {}
+    inner[keys[-1]] = value
+    return changed
+
+
+@builtin("context merge(contexts: list)", takes_items=True)
+def merge(contexts: list[dict[str, Any]]) -> dict[str, Any]:
+    """Join contexts; of the same key, the last value counts."""
+    return {key: value for context in contexts for key, value in context.items()}
+
+
+builtin("put all(contexts: list)", takes_items=True)(merge)  # the name in older models

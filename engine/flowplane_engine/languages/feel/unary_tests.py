@@ -1,0 +1,169 @@
+"""Unary tests: the conditions in a decision table's cells, such as `< 5`, `"a", "b"` or `not([1..3])`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+from enum import Enum, auto
+from typing import Any, Final, NamedTuple
+
+from flowplane_engine.languages.feel import syntax, tokens
+from flowplane_engine.languages.feel.compiler import Compiler
+from flowplane_engine.languages.feel.context import Context, Evaluate, Scope
+from flowplane_engine.languages.feel.errors import EvaluationError, FeelSyntaxError
+from flowplane_engine.languages.feel.parser import Parser
+from flowplane_engine.languages.feel.plain_cells import PLAIN_TEST, read_plain_cell
+from flowplane_engine.languages.feel.tokens import read_tokens, shorten
+from flowplane_engine.languages.feel.values import Range, UnaryTest, describe_type, is_in
+
+_INPUT: Final = "?"
+# What a cell and each of its tests cost, in the steps of a context's budget.
+_CELL_STEPS: Final = 10
+_TEST_STEPS: Final = 5
+_CONDITION_OPERATORS: Final = frozenset(("=", "!=", "<", "<=", ">", ">=", "and", "or"))
+_CONDITION_NODES: Final = (syntax.Between, syntax.Membership, syntax.InstanceOf, syntax.Call, syntax.Loop)
+# These are valid FEEL, but never mean what their author did.
+_MISTAKES: Final = {
+    re.compile(r"[<>]=?\s*\d{1,3}(,\d{3})+(\.\d+)?"): "write numbers without separators",
+    re.compile(r"[\d.]+\s*-\s*[\d.]+"): "write a range as [10..20]",
+    re.compile(r"[≤≥≠].*", re.DOTALL): "write <=, >= or !=",
+}
+
+
+class _Outcome(Enum):
+    """The outcome of one test. It is UNKNOWN if it has met a null."""
+
+    PASSED = auto()
+    FAILED = auto()
+    UNKNOWN = auto()
+    OTHER_TYPE = auto()
+
+
+class _Test(NamedTuple):
+    """One of the tests between commas. `is_condition`: its boolean result is the outcome, and no value to compare."""
+
+    evaluate: Evaluate
+    is_literal: bool
+    is_condition: bool
+
+
+class UnaryTests:
+    """A cell's tests, of which one must hold. An empty cell, or `-`, matches every value.
+
+    The text is compiled at its first use, because most cells of most versions are never reached.
+    """
+
+    __slots__ = ("_error", "_functions", "_is_negated", "_tests", "is_recent", "text")
+
+    def __init__(self, text: str, functions: frozenset[str] = frozenset()) -> None:
+        """`functions` is as for an `Expression`, and so is `is_recent` once the text is compiled."""
+        self._functions = functions
+        self.is_recent = False
+        self.text = text.strip()
+        self._error = "" if self.text in ("", "-") else None
+        self._tests: list[_Test] = []
+        self._is_negated = False
+
+    @property
+    def error(self) -> str:
+        """Why the text cannot be compiled, or ""."""
+        if self._error is None:
+            try:
+                self._compile()
+            except FeelSyntaxError as error:
+                self._error = str(error)
+            except RecursionError:
+                self._error = f"{shorten(self.text)!r}: this is nested too deeply"
+            else:
+                self._error = ""
+        return self._error
+
+    @property
+    def likely_mistake(self) -> str:
+        """Advice if the text is valid but probably wrong, or ""."""
+        return next((advice for pattern, advice in _MISTAKES.items() if pattern.fullmatch(self.text)), "")
+
+    def list_nodes(self) -> list[syntax.Node]:
+        """Return the syntax of the tests, unless the cell is a plain value."""
+        is_plain = self.text in ("", "-") or PLAIN_TEST.fullmatch(self.text)
+        return [] if is_plain or self.error else list(self._parse(Parser(self.text)))
+
+    def _parse(self, parser: Parser) -> Iterator[syntax.Node]:
+        self._is_negated = _is_one_negation(self.text)
+        if self._is_negated:
+            parser.advance()
+            parser.advance()
+        for _ in parser.separated(")" if self._is_negated else ""):
+            yield parser.parse_test()
+
+    def _compile(self) -> None:
+        if plain := PLAIN_TEST.fullmatch(self.text):
+            with suppress(ValueError):
+                value = read_plain_cell(plain)
+                self._tests.append(_Test(lambda _: value, is_literal=True, is_condition=False))
+                return
+        parser = Parser(self.text)
+        for node in self._parse(parser):
+            compiler = Compiler(self.text, {_INPUT, *self._functions})
+            evaluate = compiler.compile_whole(node)
+            self.is_recent |= parser.is_recent or compiler.is_recent
+            self._tests.append(_Test(evaluate, isinstance(node, syntax.Literal), _is_condition(node)))
+
+    def matches(self, value: Any, context: Context) -> bool:
+        """Return whether a value passes. Null passes no comparison by order, nor its negation.
+
+        Raises:
+            EvaluationError: a test compares the value by order with another type, or its evaluation fails.
+        """
+        if self.error:
+            raise EvaluationError(self.error)
+        context.spend(_CELL_STEPS + _TEST_STEPS * len(self._tests))
+        if not self._tests:
+            return True
+        try:
+            results = [_apply(test, value, context) for test in self._tests]
+        except EvaluationError as error:
+            raise EvaluationError(f"{shorten(self.text)!r}: {error}") from None
+        except RecursionError:
+            raise EvaluationError(f"{shorten(self.text)!r} is nested too deeply") from None
+        if _Outcome.PASSED in results:
+            return not self._is_negated
+        if _Outcome.OTHER_TYPE in results:
+            raise EvaluationError(f"{shorten(self.text)!r} cannot be compared with a {describe_type(value)}")
+        return self._is_negated and _Outcome.UNKNOWN not in results
+
+
+def _apply(test: _Test, value: Any, context: Context) -> _Outcome:
+    result = test.evaluate(Scope({_INPUT: value}, context))
+    if result is None and not test.is_literal:
+        return _Outcome.UNKNOWN
+    # A boolean variable is a value for a boolean input, and otherwise a condition.
+    if type(result) is bool and (test.is_condition or not (test.is_literal or type(value) is bool)):
+        return _Outcome.PASSED if result else _Outcome.FAILED
+    passes = is_in(value, result, context)
+    if passes is None:
+        if isinstance(result, UnaryTest) and result.operator == "!=":
+            return _Outcome.PASSED
+        if isinstance(result, Range) or (isinstance(result, UnaryTest) and result.operator != "="):
+            has_null = value is None or (isinstance(result, UnaryTest) and result.operand is None)
+            return _Outcome.UNKNOWN if has_null else _Outcome.OTHER_TYPE
+    return _Outcome.PASSED if passes else _Outcome.FAILED
+
+
+def _is_condition(node: syntax.Node) -> bool:
+    is_operation = isinstance(node, syntax.Operation) and node.operator in _CONDITION_OPERATORS
+    names_input = _INPUT in node.source and any(token.text == _INPUT for token in read_tokens(node.source))
+    return is_operation or names_input or isinstance(node, _CONDITION_NODES)
+
+
+def _is_one_negation(text: str) -> bool:
+    """Return whether `not(` and its closing parenthesis enclose the whole text."""
+    if not text.startswith("not"):
+        return False
+    parser = Parser(text)
+    if (parser.advance().text, parser.advance().text) != ("not", "("):
+        return False
+    for _ in parser.separated(")"):
+        parser.parse_test()
+    return parser.token.kind == tokens.END

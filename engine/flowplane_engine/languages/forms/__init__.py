@@ -1,0 +1,1 @@
+"""Checks what a person has entered in a form-js form, and turns it into variables."""

@@ -1,0 +1,76 @@
+"""The management routes that bring revocations to a node, and collect its journal of changes (ADR 38)."""
+
+from __future__ import annotations
+
+import logging
+import re
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.node.management_server import BadRequest, json_response, read_number
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.node.audit.change_journal import ChangeJournal
+    from flowplane_engine.node.gateway.access.authentication import TokenVerifier
+    from flowplane_engine.node.gateway.access.revocations import Revocations
+    from flowplane_engine.node.management_server import Query, Routes
+    from flowplane_engine.node.server import RpcServer
+    from flowplane_engine.node.server.http import HttpResponse
+
+logger = logging.getLogger(__name__)
+
+_ITEM: Final = re.compile("([A-Za-z0-9_-]{1,40}):([0-9]{1,18})")
+
+
+class AccessRoutes:
+    """They work while the node reads its log, or is sealed."""
+
+    def __init__(
+        self, revocations: Revocations, verifier: TokenVerifier | None, server: RpcServer, journal: ChangeJournal
+    ) -> None:
+        self._revocations = revocations
+        self._verifier = verifier
+        self._server = server
+        self._journal = journal
+
+    @property
+    def routes(self) -> Routes:
+        """The handlers, by method and path."""
+        return {
+            ("POST", "/revocations"): self._revoke,
+            ("GET", "/changes"): self._list_changes,
+            ("POST", "/changes/delete"): self._delete_changes,
+        }
+
+    def describe(self) -> dict[str, int]:
+        """Return their part of the node's status."""
+        return {"revoked_through": self._revocations.through, "unaudited_changes": self._journal.count_ended()}
+
+    async def _revoke(self, query: Query) -> HttpResponse:
+        after, through = read_number(query, "after"), read_number(query, "through")
+        items = [_ITEM.fullmatch(it) for it in query.get("items", "").split(",") if it]
+        if not all(items):
+            raise BadRequest("items")
+        with self.revoking():
+            self._revocations.add({it[1]: int(it[2]) for it in items if it}, after=after, through=through)
+        return json_response(self.describe())
+
+    @contextmanager
+    def revoking(self) -> Iterator[None]:
+        """Enforce the revocations that are added meanwhile, even if the disk does not take them."""
+        try:
+            yield
+        except OSError as error:
+            logger.error("revocations_not_stored reason=%s", error.strerror)
+        if self._verifier is not None:
+            self._verifier.forget_tokens()
+            self._server.recheck_calls(self._verifier.explain_revocation)
+
+    async def _list_changes(self, _: Query) -> HttpResponse:
+        return json_response({"items": self._journal.list_ended()})
+
+    async def _delete_changes(self, query: Query) -> HttpResponse:
+        self._journal.delete(query.get("ids", "").split(","))
+        return json_response(self.describe())

@@ -1,0 +1,164 @@
+"""Writes restore points at regular times, so that the cluster can be restored to any time between them.
+
+Their times are the system clock's. The engine's clock may stay ahead for a while, and a restore point from the future
+would later hide the right ones.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections import deque
+from contextlib import suppress
+from time import monotonic
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.node.backup.outcome import run_transfer
+from flowplane_engine.storage.log.client import RequestFailed
+from flowplane_engine.storage.log.errors import LogUnavailable
+from flowplane_engine.support.clock import read_wall_ms
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.backup.contents import Reason
+    from flowplane_engine.node.backup.writer import BackupWriter
+    from flowplane_engine.node.partitions.node import Node
+
+# In the store, only a restore point tells an idle cluster from a lost one. Each costs a subprocess.
+IDLE_INTERVALS: Final = 15
+# Commands from just before a restore point's time get this long to reach the log.
+_SETTLE_SECONDS: Final = 0.5
+# The control plane kills a node 30 s after it has asked it to stop.
+STOP_SECONDS: Final = 20.0
+_READY_POLL_SECONDS: Final = 0.1
+_POLL_SECONDS: Final = 0.5
+# A restore point begins this share of the interval early, plus twice the time of the slowest recent one.
+_EARLY_SHARE: Final = 0.15
+_RECENT_POINTS: Final = 5
+# Long enough for the control plane to read it after an outage of its own.
+_DAMAGE_REPORTED_MS: Final = 24 * 3_600_000
+
+
+class Archiver:
+    """Archives the logs of all partitions while this node leads the first one."""
+
+    def __init__(self, node: Node, writer: BackupWriter, interval_seconds: int) -> None:
+        """Hold the logs until they are archived. With an interval of 0, do nothing."""
+        self._node = node
+        self._writer = writer
+        self._interval_ms = interval_seconds * 1000
+        self._failure: Reason | None = None
+        self._archived_until = -math.inf
+        self._counted_positions: list[int] = []
+        self._running: asyncio.Task[None] | None = None
+        self._counting: asyncio.Task[None] | None = None
+        self._durations_ms = deque([0.0], maxlen=_RECENT_POINTS)
+        for replica in node.replicas.values():
+            replica.snapshotting.waits_for_archive = bool(interval_seconds)
+
+    def describe(self) -> dict[str, Any]:
+        """Return the archive's part of the node's status."""
+        replicas = self._node.replicas.values()
+        pending = (it.log.last_position - it.snapshotting.archived_position for it in replicas)
+        return {
+            "unarchived_records": sum(max(count, 0) for count in pending) if self._interval_ms else 0,
+            "archive_failure": (self._failure or "") if self._is_responsible else "",
+            "damaged_backups": [
+                (number, found_at)
+                for number, found_at in self._writer.damaged_backups.items()
+                if read_wall_ms() - found_at < _DAMAGE_REPORTED_MS
+            ],
+        }
+
+    async def find_archived_ends(self) -> list[int] | None:
+        """Return each partition's last position if all that was acknowledged so far is archived, and else None."""
+        if not self._interval_ms or not self._node.is_ready:
+            return None
+        try:
+            ends = await self._node.find_each_end()
+            changed_at = await self._writer.find_unwritten_change()
+        except (LogUnavailable, RequestFailed):
+            return None
+        # An older change of the settings or events is in another node's restore point.
+        if changed_at is not None and (self._is_responsible or read_wall_ms() - changed_at < 2 * self._interval_ms):
+            return None
+        archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
+        return [ends[partition] for partition in sorted(ends)] if ends == archived else None
+
+    def start(self) -> None:
+        """Archive from the moment that the node serves."""
+        if self._interval_ms:
+            self._running = asyncio.create_task(self._run())
+            self._counting = asyncio.create_task(self._keep_counting())
+
+    async def stop(self) -> None:
+        """Archive the rest, because the data may never be opened again.
+
+        Every node does so: when a whole cluster stops, the slowest node no longer has a log to read.
+        """
+        if self._running is None:
+            return
+        tasks = [task for task in (self._running, self._counting) if task is not None]
+        for task in tasks:
+            task.cancel()
+        await asyncio.wait(tasks)
+        if self._node.is_ready and not self._node.is_held:
+            now = read_wall_ms()
+            self._writer.count(now)
+            await run_transfer("archive", self._writer.write_point(now, is_urgent=True), STOP_SECONDS)
+
+    @property
+    def _is_responsible(self) -> bool:
+        return self._node.replicas[1].partition.is_leading and not self._node.is_held
+
+    async def _run(self) -> None:
+        while not self._node.is_ready or self._node.find_leader(1) is None:
+            await asyncio.sleep(_READY_POLL_SECONDS)
+        while True:
+            # A new leader does not know how old the last restore point is, and a move's target has none.
+            while not self._is_responsible:
+                await asyncio.sleep(_POLL_SECONDS)
+            await self._archive(time := read_wall_ms())
+            pause_ms = find_pause_ms(self._interval_ms, max(self._durations_ms))
+            while 0 < (left := time + pause_ms - read_wall_ms()) <= pause_ms and self._is_responsible:
+                await asyncio.sleep(left / 1000)
+
+    async def _keep_counting(self) -> None:
+        """Count at round times, also while a slow store takes several intervals."""
+        while True:
+            time = await self._wait_for_interval()
+            if self._is_responsible and self._node.is_ready:
+                self._count(time)
+
+    async def _wait_for_interval(self) -> int:
+        """Return the next multiple of the interval once it has come, or the time if the clock has jumped back."""
+        due = (read_wall_ms() // self._interval_ms + 1) * self._interval_ms
+        while 0 < (left := due - read_wall_ms()) <= self._interval_ms:
+            await asyncio.sleep(left / 1000)
+        return min(due, read_wall_ms())
+
+    def _count(self, time: int) -> None:
+        positions = [replica.log.last_position for replica in self._node.replicas.values()]
+        if positions != self._counted_positions:
+            self._counted_positions = positions
+            self._writer.count(time)
+
+    async def _archive(self, time: int) -> None:
+        began = monotonic()
+        self._count(time)
+        is_recent = 0 <= time - self._archived_until < IDLE_INTERVALS * self._interval_ms
+        is_due = self._failure or self.describe()["unarchived_records"] or not is_recent
+        with suppress(RequestFailed):
+            is_due = is_due or await self._writer.find_unwritten_change() is not None
+        if is_due:
+            await asyncio.sleep(_SETTLE_SECONDS)
+        if is_due and not self._node.is_held:
+            self._failure = await run_transfer("archive", self._writer.write_point(time))
+            if self._failure is None:
+                self._archived_until = time
+                self._durations_ms.append(1000 * (monotonic() - began))
+
+
+def find_pause_ms(interval_ms: int, duration_ms: float) -> int:
+    """Return the time between two restore points, so that one is stored before the last is an interval old."""
+    # A slow store gets at most twice the requests. More would not help: each is as old as its upload took.
+    return int(max((1 - _EARLY_SHARE) * interval_ms - 2 * duration_ms, interval_ms / 2))

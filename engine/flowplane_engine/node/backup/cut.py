@@ -1,0 +1,61 @@
+"""Replays a backup's logs up to a time, and to positions that fit together.
+
+One log may record a request that its sender's log lacks, which would take effect twice or never: two nodes' clocks
+differ, or a deposed log server has reported an outdated end. Such a batch is left out, with all that follows it.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.records.events import RequestReceived, RequestsDelivered
+from flowplane_engine.storage.records import RecordReader
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Iterator, Mapping
+
+    from flowplane_engine.core.records.events import Event
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.storage.records import StoredBatch
+    from flowplane_engine.storage.replay import Replay
+
+
+def read_batches(records: Iterable[bytes], after: int) -> Iterator[tuple[int, StoredBatch]]:
+    """Yield the batches in the records that follow a position, each with the position of its last record."""
+    reader = RecordReader()
+    read = ((position, reader.read(record)) for position, record in enumerate(records, after + 1))
+    return ((position, batch) for position, batch in read if batch is not None)
+
+
+def find_position(batches: Iterable[tuple[int, StoredBatch]], time: int) -> int:
+    """Return the position of the last batch up to a time, or 0. Earlier batches may be from a clock that was ahead."""
+    return max((position for position, batch in batches if batch.time <= time), default=0)
+
+
+def replay_together(replays: Mapping[int, Replay], batches: Mapping[int, Iterator[tuple[int, StoredBatch]]]) -> None:
+    """Apply the batches that follow each partition's snapshot, as far as their causes are among them."""
+    states = {partition: replay.engine.state for partition, replay in replays.items()}
+    upcoming = {partition: next(batches[partition], None) for partition in replays}
+    has_advanced = True
+    while has_advanced:
+        has_advanced = False
+        for partition, replay in replays.items():
+            while (found := upcoming[partition]) is not None and _has_causes(found[1], partition, states):
+                replay.position = found[0]
+                replay.apply_batch(found[1])
+                replay.make_room(len(msgspec.msgpack.encode(found[1].events)))
+                upcoming[partition], has_advanced = next(batches[partition], None), True
+
+
+def _has_causes(batch: StoredBatch, partition: int, states: Mapping[int, State]) -> bool:
+    events: list[Event] = batch.events
+    for event in events:
+        match event:
+            case RequestReceived():
+                if (outbox := states[event.sender].outboxes.get(partition)) is None or event.number > outbox.sent:
+                    return False
+            case RequestsDelivered() if event.number > states[event.receiver].received.get(partition, 0):
+                return False
+    return True

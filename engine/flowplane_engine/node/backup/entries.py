@@ -1,0 +1,50 @@
+"""The view's documents in a backup. Each segment adds a line of JSON to one file, with the sealed changes."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.node.backup.contents import DOCUMENTS_FILE, Reason, TransferFailed
+from flowplane_engine.node.partitions.entries import Changes, open_entry
+from flowplane_engine.protocol.entries import OFFSETS, Document
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from flowplane_engine.node.backup.contents import Chain
+    from flowplane_engine.storage.log.key_values import Entry
+    from flowplane_engine.support.encryption import Sealer
+
+
+def write_changes(changes: Changes, chain: Chain, folder: Path) -> None:
+    """Write the changes that a chain lacks into the folder of its next segment, and note them in the chain."""
+    # A bucket that is gone says nothing about the settings: the view is about to fill a new one.
+    if changes.origin and (changes.origin, changes.revision) != chain.documents:
+        (folder / DOCUMENTS_FILE).write_bytes(msgspec.json.encode(changes) + b"\n")
+        chain.documents = changes.origin, changes.revision
+
+
+def read_documents(folder: Path, until: int | None, sealer: Sealer) -> list[Document]:
+    """Return the documents of a downloaded backup or restore point. Raises `TransferFailed`.
+
+    Only the last value before each restore point is known. So a time gets those of the following point, which has all
+    that was acknowledged. It keeps a document that was deleted later, and earlier offsets: a source would skip records.
+    """
+    entries: dict[str, Entry] = {}
+    origin = ""
+    try:
+        with (folder / DOCUMENTS_FILE).open("rb") as file:
+            for changes in map(msgspec.json.Decoder(Changes).decode, file):
+                if changes.origin != origin:
+                    origin, entries = changes.origin, {}
+                for entry in changes.entries:
+                    is_later = until is not None and entry.time > until and entry.key in entries
+                    if not is_later or (entry.value and not entry.key.startswith(OFFSETS)):
+                        entries[entry.key] = entry
+    except FileNotFoundError:
+        return []
+    except (msgspec.MsgspecError, UnicodeError):
+        raise TransferFailed(Reason.BACKUP_DAMAGED) from None
+    return [open_entry(sealer, entry) for entry in entries.values() if entry.value]

@@ -1,0 +1,124 @@
+"""Keeps the cluster's erasures in the store beside its backups, because the backups from before lack them."""
+
+from __future__ import annotations
+
+import asyncio
+import shutil
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.node.backup.contents import ERASURES_FILE, Reason, TransferFailed
+from flowplane_engine.node.backup.outcome import run_transfer
+from flowplane_engine.node.backup.transfer import DownloadErasures, StoreErasures, Transfer
+from flowplane_engine.protocol.erasures import Erasure
+from flowplane_engine.protocol.messages import Section
+from flowplane_engine.storage.versions import RESTORED_ERASURES
+from flowplane_engine.support.encryption import Sealer
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from flowplane_engine.node.backup.contents import Chain
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.versions import DataVersions
+
+_LOCAL_FILE: Final = f"{Section.ERASURES}.json"
+_POLL_SECONDS: Final = 1.0
+_RETRY_SECONDS: Final = 30.0
+_STOP_SECONDS: Final = 20.0
+
+
+class ErasureCopy:
+    """Follows the file of this node's view. The node of the active view uploads it.
+
+    Attributes:
+        uploaded_ids: the unfinished erasures of the last upload; None without a store.
+    """
+
+    def __init__(self, settings: Settings, versions: DataVersions) -> None:
+        self.uploaded_ids: tuple[str, ...] | None = () if settings.store else None
+        self._settings = settings
+        self._versions = versions
+        self._was_active = False
+        self._file = settings.data / _LOCAL_FILE
+        self._uploaded = 0
+
+    def find_clean_at(self) -> int:
+        """Return when the last erasure has finished, or 0."""
+        return max((it.clean_at for it in _read(self._file)), default=0)
+
+    def may_be_undone(self) -> bool:
+        """Return whether the data may be older than some of its erasures, as after a restore."""
+        if (self._settings.data / RESTORED_ERASURES).exists():
+            return True
+        return bool(self._versions.current.timeline) and self._file.exists()
+
+    def ends(self, chain: Chain | None, *, counts_unfinished: bool) -> bool:
+        """Return whether a chain may have erased data. A standby's file lags, so an unfinished one may be clean."""
+        clean_at = chain.clean_at if chain else 0
+        return any(it.clean_at > clean_at or (counts_unfinished and not it.clean_at) for it in _read(self._file))
+
+    async def run(self, is_active: Callable[[], bool]) -> None:
+        """Run until this is cancelled."""
+        while self._settings.store is not None:
+            self._was_active = is_active()
+            failure = self._was_active and await run_transfer("erasure_copy", self._upload())
+            await asyncio.sleep(_RETRY_SECONDS if failure else _POLL_SECONDS)
+
+    async def finish(self) -> None:
+        """Upload the last change, because the data may never be opened again."""
+        if self._was_active:
+            await run_transfer("erasure_copy", self._upload(), _STOP_SECONDS)
+
+    async def upload_for_first_chain(self) -> None:
+        """Upload at any node, because an erasure during the first backup may have found the store empty."""
+        self._uploaded = 0
+        await self._upload()
+
+    async def _upload(self) -> None:
+        settings = self._settings
+        # Until the view has taken over those of a restore, the store has more.
+        if not (settings.store and self._file.exists()) or (settings.data / RESTORED_ERASURES).exists():
+            return
+        if (changed_at := self._file.stat().st_mtime_ns) == self._uploaded or not (erasures := _read(self._file)):
+            return
+        folder = self._versions.make_scratch_folder()
+        try:
+            sealed = Sealer(settings.sealing_keys).seal(ERASURES_FILE, msgspec.json.encode(erasures))
+            (folder / ERASURES_FILE).write_bytes(sealed)
+            await Transfer(StoreErasures(), settings.store, str(folder), settings.placement).run()
+        finally:
+            shutil.rmtree(folder, ignore_errors=True)
+        self._uploaded, self.uploaded_ids = changed_at, tuple(it.id for it in erasures if not it.clean_at)
+
+
+def _read(file: Path) -> list[Erasure]:
+    with suppress(OSError, msgspec.MsgspecError, UnicodeError):
+        return msgspec.json.decode(file.read_bytes(), type=list[Erasure])
+    return []
+
+
+async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> bytes | None:
+    """Return this cluster's erasures from the store, if there are any. Raises `TransferFailed` or `OSError`."""
+    if settings.store is None:
+        return None
+    folder = versions.make_scratch_folder()
+    try:
+        await Transfer(DownloadErasures(), settings.store, str(folder)).run()
+        return open_erasures(folder, settings, settings.store.prefix)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+def open_erasures(fetched: Path, settings: Settings, prefix: str) -> bytes | None:
+    """Return the erasures from a store's prefix. Raises `TransferFailed` if the view could not apply them."""
+    if not (settings.layout.has_log_server and (fetched / ERASURES_FILE).exists()):
+        return None
+    content = Sealer(settings.sealing_keys).open(ERASURES_FILE, (fetched / ERASURES_FILE).read_bytes())
+    is_own = settings.store is not None and settings.store.prefix == prefix
+    if content is None and not (is_own and _read(settings.data / _LOCAL_FILE)):
+        raise TransferFailed(Reason.ERASURES_LOCKED)
+    return content

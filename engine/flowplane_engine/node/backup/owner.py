@@ -1,0 +1,123 @@
+"""Finds out which placement may run. It is asked too often for a subprocess, and the S3 library is too large."""
+
+from __future__ import annotations
+
+import asyncio
+import configparser
+import io
+import os
+import socket
+from contextlib import suppress
+from functools import cache, partial
+from http import HTTPStatus
+from http.client import HTTPException, HTTPResponse
+from itertools import count
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Annotated, Final, cast
+from urllib.parse import SplitResult, urlsplit
+
+import msgspec
+
+from flowplane_engine.node.backup.contents import TransferFailed
+from flowplane_engine.node.backup.retries import LOOKUP_RETRIES
+from flowplane_engine.storage.backup_location import Keys, StoreSettings, parse_owner
+from flowplane_engine.support.sigv4 import Signer
+from flowplane_engine.support.trust import make_client_context
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.backup.identity import StoreIdentity
+
+_TIMEOUT_SECONDS: Final = 3.0
+_MAX_RESPONSE_BYTES: Final = 64 * 1024
+_ERRORS: Final = (
+    OSError,
+    HTTPException,
+    ValueError,
+    OverflowError,
+    RecursionError,
+    msgspec.MsgspecError,
+    configparser.Error,
+    TransferFailed,
+)
+_find_context = cache(make_client_context)
+
+
+class _Answer(msgspec.Struct):
+    placement: Annotated[int, msgspec.Meta(ge=0, lt=10**18)]
+
+
+class OwnerLookup:
+    """Asks the store or a URL. Without a usable answer in time, the result is None."""
+
+    def __init__(self, store: StoreSettings | None, url: str) -> None:
+        self._store = store
+        self._url = url
+        self._identity: StoreIdentity | None = None
+
+    async def ask_store(self) -> int | None:
+        """Return the store's number, or 0 if it has none."""
+        with suppress(*_ERRORS):
+            if self._store is not None:
+                return await self._read_object(self._store)
+        return None
+
+    async def ask_url(self) -> int | None:
+        """Return the URL's number."""
+        with suppress(*_ERRORS):
+            if self._url:
+                status, _, body = await _get(url := urlsplit(self._url), {"host": url.netloc})
+                return msgspec.json.decode(body, type=_Answer).placement if status == HTTPStatus.OK else None
+        return None
+
+    async def _read_object(self, store: StoreSettings) -> int | None:
+        url, signer = _locate(store), Signer("s3", store.region, *await self._find_key(store))
+        for attempt in count(1):
+            status, retry_after, body = await _get(url, signer.sign("GET", url.netloc, url.path))
+            if (pause := LOOKUP_RETRIES.find_pause(attempt, status, retry_after, body)) is None:
+                break
+            await asyncio.sleep(pause)
+        if status == HTTPStatus.NOT_FOUND and b"NoSuchKey" in body:
+            return 0
+        return parse_owner(body) if status == HTTPStatus.OK else None
+
+    async def _find_key(self, store: StoreSettings) -> tuple[str, str, str]:
+        """Return the access key, its secret and its session token. Only a cloud identity needs the S3 library."""
+        if store.access_key:
+            return store.access_key, store.secret_key, ""
+        if path := os.environ.get("AWS_SHARED_CREDENTIALS_FILE"):
+            (file := configparser.ConfigParser()).read(path)
+            read = partial(file.get, os.environ.get("AWS_PROFILE") or "default")
+            return read("aws_access_key_id"), read("aws_secret_access_key"), read("aws_session_token", fallback="")
+        from flowplane_engine.node.backup.identity import StoreIdentity  # noqa: PLC0415
+
+        self._identity = self._identity or StoreIdentity(store)
+        key = await asyncio.to_thread(self._identity.retrieve)
+        return key.access_key, key.secret_key, key.session_token or ""
+
+
+def _locate(store: StoreSettings) -> SplitResult:
+    url, key = urlsplit(store.endpoint), Keys(store.prefix).owner
+    # Amazon's global address only redirects to a bucket's region.
+    host = f"s3.{store.region}.amazonaws.com" if url.netloc == "s3.amazonaws.com" else url.netloc
+    if store.is_path_style:
+        return url._replace(netloc=host, path=f"/{store.bucket}/{key}")
+    return url._replace(netloc=f"{store.bucket}.{host}", path=f"/{key}")
+
+
+async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, str, bytes]:
+    """Return a response's status, Retry-After and body. A thread could not be stopped while a server answers slowly."""
+    tls = _find_context() if url.scheme == "https" else None
+    target = (url.path or "/") + (f"?{url.query}" if url.query else "")
+    lines = [f"GET {target} HTTP/1.1", *map(": ".join, headers.items()), "connection: close", "", ""]
+    content = b""
+    async with asyncio.timeout(_TIMEOUT_SECONDS):
+        reader, writer = await asyncio.open_connection(url.hostname, url.port or (443 if tls else 80), ssl=tls)
+        try:
+            writer.write("\r\n".join(lines).encode())
+            while piece := await reader.read(_MAX_RESPONSE_BYTES - len(content)):
+                content += piece
+        finally:
+            writer.transport.abort()
+    with HTTPResponse(cast(socket.socket, SimpleNamespace(makefile=lambda _: io.BytesIO(content)))) as response:
+        response.begin()
+        return response.status, response.headers.get("retry-after", ""), response.read(_MAX_RESPONSE_BYTES)

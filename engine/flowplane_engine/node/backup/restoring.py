@@ -1,0 +1,304 @@
+"""Downloads a backup into the data folder, and switches to it at startup."""
+
+from __future__ import annotations
+
+import logging
+import shutil
+from itertools import takewhile
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+import msgspec
+
+from flowplane_engine.core.commands.added_partitions import make_addition
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.core.records.freeze import NO_SEAL
+from flowplane_engine.node.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
+from flowplane_engine.node.backup.cut import find_position, read_batches, replay_together
+from flowplane_engine.node.backup.entries import read_documents
+from flowplane_engine.node.backup.erasures import fetch_own_erasures, open_erasures
+from flowplane_engine.node.backup.transfer import Download, Transfer
+from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
+from flowplane_engine.protocol.entries import Document, Restored
+from flowplane_engine.protocol.events.event_log import SPARE_BYTES_FOR_EVENTS
+from flowplane_engine.protocol.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
+from flowplane_engine.protocol.messages import FOLDER, has_settings
+from flowplane_engine.storage.backup_location import Source
+from flowplane_engine.storage.folder import DataFolder
+from flowplane_engine.storage.log import frames
+from flowplane_engine.storage.log.errors import LogDamaged, LogUnavailable
+from flowplane_engine.storage.new_log import SavedState, create_logs
+from flowplane_engine.storage.paging import Paging
+from flowplane_engine.storage.records import UnknownRecord
+from flowplane_engine.storage.replay import Replay
+from flowplane_engine.storage.salvage import count_keys_since
+from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
+from flowplane_engine.storage.usage import count_started, write_inherited
+from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS, SEAL_FILE, Origin
+from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.files import rename_durably, write_durably, write_privately
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
+    from pathlib import Path
+
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.records import StoredBatch
+    from flowplane_engine.storage.versions import DataVersions
+
+logger = logging.getLogger(__name__)
+
+
+_FAILURES: Final = {
+    Reason.NO_STORE: (Problem.STORE_UNAVAILABLE, "no store is given (--backup-endpoint)"),
+    Reason.STORE_UNREACHABLE: (Problem.STORE_UNAVAILABLE, "the store does not respond"),
+    Reason.STORE_BUSY: (Problem.STORE_UNAVAILABLE, "the store throttles requests, or times them out"),
+    Reason.STORE_REFUSED: (Problem.STORE_UNAVAILABLE, "the store refuses the keys, or has no such bucket"),
+    Reason.NODE_FAILED: (Problem.STORE_UNAVAILABLE, "the process that fetched it failed"),
+    Reason.BACKUP_MISSING: (Problem.BACKUP_UNUSABLE, "the store has no such backup"),
+    Reason.TIME_NOT_ARCHIVED: (Problem.BACKUP_UNUSABLE, "the archived log does not cover that time"),
+    Reason.BACKUP_DAMAGED: (Problem.BACKUP_UNUSABLE, "it is damaged"),
+    Reason.NEWER_FORMAT: (Problem.BACKUP_UNUSABLE, "a later release wrote it"),
+    Reason.OTHER_PARTITIONS: (
+        Problem.BACKUP_UNUSABLE,
+        "it began with another number of partitions (--message-partitions)",
+    ),
+    Reason.ERASURES_LOCKED: (
+        Problem.BACKUP_UNUSABLE,
+        "no key in FLOWPLANE_ENGINE_SEALING_KEYS opens its erasures, so erased data would come back",
+    ),
+    Reason.NOT_SEALED: (Problem.BACKUP_UNUSABLE, "--prefetch needs one that is sealed for this --data-epoch"),
+    Reason.FOLDER_NOT_EMPTY: (Problem.INVALID_SETTING, "a move needs an empty folder"),
+    Reason.DISK_FULL: (Problem.DISK_FULL, "there is not enough disk space"),
+}
+
+
+class _Backup(NamedTuple):
+    manifest: Manifest
+    replays: dict[int, Replay]
+    pagings: dict[int, Paging]
+    documents: list[Document]
+    erasures: bytes | None = None
+
+    def is_sealed_for(self, number: int) -> bool:
+        return all(it.engine.state.seal.sealed_for == number for it in self.replays.values())
+
+    def keeps_connector_jobs(self, data: Path) -> bool:
+        """Settings that cannot be opened may have switched the connectors off, unless the folder keeps its own."""
+        is_unknown = not has_settings(data) and any(it.content is None for it in self.documents)
+        is_earlier = Origin(release=self.manifest.release).is_before("1.7.0")
+        return is_earlier or self.manifest.keeps_connector_jobs or is_unknown
+
+    @property
+    def is_used(self) -> bool:
+        chain = self.manifest.archive
+        return bool(chain and chain.has_view_data) or any(it.engine.state.processes for it in self.replays.values())
+
+
+def is_available_locally(versions: DataVersions, settings: Settings, requested: Origin) -> bool:
+    """Return whether the node can start on this data without the backup store."""
+    copies_from_peers = not settings.layout.has_log_server and not versions.is_past(requested)
+    return copies_from_peers or versions.has(requested) or _is_fetched(versions, requested)
+
+
+def _is_fetched(versions: DataVersions, requested: Origin) -> bool:
+    return versions.fetched.exists() and Origin.read(versions.fetched).is_same_data(requested)
+
+
+async def fetch(
+    versions: DataVersions, settings: Settings, requested: Origin, on_prefetched: Callable[[], None] | None = None
+) -> None:
+    """Download the backup that the requested timeline starts from, unless the data is available locally.
+
+    With `on_prefetched`, download the backup of `--prefetch` first, and then wait for the requested one.
+
+    Raises:
+        TransferFailed, OSError: no partial download is left on the disk.
+    """
+    if is_available_locally(versions, settings, requested):
+        return
+    if versions.is_past(requested):
+        raise TransferFailed(Reason.DATA_NOT_KEPT)
+    versions.delete(versions.fetched)
+    folder = versions.make_scratch_folder()
+    try:
+        # With less, a running view would delete the history that a rollback needs.
+        for_view = 2 * SPARE_BYTES_FOR_EVENTS if (settings.data / FOLDER).exists() else 0
+        source, spare_bytes = Source.parse(requested.backup), settings.disk_reserve_bytes + for_view
+        if on_prefetched and settings.prefetch is not None:
+            await _download(Download(Source(source.prefix, settings.prefetch), spare_bytes), settings, folder)
+            on_prefetched()
+        await _download(Download(source, spare_bytes, continues=on_prefetched is not None), settings, folder)
+        requested.write(folder)
+        rename_durably(folder, versions.fetched)
+    finally:
+        shutil.rmtree(folder, ignore_errors=True)
+
+
+async def _download(download: Download, settings: Settings, folder: Path) -> None:
+    if settings.store is None:
+        raise TransferFailed(Reason.NO_STORE)
+    await Transfer(download, settings.store, str(folder)).run()
+    if not Manifest.read(folder).fits(settings.layout):
+        raise TransferFailed(Reason.OTHER_PARTITIONS)
+    open_erasures(folder, settings, download.source.prefix)
+
+
+async def restore(
+    versions: DataVersions, settings: Settings, requested: Origin, on_prefetched: Callable[[], None] | None = None
+) -> None:
+    """Restore the requested backup, keeping the current data as a previous version. The node must not be running.
+
+    With `on_prefetched` it is a move, which continues a sealed backup (ADR 30).
+
+    Raises:
+        CannotRun, OSError: the current data is unchanged.
+    """
+    layout, is_move = settings.layout, on_prefetched is not None
+    # Such a node may join long after the backup has been deleted.
+    joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
+    is_copied = joins and not _is_fetched(versions, requested)
+    folder = DataFolder(versions.make_scratch_folder(), layout)
+    backup = None if is_copied else await _load(versions, settings, requested, folder, on_prefetched)
+    # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
+    replays, lowest = backup.replays if backup else {}, int(layout.is_cluster)
+    states = {partition: SavedState(max(it.position, lowest), it.engine) for partition, it in replays.items()}
+    folder.check_format()
+    folder.record_partitions(len(states))
+    folder.open()
+    if backup is not None:
+        write_inherited(folder.path, requested.timeline, count_started(it.engine.state for it in replays.values()))
+        is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
+        if is_copy or backup.keeps_connector_jobs(settings.data):
+            write_durably(settings.data / OFF_BY_DEFAULT, b"")
+        # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
+        if backup.documents and not has_settings(settings.data):
+            write_privately(
+                folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy, is_move))
+            )
+        if is_move:
+            write_privately(folder.path / SEAL_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.seal))
+        if backup.erasures:
+            write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
+        if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
+            _leave_history(backup, versions.fetched, folder.path / RESTORED_HISTORY, states, is_move=is_move)
+    folder.raise_format(max((state.engine.state.format for state in states.values()), default=1))
+    for partition, state in states.items():
+        folder.snapshots_of(partition).save(state.position, state.engine.list_tables)
+    try:
+        # A cluster's nodes create its logs together, once they run.
+        if not layout.is_cluster:
+            await create_logs(folder, states)
+    except LogUnavailable as error:
+        raise CannotRun(
+            Problem.LOG_SERVER_FAILED, f"The log for the restored data cannot be created: {error}."
+        ) from error
+    for partition, paging in backup.pagings.items() if backup else ():
+        paging.close_at(folder.snapshots_of(partition).positions[0], 0)
+    requested.write(folder.path)
+    versions.switch_to(folder.path)
+    versions.delete(versions.fetched)
+    logger.info("backup_restored backup=%s epoch=%d partitions=%d", requested.backup, requested.timeline, len(states))
+
+
+def _leave_history(
+    backup: _Backup, fetched: Path, target: Path, states: dict[int, SavedState], *, is_move: bool
+) -> None:
+    """The view reads these files while the node already serves."""
+    target.mkdir(mode=0o700)
+    for name in backup.manifest.file_names:
+        if (fetched / name).exists():
+            (target / name).hardlink_to(fetched / name)
+    chain = backup.manifest.archive
+    plan = ReplayPlan({}, backup.manifest.until, is_move, lacks_checkpoint=bool(chain and chain.lacks_checkpoint))
+    for partition in states:
+        content = backup.manifest.partitions[partition]
+        (snapshot, log), ends = file_names(partition), (backup.replays[partition].position, states[partition].position)
+        logs = [name_earlier_log(partition), log]
+        plan.partitions[partition] = PartitionPlan(snapshot, content.snapshot_position, logs, *ends)
+    (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
+
+
+async def restore_erasures(versions: DataVersions, settings: Settings) -> None:
+    """Give data that may have missed erasures the store's list of them. Raises `CannotRun` or `OSError`."""
+    try:
+        erasures = await fetch_own_erasures(versions, settings)
+    except TransferFailed as error:
+        problem, reason = _FAILURES[error.reason]
+        raise CannotRun(problem, f"The cluster needs its erasures from the backup store, but {reason}.") from None
+    if erasures:
+        write_privately(settings.data / RESTORED_ERASURES, erasures)
+
+
+async def _load(
+    versions: DataVersions,
+    settings: Settings,
+    requested: Origin,
+    target: DataFolder,
+    on_prefetched: Callable[[], None] | None,
+) -> _Backup:
+    try:
+        await fetch(versions, settings, requested, on_prefetched)
+        erasures = open_erasures(versions.fetched, settings, Source.parse(requested.backup).prefix)
+        backup = _read(versions.fetched, settings, target)._replace(erasures=erasures)
+        if settings.prefetch is not None and backup.is_sealed_for(requested.timeline) != bool(on_prefetched):
+            raise TransferFailed(Reason.NOT_SEALED if on_prefetched else Reason.FOLDER_NOT_EMPTY)
+    except TransferFailed as error:
+        versions.delete(versions.fetched)
+        problem, reason = _FAILURES[error.reason]
+        name = f"{requested.backup} (with --prefetch {settings.prefetch})" if on_prefetched else requested.backup
+        raise CannotRun(problem, f"The backup {name} cannot be restored: {reason}. No data was changed.") from None
+    if on_prefetched is None:
+        _begin_timeline(backup)
+    return backup
+
+
+def _begin_timeline(backup: _Backup) -> None:
+    # Clients still hold keys issued after the backup. Skip past them so that a worker cannot complete the wrong job,
+    # even if the same backup is restored twice. Nodes may skip different amounts: they follow the first key issued.
+    skipped_keys = count_keys_since(backup.manifest.until or backup.manifest.taken_at)
+    for replay in backup.replays.values():
+        replay.engine.state.last_key += skipped_keys
+        replay.engine.state.seal = NO_SEAL
+
+
+def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
+    replays, pagings, batches = {}, {}, {}
+    try:
+        manifest = Manifest.read(folder)
+        layout = target.layout.with_at_least(len(manifest.partitions))
+        for partition, content in manifest.partitions.items():
+            is_added = partition > layout.message_partitions and not content.snapshot_position
+            snapshot = None if is_added else read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
+            pagings[partition] = Paging(target.snapshots_of(partition), partition, layout, settings.memory_limit_bytes)
+            replays[partition] = pagings[partition].start_from(snapshot)
+            batches[partition] = _select_batches(folder, manifest, partition)
+        replay_together(replays, batches)
+    except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
+        raise TransferFailed(Reason.BACKUP_DAMAGED) from None
+    first = replays[FIRST_PARTITION].engine.state
+    # Nodes ran these already, but the cluster had not added them yet.
+    for partition in list(replays)[first.partitions :]:
+        del replays[partition]
+        pagings.pop(partition).close()
+    if (newest := replays[first.partitions].engine.state).partitions < newest.partition:
+        newest.last_key = make_addition(first, newest.partition).last_key
+    return _Backup(manifest, replays, pagings, read_documents(folder, manifest.until, Sealer(settings.sealing_keys)))
+
+
+def _select_batches(folder: Path, manifest: Manifest, partition: int) -> Iterator[tuple[int, StoredBatch]]:
+    """Return the batches that follow a partition's snapshot, up to the manifest's time if it has one."""
+    content = manifest.partitions[partition]
+
+    def read() -> Iterator[tuple[int, StoredBatch]]:
+        records = frames.read_file(folder / file_names(partition)[1], content.snapshot_position, content.position)
+        return read_batches(records, content.snapshot_position)
+
+    if not content.position:
+        return iter(())
+    if manifest.until is None or manifest.archive is None:
+        return read()
+    # The first segment counts whatever its times, because the other partitions' snapshots may depend on it.
+    first_ends = dict(enumerate(manifest.archive.first_ends, 1))
+    end = max(find_position(read(), manifest.until), first_ends.get(partition, 0))
+    return takewhile(lambda found: found[0] <= end, read())

@@ -1,0 +1,144 @@
+"""Reports that a majority of the log servers have lost their files, and takes a person's decision to continue."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.node.cluster.census import Census, DataLoss, DataReport
+from flowplane_engine.node.cluster.heartbeats import TICK_SECONDS
+from flowplane_engine.node.management_server import NOT_READY, json_response
+from flowplane_engine.storage.continuation import COMPLETE_FILE, Continuation
+from flowplane_engine.storage.conversion import Conversion
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+
+if TYPE_CHECKING:
+    from collections.abc import Collection
+
+    from flowplane_engine.node.cluster.heartbeats import Peers
+    from flowplane_engine.node.cluster.replica import ClusterReplica
+    from flowplane_engine.node.management_server import Query
+    from flowplane_engine.node.server.http import HttpResponse
+    from flowplane_engine.storage.folder import DataFolder
+
+logger = logging.getLogger(__name__)
+
+_STORE_EVERY_MS: Final = 30_000
+
+
+class DataWatch:
+    """What this node knows about its own data and that of the others.
+
+    Attributes:
+        lacks_log, is_founder: as in `DataReport`.
+        waiting_peers: the reports of nodes that send no heartbeats, because they reach no log server.
+    """
+
+    def __init__(
+        self, folder: DataFolder, replicas: Collection[ClusterReplica], peers: Peers, *, requires_data: bool
+    ) -> None:
+        self._folder = folder
+        self._replicas = replicas
+        self._peers = peers
+        self._requires_data = requires_data
+        self._continuation = Continuation(folder.path)
+        self._is_decided = False
+        self._known_survivors: set[int] = set()
+        self._stored_at = 0
+        self._complete_until = 0
+        with suppress(OSError, ValueError):
+            # A node without a log server keeps only older snapshots through a restart.
+            if folder.layout.has_log_server:
+                self._complete_until = int((folder.path / COMPLETE_FILE).read_bytes())
+        self.lacks_log = False
+        self.is_founder = bool(Conversion(folder.path).step) or self._continuation.is_prepared
+        self.waiting_peers: dict[int, DataReport] = {}
+
+    def describe(self) -> DataReport:
+        """Return this node's report."""
+        has_read_records = not self.is_founder and any(replica.log.was_read for replica in self._replicas)
+        return DataReport(self.lacks_log, has_read_records, self.is_founder, self._complete_until)
+
+    def note_complete(self, time: int) -> None:
+        """Record that this node has all that was acknowledged before a time."""
+        self._complete_until = time
+        self._known_survivors.clear()
+        if abs(time - self._stored_at) >= _STORE_EVERY_MS:
+            self._stored_at = time
+            # The file needs no sync: an earlier time only overstates a loss.
+            with suppress(OSError):
+                (self._folder.path / COMPLETE_FILE).write_bytes(b"%d" % time)
+
+    def note_missing_log(self) -> None:
+        """Record that the log server's files are gone. Only snapshots are left, and they are older."""
+        self.lacks_log = True
+        self._complete_until = 0
+        with suppress(OSError):
+            (self._folder.path / COMPLETE_FILE).unlink()
+
+    def hears(self, node_id: int) -> bool:
+        """Return whether that node's heartbeats arrive."""
+        return node_id in self._peers.alive
+
+    def take_census(self) -> Census:
+        """Return what this node knows of all nodes now."""
+        reports = dict(self.waiting_peers) if self.lacks_log else {}
+        reports.update((node_id, peer.data) for node_id, peer in self._peers.alive.items())
+        reports[self._folder.layout.node_id] = self.describe()
+        return Census(self._folder.layout, reports, self._known_survivors, requires_data=self._requires_data)
+
+    def find_loss(self) -> DataLoss | None:
+        """See `Census`."""
+        loss = self.take_census().find_loss()
+        if loss is not None:
+            self._known_survivors.update(loss.surviving_nodes)
+        return loss
+
+    async def run(self) -> None:
+        """Log a loss when it is found.
+
+        Raises:
+            CannotRun: a person has decided to continue, which the node's next start carries out.
+        """
+        was_lost = False
+        while not self._is_decided:
+            loss = self.find_loss()
+            if loss is not None and not was_lost:
+                logger.error("majority_lost empty_nodes=%s surviving_nodes=%s", loss.empty_nodes, loss.surviving_nodes)
+            was_lost = loss is not None
+            await asyncio.sleep(TICK_SECONDS)
+        raise CannotRun(Problem.CONTINUING, "Start this node again. The cluster then continues without the lost data.")
+
+    async def decide_to_continue(self, _: Query) -> HttpResponse:
+        """Answer `POST /continue`."""
+        node_id = self._folder.layout.node_id
+        if self._is_decided or self._continuation.is_prepared:
+            return json_response({"node_id": node_id})
+        if (loss := self.find_loss()) is None:
+            return json_response({"error": "nothing_lost", "node_id": None}, HTTPStatus.CONFLICT)
+        if loss.next_node != node_id:
+            return json_response({"error": _explain_refusal(loss), "node_id": loss.next_node}, HTTPStatus.CONFLICT)
+        try:
+            self._save_memory()
+            self._continuation.decide(self._folder.last_positions, is_last=loss.surviving_nodes == [node_id])
+        except OSError as error:
+            logger.error("decision_not_stored reason=%s", error.strerror)
+            return NOT_READY
+        self._is_decided = True
+        return json_response({"node_id": node_id})
+
+    def _save_memory(self) -> None:
+        """Memory may have records that this node's log server never got. Raises `OSError`."""
+        for replica in self._replicas:
+            files = self._folder.kept_states_of(replica.id)
+            if replica.is_loaded and replica.log.last_position > max(files.positions, default=0):
+                files.save(replica.log.last_position, replica.partition.engine.list_tables)
+
+
+def _explain_refusal(loss: DataLoss) -> str:
+    if loss.absent_nodes:
+        return "nodes_absent"
+    return "another_node_first" if loss.surviving_nodes else "nothing_survives"

@@ -1,0 +1,118 @@
+"""What each node tells the others four times a second, and which nodes are alive.
+
+Heartbeats only decide how soon a node takes over and where calls are sent. Who may write is decided by the log.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+import msgspec
+
+from flowplane_engine.core.records.freeze import NO_SEAL, Seal
+from flowplane_engine.node.cluster.census import DataReport
+from flowplane_engine.protocol.messages import Tracing
+from flowplane_engine.protocol.roles import ViewReport
+
+TICK_SECONDS: Final = 0.25
+# A node is dead after this many of the observer's own ticks without a heartbeat. Counting ticks instead of time keeps a
+# node that was stalled itself from suspecting all others.
+DEAD_TICKS: Final = 5
+HEARTBEAT_SUBJECT: Final = "heartbeats"
+
+
+# Nodes of neighbouring releases exchange these, so new fields have a default.
+class ReplicaReport(msgspec.Struct, frozen=True):
+    """A node's replica of one partition.
+
+    Attributes:
+        position: the last record that the node has ever seen.
+        is_current: it follows the log's end, and can take over.
+        term: the position of the record with which it took over; 0 unless it leads.
+        snapshot_position: of its newest snapshot.
+        covered_position: up to which it does not need the log.
+        kept_position: set if the log has lost records that the node has seen: how far the state that it keeps goes.
+        archived_position: the last record that it knows to be archived.
+    """
+
+    position: int = 0
+    is_current: bool = False
+    term: int = 0
+    snapshot_position: int = 0
+    covered_position: int = 0
+    kept_position: int | None = None
+    archived_position: int = 0
+
+
+class Heartbeat(msgspec.Struct, frozen=True):
+    """One node.
+
+    Attributes:
+        token: names its process, so that a call never reaches a successor or a second node of that id.
+        pauses_appends: it asks all leaders to wait with their appends, until it has found the ends of all logs.
+        is_short_of_disk: it would reject commands as a leader. Memory is no reason, because all nodes need the same.
+        max_format: the highest data format that it reads.
+        wall_ms: the time of its system clock.
+        holes: its log server lacks records before these positions, so all nodes take snapshots beyond them.
+        has_view: it takes requests for the view.
+        tracing: how it traces instances. The others follow the active view's node.
+        load: the share of a core that it has used lately.
+        served_jobs: see `ReadyJobs.list_served`.
+        seal, quiet_for: see `SealSwitch`.
+        replaced_by: see `Node`.
+        shares_access: it has `Node.serve_access`.
+    """
+
+    node_id: int
+    token: str
+    replicas: dict[int, ReplicaReport]
+    is_leaving: bool = False
+    host: str = ""
+    port: int = 0
+    version: str = ""
+    pauses_appends: bool = False
+    is_short_of_disk: bool = False
+    max_format: int = 2
+    wall_ms: int = 0
+    has_view: bool = False
+    tracing: Tracing | None = None
+    shortage: str = ""
+    view: ViewReport | None = None
+    view_lag: float | None = None
+    holes: dict[int, int] = {}
+    load: float = 0.0
+    served_jobs: frozenset[int] = frozenset()
+    seal: Seal = NO_SEAL
+    quiet_for: int = 0
+    replaced_by: int = 0
+    shares_access: bool = False
+    data: DataReport = DataReport()
+
+    def replica(self, partition: int) -> ReplicaReport:
+        """Return its replica, which is empty until the node has been restarted with that many partitions."""
+        return self.replicas.get(partition) or ReplicaReport()
+
+
+encode_heartbeat = msgspec.msgpack.Encoder().encode
+decode_heartbeat = msgspec.msgpack.Decoder(Heartbeat).decode
+
+
+class Peers:
+    """The other nodes that are alive, by id, with their latest heartbeats."""
+
+    def __init__(self) -> None:
+        self.alive: dict[int, Heartbeat] = {}
+        self._silent_ticks: Counter[int] = Counter()
+
+    def hear(self, heartbeat: Heartbeat) -> Heartbeat | None:
+        """Record a heartbeat, and return the node's previous one."""
+        previous = self.alive.get(heartbeat.node_id)
+        self.alive[heartbeat.node_id] = heartbeat
+        self._silent_ticks[heartbeat.node_id] = 0
+        return previous
+
+    def tick(self) -> list[Heartbeat]:
+        """Count a tick, and return the nodes that are dead from now on."""
+        self._silent_ticks.update(list(self.alive))
+        return [self.alive.pop(node_id) for node_id in list(self.alive) if self._silent_ticks[node_id] > DEAD_TICKS]

@@ -1,0 +1,84 @@
+"""The password and the certificate by which a cluster's processes know each other, derived from its secret.
+
+They depend on the layout and the timeline too, so a node with other settings or other data cannot join.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import hmac
+import ipaddress
+import os
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Final
+
+from cryptography import x509
+from cryptography.hazmat.primitives import serialization
+from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+
+from flowplane_engine.storage.log.client import TLS_NAME, make_tls_context
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.settings import ClusterSettings
+    from flowplane_engine.storage.layout import Layout
+    from flowplane_engine.storage.versions import Origin
+
+# The certificate is as good as the secret, whatever a clock says.
+_VALID_FROM: Final = datetime(1970, 1, 2, tzinfo=UTC)
+_VALID_UNTIL: Final = datetime(9999, 1, 1, tzinfo=UTC)
+
+
+class ClusterIdentity:
+    """Every node derives the same identity.
+
+    Attributes:
+        file: holds the certificate and its key. It exists only in memory, for this process and its children.
+    """
+
+    def __init__(self, settings: ClusterSettings, layout: Layout, origin: Origin) -> None:
+        def derive(purpose: str) -> bytes:
+            subject = f"{purpose} {layout.message_partitions} {layout.replicas} {origin.timeline} {origin.backup}"
+            return hmac.digest(os.fsencode(settings.secret), subject.encode(), "sha256")
+
+        self.password = "key" + derive("password").hex()
+        hosts = [TLS_NAME, *(route.host for route in settings.log_routes)]
+        descriptor = _create_memory_file()
+        os.write(descriptor, _make_certificate(Ed25519PrivateKey.from_private_bytes(derive("key")), hosts))
+        self.file = f"/proc/self/fd/{descriptor}"
+        self.tls = make_tls_context(self.file)
+
+
+def _create_memory_file() -> int:
+    # A Python that was built for old systems, such as conda-forge's, lacks `os.memfd_create`.
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(b"cluster-identity", 0)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+    return descriptor
+
+
+def _make_certificate(key: Ed25519PrivateKey, hosts: list[str]) -> bytes:
+    """Return a certificate that is its own authority, followed by its key."""
+    name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, TLS_NAME)])
+    certificate = (
+        x509.CertificateBuilder(name, name, key.public_key(), 1, _VALID_FROM, _VALID_UNTIL)
+        .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
+        .add_extension(x509.SubjectAlternativeName(list(map(_name_of, hosts))), critical=False)
+        .sign(key, None)
+    )
+    pem = serialization.Encoding.PEM
+    return certificate.public_bytes(pem) + key.private_bytes(
+        pem, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+    )
+
+
+def _name_of(host: str) -> x509.GeneralName:
+    return x509.IPAddress(ipaddress.ip_address(host)) if is_ip_address(host) else x509.DNSName(host.rstrip("."))
+
+
+def is_ip_address(host: str) -> bool:
+    """Return whether a host is given by its address, not by a name."""
+    try:
+        ipaddress.ip_address(host)
+    except ValueError:
+        return False
+    return True

@@ -1,0 +1,451 @@
+"""A node of a cluster: exchanges heartbeats, and tells its replicas when to take over and when to give up."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import secrets
+import time
+from contextlib import suppress
+from dataclasses import asdict
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine import __version__
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.node.cluster import heartbeats
+from flowplane_engine.node.cluster.admission import Admission
+from flowplane_engine.node.cluster.calls import PeerCalls
+from flowplane_engine.node.cluster.common_time import CommonTime
+from flowplane_engine.node.cluster.connection import ClusterConnection
+from flowplane_engine.node.cluster.data_watch import DataWatch
+from flowplane_engine.node.cluster.first_logs import create_first_logs
+from flowplane_engine.node.cluster.heartbeats import DEAD_TICKS, HEARTBEAT_SUBJECT, TICK_SECONDS, Heartbeat, Peers
+from flowplane_engine.node.cluster.identity import ClusterIdentity
+from flowplane_engine.node.cluster.leadership import Leadership
+from flowplane_engine.node.cluster.log_server import ClusterLogServer
+from flowplane_engine.node.cluster.replica import ClusterReplica
+from flowplane_engine.node.cluster.salvage import salvage_logs
+from flowplane_engine.node.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
+from flowplane_engine.node.errors import NotLeader
+from flowplane_engine.node.partitions.capacity import Shortage
+from flowplane_engine.node.partitions.node import Member, Node
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, ViewReport
+from flowplane_engine.storage.conversion import Conversion
+from flowplane_engine.storage.layout import FORMAT
+from flowplane_engine.storage.log.errors import LogUnavailable
+from flowplane_engine.support.clock import EngineClock, read_wall_ms
+from flowplane_engine.support.exit_codes import Problem
+from flowplane_engine.support.tasks import cancel_all
+from flowplane_engine.support.times import DAY
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.node.management_server import Query, Routes
+    from flowplane_engine.node.partitions.capacity import Capacity
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.storage.log.client import LogAccess, LogClient
+    from flowplane_engine.storage.versions import Origin
+
+logger = logging.getLogger(__name__)
+
+_CALL_TOPIC: Final = "call"
+_VIEW_TOPIC: Final = "view"
+_ACCESS_TOPIC: Final = "access"
+# Each successor in line waits this much longer than the one before it.
+_SUCCESSOR_SECONDS: Final = 0.5
+_CHECK_SECONDS: Final = 2.0
+_MAX_PAUSE_SECONDS: Final = 2.0
+_OWN_SERVER_ATTEMPTS: Final = 30
+_LAST_RESPONSES_SECONDS: Final = 3.0
+
+
+class ClusterNode(Node):
+    """Has a replica of every partition, and leads its share of them."""
+
+    replicas: Mapping[int, ClusterReplica]
+
+    def __init__(self, settings: Settings, folder: DataFolder, origin: Origin, capacity: Capacity) -> None:
+        """Join a cluster with the data in a folder that this node has opened."""
+        cluster, layout, clock = settings.cluster, folder.layout, EngineClock(self._read_time)
+        assert cluster is not None
+        identity = ClusterIdentity(cluster, layout, origin)
+        self._server = ClusterLogServer(folder, cluster, identity) if layout.has_log_server else None
+        first = layout.node_id % layout.replicas
+        addresses = [*cluster.log_servers[first:], *cluster.log_servers[:first]]
+        if self._server is not None:
+            addresses[0] = self._server.address
+        self._connection = ClusterConnection(addresses, identity)
+        replicas = {it: ClusterReplica(it, self._connection, folder, clock, capacity) for it in layout.partition_ids}
+        super().__init__(folder, replicas, clock, capacity)
+        self._creates_logs = layout.has_log_server and not settings.requires_data
+        self._pauses_appends = False
+        self._load = 0.0
+        self._served_jobs: frozenset[int] = frozenset()
+        self._token = secrets.token_hex(8)
+        self._peers = Peers()
+        self._data = DataWatch(folder, replicas.values(), self._peers, requires_data=settings.requires_data)
+        self._has_joined = asyncio.Event()
+        if self._server is not None:
+            # A converted node must see for itself that the others have no logs, and refuses to join them otherwise.
+            if not self._server.has_files and not Conversion(folder.path).step:
+                self._data.note_missing_log()
+            others = {node_id: it for node_id, it in enumerate(cluster.log_servers) if node_id != layout.node_id}
+            self._admission = Admission(self._server, others, identity, self._connection, self._data)
+        self._missing_since = {it: read_wall_ms() for it in range(layout.replicas) if it != layout.node_id}
+        self._time = CommonTime()
+        self._calls = PeerCalls(self._connection, self._token)
+        self._copies = SnapshotCopies(replicas, self._peers, self._calls)
+        self._leadership = Leadership(layout, [self._describe()])
+        self._vacant_since: dict[int, float] = {}
+        self._connected_ticks = 0
+        self._has_news = asyncio.Event()
+        self.seal.listeners.append(self._has_news.set)
+        self._replicas_may_run = asyncio.Event()
+        for replica in replicas.values():
+            replica.report_change, replica.fetch_snapshot = self._has_news.set, self._copies.fetch
+            replica.partition.room.find_common_format = lambda: self._leadership.common_format
+
+    # See `Node` -------------------------------------------------------------------------------------------------------
+
+    @property
+    def is_ready(self) -> bool:
+        """See `Node`. Its log server must have caught up too, so that the next node of a rolling restart may stop."""
+        has_caught_up = all(replica.is_current for replica in self.replicas.values())
+        return has_caught_up and self._is_settled and (self._server is None or self._server.is_current)
+
+    @property
+    def is_cut_off(self) -> bool:
+        """See `Node`."""
+        return all(replica.watch.is_unavailable for replica in self.replicas.values())
+
+    @property
+    def problem(self) -> str:
+        """See `Node`."""
+        if self._data.find_loss() is not None:
+            return "majority_lost"
+        if any(replica.kept.position is not None for replica in self.replicas.values()):
+            return "log_lost_records"
+        if self._server is not None and self._server.has_failed:
+            return Problem.LOG_SERVER_FAILED.code
+        return "log_unavailable" if any(replica.watch.is_unavailable for replica in self.replicas.values()) else ""
+
+    @property
+    def members(self) -> list[Member]:
+        """See `Node`."""
+        nodes = sorted([self._describe(), *self._peers.alive.values()], key=lambda node: node.node_id)
+        return [
+            Member(it.node_id, it.host, it.port, it.version, it.shortage, it.load, it.view_lag, it.quiet_for)
+            for it in nodes
+        ]
+
+    @property
+    def routes(self) -> Routes:
+        """See `Node`."""
+        return {("POST", "/salvage"): self._salvage, ("POST", "/continue"): self._data.decide_to_continue}
+
+    def describe_loss(self) -> dict[str, object] | None:
+        """See `Node`."""
+        loss = self._data.find_loss()
+        return None if loss is None else asdict(loss)
+
+    def find_leader(self, partition: int) -> int | None:
+        """See `Node`."""
+        leader = self._leadership.leaders.get(partition)
+        return None if leader is None or self.replicas[partition].watch.is_unavailable else leader.node_id
+
+    async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
+        """See `Node`."""
+        leader = self._leadership.leaders.get(partition)
+        if leader is None or leader.token == self._token:
+            raise NotLeader
+        return await self._calls.request(leader.token, _CALL_TOPIC, call, seconds)
+
+    @property
+    def log_access(self) -> LogAccess | None:
+        """See `Node`."""
+        return self._connection.access
+
+    async def connect_to_log(self) -> LogClient:
+        """See `Node`."""
+        return await self._connection.connect()
+
+    def list_peer_views(self) -> dict[int, ViewReport | None]:
+        """See `Node`."""
+        return {node_id: peer.view for node_id, peer in self._peers.alive.items()}
+
+    def list_missing_nodes(self) -> dict[int, int]:
+        """See `Node`. Only the log servers are fixed. Another node counts for a day, unless it was stopped."""
+        missing = self._missing_since.items() if self._is_settled else ()
+        return {it: since for it, since in missing if it < self.layout.replicas or read_wall_ms() - since < DAY}
+
+    async def call_view(self, node_id: int, content: bytes, seconds: float) -> bytes:
+        """See `Node`."""
+        peer = self._peers.alive.get(node_id)
+        if peer is None or not peer.has_view:
+            raise NotLeader
+        return await self._calls.request(peer.token, _VIEW_TOPIC, content, seconds)
+
+    def list_access_peers(self) -> list[str]:
+        """See `Node`."""
+        peers = sorted(self._peers.alive.values(), key=lambda it: (it.node_id < self.layout.node_id, it.node_id))
+        return [it.token for it in peers if it.shares_access and not it.is_leaving]
+
+    async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
+        """See `Node`."""
+        return await self._calls.request(peer, _ACCESS_TOPIC, content, seconds)
+
+    async def find_ends(self) -> dict[int, int]:
+        """See `Node`. If two rounds of asking give the same ends, all logs had them between the rounds.
+
+        Ends from different moments could hold a client's later command without its earlier one. The pause only makes
+        two equal rounds likely.
+        """
+        self._pauses_appends = len(self.replicas) > 1
+        self._has_news.set()
+        try:
+            async with asyncio.timeout(_MAX_PAUSE_SECONDS):
+                previous = None
+                while True:
+                    ends = await self.find_each_end()
+                    if ends == previous or len(ends) == 1:
+                        return ends
+                    previous = ends
+        except TimeoutError:
+            raise LogUnavailable("the logs have not stood still") from None
+        finally:
+            self._pauses_appends = False
+            self._has_news.set()
+
+    async def find_each_end(self) -> dict[int, int]:
+        """See `Node`."""
+        ends = await asyncio.gather(*(replica.log.find_end() for replica in self.replicas.values()))
+        return dict(zip(self.replicas, ends, strict=True))
+
+    def stop(self) -> None:
+        """See `Node`. The other nodes take over at once."""
+        self._is_stopping = True
+        for replica in self.replicas.values():
+            replica.stop()
+        self._replicas_may_run.set()
+        self._has_news.set()
+
+    def halt(self, owner: int) -> None:
+        """See `Node`. The others hear of it at once."""
+        super().halt(owner)
+        self._has_news.set()
+
+    async def run(self) -> None:
+        """See `Node`."""
+        assert self.serve_forwarded is not None
+        handlers = {_CALL_TOPIC: self.serve_forwarded, SNAPSHOT_TOPIC: self._copies.serve}
+        if self.serve_view is not None:
+            handlers[_VIEW_TOPIC] = self.serve_view
+        if self.serve_access is not None:
+            handlers[_ACCESS_TOPIC] = self.serve_access
+        try:
+            async with self._calls.serving(handlers), self._connection.subscription(HEARTBEAT_SUBJECT, self._hear):
+                with self._explaining_damage():
+                    await self._run_tasks()
+        finally:
+            await self._connection.close()
+            if self._server is not None:
+                await self._server.stop()
+
+    async def _run_tasks(self) -> None:
+        endless = [self._tick(), self._report_news(), self._check_logs(), self._data.run()]
+        if self._server is None:
+            self._has_joined.set()
+            endless.append(self._connection.stay_connected(0))
+        else:
+            endless.append(self._run_log_server(self._server))
+        replicas = [asyncio.create_task(self._run_replica(replica)) for replica in self.replicas.values()]
+        tasks = {*replicas, *map(asyncio.create_task, endless)}
+        try:
+            while not tasks.isdisjoint(replicas):
+                done, tasks = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                for task in done:
+                    task.result()
+            await self._send_heartbeat()
+            await self._calls.finish(_LAST_RESPONSES_SECONDS)
+        finally:
+            # Once only: a replica must finish what it does when it is cancelled.
+            for replica_task in tasks.intersection(replicas):
+                replica_task.cancel()
+            await cancel_all(tasks.difference(replicas))
+            await asyncio.wait(replicas)
+
+    async def _run_log_server(self, server: ClusterLogServer) -> None:
+        """Run this node's log server and stay connected. Without its files, the server must be admitted first."""
+        while True:
+            if self._data.lacks_log:
+                await self._admission.wait([replica.log for replica in self.replicas.values()], self.layout.majority)
+                self._data.lacks_log = False
+                await self._send_heartbeat()
+            server.start()
+            self._has_joined.set()
+            work = server.keep_running(), self._connection.stay_connected(_OWN_SERVER_ATTEMPTS)
+            tasks = [asyncio.create_task(it) for it in work]
+            try:
+                done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+                done.pop().result()
+            finally:
+                await cancel_all(tasks)
+            self._data.lacks_log = True
+
+    async def _run_replica(self, replica: ClusterReplica) -> None:
+        await self._replicas_may_run.wait()
+        await replica.run()
+
+    # Heartbeats -------------------------------------------------------------------------------------------------------
+
+    @property
+    def _is_settled(self) -> bool:
+        """Whether this node has listened long enough to know every node that is alive."""
+        return self._connected_ticks >= DEAD_TICKS
+
+    def _read_time(self) -> int | None:
+        """A node that has just started relies on its own clock alone only if it has to lead."""
+        is_needed = self._time.has_other_clocks or any(replica.term for replica in self.replicas.values())
+        return self._time.read_ms() if is_needed else None
+
+    def _describe(self) -> Heartbeat:
+        reports = {partition: replica.describe() for partition, replica in self.replicas.items()}
+        host, port = self.address
+        return Heartbeat(
+            node_id=self.layout.node_id,
+            token=self._token,
+            replicas=reports,
+            is_leaving=self._is_stopping,
+            host=host,
+            port=port,
+            version=__version__,
+            pauses_appends=self._pauses_appends,
+            is_short_of_disk=self.capacity.shortage in {Shortage.DISK_LOW, Shortage.DISK_FULL},
+            max_format=FORMAT,
+            wall_ms=read_wall_ms(),
+            has_view=self.serve_view is not None,
+            tracing=self.tracing.current,
+            shortage=self.capacity.shortage or "",
+            view=self.view_report,
+            view_lag=self.view_lag.measure(),
+            holes=self._server.holes if self._server else {},
+            load=self._load,
+            served_jobs=self._served_jobs,
+            seal=self.seal.current,
+            quiet_for=self.seal.quiet_for,
+            replaced_by=self.replaced_by,
+            shares_access=self.serve_access is not None,
+            data=self._data.describe(),
+        )
+
+    async def _tick(self) -> None:
+        while True:
+            began, used = time.monotonic(), time.thread_time()
+            await asyncio.sleep(TICK_SECONDS)
+            self._load = (self._load + (time.thread_time() - used) / (time.monotonic() - began)) / 2
+            self._served_jobs = self.ready_jobs.list_served()
+            self._connected_ticks = self._connected_ticks + 1 if self._connection.client else 0
+            for peer in self._peers.tick():
+                logger.info("node_gone node=%d", peer.node_id)
+                self._calls.give_up_on(peer.token)
+                if peer.node_id < self.layout.replicas or not peer.is_leaving:
+                    self._missing_since[peer.node_id] = read_wall_ms()
+            if self._server is not None:
+                self._server.watch_disk(is_full=self.capacity.shortage is Shortage.DISK_FULL)
+            await self._send_heartbeat()
+
+    async def _report_news(self) -> None:
+        while True:
+            await self._has_news.wait()
+            self._has_news.clear()
+            await self._send_heartbeat()
+
+    async def _send_heartbeat(self) -> None:
+        self._direct_replicas()
+        await self._connection.publish(HEARTBEAT_SUBJECT, heartbeats.encode_heartbeat(self._describe()))
+
+    def _hear(self, message: bytes, _: str) -> None:
+        heartbeat = heartbeats.decode_heartbeat(message)
+        if heartbeat.node_id == self.layout.node_id:
+            return
+        self.hear_of_owner(heartbeat.replaced_by)
+        self.seal.follow(heartbeat.seal)
+        self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
+        self._missing_since.pop(heartbeat.node_id, None)
+        if heartbeat.view.is_active if heartbeat.view else heartbeat.node_id == EARLIER_VIEW_NODE:
+            self.tracing.follow(heartbeat.tracing)
+        previous = self._peers.hear(heartbeat)
+        if previous is None or previous.token != heartbeat.token:
+            logger.info("node_seen node=%d version=%s", heartbeat.node_id, heartbeat.version)
+            if previous is not None:
+                self._calls.give_up_on(previous.token)
+        if previous is None or _news_in(previous) != _news_in(heartbeat):
+            self._direct_replicas()
+
+    def _direct_replicas(self) -> None:
+        node_id, now = self.layout.node_id, time.monotonic()
+        leadership = self._leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
+        self.ready_jobs.served_at_leaders = {it: node.served_jobs for it, node in leadership.leaders.items()}
+        self.growth.aim_for(leadership.common_partitions if self._is_settled else 0)
+        successors = leadership.rank_successors() if self._is_settled else {}
+        self._vacant_since = {partition: self._vacant_since.get(partition, now) for partition in successors}
+        surplus = leadership.choose_handover(node_id) if self._is_settled else None
+        is_paused = self._pauses_appends or any(peer.pauses_appends for peer in self._peers.alive.values())
+        for partition, replica in self.replicas.items():
+            if is_paused:
+                replica.log.may_append.clear()
+            else:
+                replica.log.may_append.set()
+            line = successors.get(partition, [])
+            is_next = (
+                node_id in line and now - self._vacant_since[partition] >= line.index(node_id) * _SUCCESSOR_SECONDS
+            )
+            replica.direct(leadership.highest_position(partition), should_lead=is_next)
+            is_deposed = replica.term and leadership.leaders[partition].node_id != node_id
+            if is_deposed or partition == surplus or partition in leadership.damaged or replica.watch.doubts > 1:
+                replica.step_down()
+
+    # The logs ---------------------------------------------------------------------------------------------------------
+
+    async def _check_logs(self) -> None:
+        await self._has_joined.wait()
+        await create_first_logs(self._folder, self.replicas.values(), self._peers)
+        self._data.is_founder = False
+        self._replicas_may_run.set()
+        while True:
+            asked_at = read_wall_ms()
+            await asyncio.gather(*map(self._check_log, self.replicas.values()))
+            if self._server is not None:
+                await self._server.check([replica.log for replica in self.replicas.values()])
+            if self.is_ready and all(replica.watch.has_read_all for replica in self.replicas.values()):
+                self._data.note_complete(asked_at)
+            await asyncio.sleep(_CHECK_SECONDS if self.is_ready else TICK_SECONDS)
+
+    async def _check_log(self, replica: ClusterReplica) -> None:
+        log, leadership = replica.log, self._leadership
+        # Only where no node knows of a record, so that an empty log never takes the place of a lost one.
+        is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
+        first = self.replicas[FIRST_PARTITION]
+        census = self._data.take_census()
+        is_first_start = self._creates_logs and not census.absent_nodes and not census.has_founder
+        is_expected = is_first_start or (first.is_current and replica.id > first.known_partitions)
+        may_create = is_expected and self._is_settled and is_new and replica.id not in leadership.damaged
+        await replica.watch.check(may_create=may_create)
+        replica.snapshotting.record_archived(leadership.archived_position(replica.id))
+        replica.snapshotting.is_peer_short_of_disk = leadership.is_log_server_short_of_disk
+        replica.cover(max(it.holes.get(replica.id, 0) for it in (self._describe(), *self._peers.alive.values())))
+        replica.count_snapshots()
+        if replica.term and (unneeded := self._leadership.find_truncation(replica.id)) >= log.first_position:
+            with suppress(LogUnavailable):
+                await log.delete_before(unneeded + 1)
+
+    async def _salvage(self, _: Query) -> HttpResponse:
+        return await salvage_logs(self.replicas, list(self._peers.alive.values()), self._leadership)
+
+
+def _news_in(node: Heartbeat) -> list[int]:
+    """Return what this node must act on before its next tick."""
+    return [node.pauses_appends, *(replica.term for replica in node.replicas.values())]

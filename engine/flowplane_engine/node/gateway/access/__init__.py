@@ -1,0 +1,1 @@
+"""Checks the access token of each call, without asking the control plane."""

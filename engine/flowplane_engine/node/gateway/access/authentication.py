@@ -1,0 +1,179 @@
+"""Authenticates callers by bearer token. Tokens are verified locally with public keys."""
+
+from __future__ import annotations
+
+import json
+import time
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from joserfc import jws, jwt
+from joserfc.errors import ExpiredTokenError, InvalidClaimError, JoseError, MissingClaimError
+
+from flowplane_engine.node.gateway.access.token_keys import TokenKeyFile, TokenKeys
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
+
+if TYPE_CHECKING:
+    from pathlib import Path
+
+    from flowplane_engine.node.gateway.access.revocations import Revocations
+
+ALGORITHMS = ("RS256", "ES256")
+# Many times the length of a real one. To check a longer one would only cost time.
+MAX_TOKEN_CHARACTERS = 8192
+MAX_CACHED_TOKENS = 1000
+# How far this host's clock may be behind the issuer's. It does not make an expired token valid.
+CLOCK_TOLERANCE_SECONDS = 600
+# A token for the audience with this suffix opens only the view. Releases without a view refuse it.
+VIEW_SUFFIX = "/view"
+# One with this suffix opens what its scopes say. Releases that would ignore them refuse it.
+SCOPED_SUFFIX = "/scoped"
+_SUFFIXES = ("", VIEW_SUFFIX, SCOPED_SUFFIX)
+
+_MISSING = "This engine needs an access token, in the header `authorization: Bearer TOKEN`."
+_NOT_SIGNED = "The access token is not signed with a key that this engine accepts."
+_EXPIRED = "The access token has expired."
+_REVOKED = "The access token was revoked. Request a new one."
+_WRONG_CLAIMS = {
+    "aud": "The access token is for another engine, or was revoked.",
+    "iss": "This engine accepts no access tokens of that issuer.",
+}
+
+
+class _Grant(NamedTuple):
+    """What a token allows until it expires. Its subject is among the scopes."""
+
+    expiry: float
+    scopes: frozenset[str]
+    opens_all: bool
+
+
+class TokenVerifier:
+    """Checks access tokens.
+
+    A token must be signed with a key of the file (RS256 or ES256), be for this audience, have an expiry, and come from
+    an accepted issuer if the file names any. A new audience invalidates all earlier tokens, unless theirs is listed.
+    """
+
+    def __init__(
+        self,
+        key_file: Path,
+        audience: str,
+        earlier_audiences: tuple[str, ...] = (),
+        revocations: Revocations | None = None,
+    ) -> None:
+        """Read the keys.
+
+        Raises:
+            InvalidKeyFile: there are none.
+            ValueError: there is no audience.
+        """
+        if not audience:
+            raise ValueError("Token keys need an audience. Without one, tokens for other engines would be accepted.")
+        self._audiences = (audience, *earlier_audiences)
+        self._revocations = revocations
+        self._claims = jwt.JWTClaimsRegistry(
+            leeway=CLOCK_TOLERANCE_SECONDS,
+            aud={"essential": True, "values": [it + suffix for it in self._audiences for suffix in _SUFFIXES]},
+            exp={"essential": True},
+        )
+        self._key_file = TokenKeyFile(key_file)
+        self._use(self._key_file.latest())
+
+    @property
+    def checks_issuers(self) -> bool:
+        """Whether the file names the accepted issuers."""
+        return self._keys.issuers is not None
+
+    def authorize(self, header: str) -> frozenset[str] | None:
+        """Return the scopes of a call's authorization header, or None if its token allows everything.
+
+        Raises:
+            RpcError: UNAUTHENTICATED, upon which clients ask for a new token.
+        """
+        grant = self._find_grant(header)
+        if grant.opens_all:
+            return None
+        if Scope.CREDENTIAL not in grant.scopes:
+            raise _refusal("The access token opens only the history of this engine.")
+        return grant.scopes
+
+    def read_scopes(self, header: str) -> frozenset[str]:
+        """Return the scopes and the subject of any token, also one for the view. Raises as `authorize`."""
+        return self._find_grant(header).scopes
+
+    def forget_tokens(self) -> None:
+        """Check every token again at its next use."""
+        self._use(self._keys)
+
+    def explain_revocation(self, header: str) -> str:
+        """Return why an admitted call must end, or "". A stream outlasts its token's expiry, and its key."""
+        try:
+            claims = json.loads(jws.extract_compact(header.partition(" ")[2].encode()).payload)
+            return _REVOKED if self._revocations and self._revocations.refuses(claims) else ""
+        except (JoseError, ValueError, TypeError, AttributeError, RecursionError):
+            # Probes and inbound webhooks are admitted with any header.
+            return ""
+
+    def _find_grant(self, header: str) -> _Grant:
+        scheme, _, token = header.partition(" ")
+        if scheme.lower() != "bearer" or not token:
+            raise _refusal(_MISSING)
+        keys = self._key_file.latest()
+        if keys is not self._keys:
+            self._use(keys)
+        now = time.time()
+        grant = self._grants.get(token)
+        if grant is None or grant.expiry <= now:
+            self._grants.pop(token, None)
+            grant = self._check(token)
+            if grant.expiry <= now:
+                raise _refusal(_EXPIRED)
+            self._remember(token, grant)
+        return grant
+
+    def _use(self, keys: TokenKeys) -> None:
+        self._keys = keys
+        # The tokens that were accepted with these keys.
+        self._grants: dict[str, _Grant] = {}
+
+    def _check(self, token: str) -> _Grant:
+        if len(token) > MAX_TOKEN_CHARACTERS:
+            raise _refusal(f"The access token has more than {MAX_TOKEN_CHARACTERS} characters.")
+        try:
+            claims: dict[str, Any] = jwt.decode(token, self._keys.keys, algorithms=ALGORITHMS).claims
+            self._claims.validate(claims)
+            # The library treats an empty list of accepted values as no restriction.
+            if self._keys.issuers is not None and claims.get("iss") not in self._keys.issuers:
+                raise InvalidClaimError("iss")
+            if self._revocations and self._revocations.refuses(claims):
+                raise _refusal(_REVOKED)
+            return self._read_grant(claims)
+        except ExpiredTokenError:
+            raise _refusal(_EXPIRED) from None
+        except (InvalidClaimError, MissingClaimError) as error:
+            raise _refusal(_WRONG_CLAIMS.get(error.claim, f"The access token lacks a valid {error.claim}.")) from None
+        except (JoseError, ValueError, TypeError, OverflowError, RecursionError):
+            raise _refusal(_NOT_SIGNED) from None
+
+    def _read_grant(self, claims: dict[str, Any]) -> _Grant:
+        audiences = claims["aud"] if isinstance(claims["aud"], list) else [claims["aud"]]
+        scopes = set(str(claims.get("scope", "")).split()) - {Scope.CREDENTIAL}
+        if opens_all := any(it in audiences for it in self._audiences):
+            scopes = set(map(str, Scope))
+        elif any(it + SCOPED_SUFFIX in audiences for it in self._audiences):
+            scopes.add(Scope.CREDENTIAL.value)
+            # A credential has no tasks of its own, so one scope stands for both.
+            if Scope.MANAGE_TASKS in scopes:
+                scopes.add(Scope.WORK_TASKS.value)
+        actor = [f"{ACTOR_PREFIX}{claims['sub']}"] if claims.get("sub") else []
+        return _Grant(float(claims["exp"]), frozenset([*scopes, *actor]), opens_all)
+
+    def _remember(self, token: str, grant: _Grant) -> None:
+        if len(self._grants) >= MAX_CACHED_TOKENS:
+            del self._grants[next(iter(self._grants))]
+        self._grants[token] = grant
+
+
+def _refusal(message: str) -> RpcError:
+    return RpcError(RpcStatus.UNAUTHENTICATED, message)

@@ -1,0 +1,92 @@
+"""Validation of client input. Anything that passes can be stored and read back."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+from google.protobuf.unknown_fields import UnknownFieldSet
+
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.support.nesting import MAX_VARIABLE_DEPTH, TOO_DEEP, is_too_deep
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from google.protobuf.message import Message
+
+# The protocol has tenants, an engine belongs to one organization. This is the id that clients know for "no tenants".
+DEFAULT_TENANT = "<default>"
+NO_VARIABLES = b"{}"
+# About 3,000 years, which still gives a valid time when added to the current one.
+MAX_DURATION_MS = 10**14
+
+_decode_object = msgspec.json.Decoder(dict[str, Any]).decode
+
+
+def read_variables(text: str) -> bytes:
+    """Return variables as they are stored. Clients send nothing, or `null`, when they have none.
+
+    Raises:
+        RpcError: INVALID_ARGUMENT, with what is wrong.
+    """
+    if text in ("", "{}", "null"):
+        return NO_VARIABLES
+    document = text.encode()
+    try:
+        values = _decode_object(document)
+    except RecursionError:
+        raise _too_deep() from None
+    except msgspec.ValidationError as error:
+        if "Expected `object`" in str(error):
+            raise invalid_argument('The variables must be a JSON object, such as {"name": "value"}.') from None
+        raise invalid_argument(f"The variables hold a value that cannot be stored: {error}.") from None
+    except msgspec.DecodeError as error:
+        raise invalid_argument(f"The variables are not valid JSON: {_explain(error, text)}.") from None
+    # This also counts brackets inside strings, so the check below decides.
+    if document.count(b"{") + document.count(b"[") > MAX_VARIABLE_DEPTH and is_too_deep(values):
+        raise _too_deep()
+    return document
+
+
+def _explain(error: msgspec.DecodeError, text: str) -> str:
+    reason = str(error).removeprefix("JSON is malformed: ")
+    if reason != "Input data was truncated":
+        return reason
+    # The decoder says the same of an emoji that a program has cut in half.
+    return "they end too early, or half of a character is missing" if "\\u" in text else "they end too early"
+
+
+def _too_deep() -> RpcError:
+    return invalid_argument(TOO_DEEP)
+
+
+def check_tenant(tenant_id: str, status: RpcStatus = RpcStatus.INVALID_ARGUMENT) -> None:
+    """Reject any tenant id but the default, because the engine has no tenants."""
+    if tenant_id not in ("", DEFAULT_TENANT):
+        raise RpcError(
+            status, f"This engine has no tenants: leave the tenant id out, or give {DEFAULT_TENANT}, not {tenant_id!r}."
+        )
+
+
+def check_tenants(tenant_ids: Iterable[str]) -> None:
+    """Refuse a list that names a tenant."""
+    for tenant_id in tenant_ids:
+        check_tenant(tenant_id)
+
+
+def refuse_later_field(message: Message, number: int, reason: str) -> None:
+    """Reject a field from a later protocol version, which would otherwise be silently ignored, unless false."""
+    fields = UnknownFieldSet(message)
+    if fields and any(fields[index].field_number == number and fields[index].data != 0 for index in range(len(fields))):
+        raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
+
+
+def limit_duration(milliseconds: int) -> int:
+    """Return a duration that is short enough to be added to a time."""
+    return min(milliseconds, MAX_DURATION_MS)
+
+
+def invalid_argument(message: str) -> RpcError:
+    """Return the error for a request that can never succeed as it is."""
+    return RpcError(RpcStatus.INVALID_ARGUMENT, message)

@@ -1,0 +1,99 @@
+"""The topology call and the standard health service."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING, Protocol
+
+from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway, health
+from flowplane_engine.node.server import RpcError, RpcStatus
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator
+
+    from flowplane_engine.node.partitions.node import Member
+    from flowplane_engine.storage.layout import Layout
+
+# Tools enable their features by this. Each node's `version` is the engine's release.
+PROTOCOL_VERSION = "8.8.0"
+HEALTH_CHECK_SECONDS = 0.5
+# Health watchers need no token, so they must not crowd out authenticated clients.
+MAX_HEALTH_WATCHERS = 100
+
+
+class Topology(Protocol):
+    """What a node knows about its cluster. `node.node.Node` describes the members."""
+
+    @property
+    def layout(self) -> Layout: ...
+    @property
+    def members(self) -> list[Member]: ...
+    @property
+    def is_ready(self) -> bool: ...
+    def find_leader(self, partition: int) -> int | None: ...
+
+
+class ClusterCalls:
+    """The topology and health calls."""
+
+    def __init__(self, topology: Topology) -> None:
+        self._topology = topology
+        self._health_watchers = 0
+
+    async def describe_topology(self, _: gateway.TopologyRequest) -> gateway.TopologyResponse:
+        """Describe the running nodes. Each of them follows the partitions that it does not lead."""
+        layout, members = self._topology.layout, self._topology.members
+        leaders = {partition: self._topology.find_leader(partition) for partition in layout.partition_ids}
+        return gateway.TopologyResponse(
+            brokers=[_describe(member, leaders) for member in members],
+            clusterSize=max(len(members), layout.replicas),
+            partitionsCount=layout.partitions,
+            replicationFactor=layout.replicas,
+            gatewayVersion=PROTOCOL_VERSION,
+        )
+
+    async def check_health(self, request: health.HealthCheckRequest) -> health.HealthCheckResponse:
+        """Report whether the node accepts commands."""
+        status = self._find_health(request.service)
+        if status == health.HealthCheckResponse.SERVICE_UNKNOWN:
+            raise RpcError(RpcStatus.NOT_FOUND, f"There is no service {request.service!r}.")
+        return health.HealthCheckResponse(status=status)
+
+    async def watch_health(self, request: health.HealthCheckRequest) -> AsyncGenerator[health.HealthCheckResponse]:
+        """Report the health now and whenever it changes."""
+        if self._health_watchers >= MAX_HEALTH_WATCHERS:
+            raise RpcError(
+                RpcStatus.RESOURCE_EXHAUSTED, f"{MAX_HEALTH_WATCHERS} clients are already watching. Use Check."
+            )
+        self._health_watchers += 1
+        reported = None
+        try:
+            while True:
+                status = self._find_health(request.service)
+                if status != reported:
+                    yield health.HealthCheckResponse(status=status)
+                    reported = status
+                await asyncio.sleep(HEALTH_CHECK_SECONDS)
+        finally:
+            self._health_watchers -= 1
+
+    def _find_health(self, service: str) -> int:
+        if service not in ("", GATEWAY_SERVICE.full_name):
+            return health.HealthCheckResponse.SERVICE_UNKNOWN
+        if self._topology.is_ready:
+            return health.HealthCheckResponse.SERVING
+        return health.HealthCheckResponse.NOT_SERVING
+
+
+def _describe(member: Member, leaders: dict[int, int | None]) -> gateway.BrokerInfo:
+    partitions = [
+        gateway.Partition(
+            partitionId=partition,
+            role=gateway.Partition.LEADER if leader == member.node_id else gateway.Partition.FOLLOWER,
+            health=gateway.Partition.UNHEALTHY if leader is None else gateway.Partition.HEALTHY,
+        )
+        for partition, leader in leaders.items()
+    ]
+    return gateway.BrokerInfo(
+        nodeId=member.node_id, host=member.host, port=member.port, version=member.version, partitions=partitions
+    )

@@ -1,0 +1,104 @@
+"""The calls with which people bring a cluster back under control. They need nothing of the view."""
+
+from __future__ import annotations
+
+import asyncio
+from array import array
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.limits.memory_limits import Limits
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.listings import list_instance_keys, list_message_keys
+from flowplane_engine.node.gateway.own_protocol import Done, NewLimits, Removed
+from flowplane_engine.storage.log.stream import PADDING_BYTES, PADDING_RECORDS
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.snapshot_rows import MessageRow
+    from flowplane_engine.node.gateway.own_protocol import PartitionPurge, ProcessPause, Removal
+    from flowplane_engine.node.partitions.partition import Partition
+
+MAX_SAMPLES: Final = 5
+_MAX_SAMPLE_LENGTH: Final = 200
+
+
+class ControlCalls:
+    """Removals go in portions, so that other commands run between them."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+
+    async def pause_process(self, request: ProcessPause) -> Done:
+        """Pause or resume a process."""
+        partition = self._partition
+        await partition.submit(
+            partition.engine.pause_process,
+            request.process_id,
+            partition.room.find_common_format(),
+            is_paused=request.is_paused,
+        )
+        return Done()
+
+    async def set_limits(self, request: NewLimits) -> NewLimits:
+        """Change some limits, and return what is set for each."""
+        partition = self._partition
+        engine = partition.engine
+        await partition.submit(engine.set_limits, request.limits, partition.room.find_common_format())
+        return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
+
+    async def cancel_instances(self, request: Removal) -> Removed:
+        """Cancel the top-level instances of a process that run now."""
+        partition = self._partition
+        partition.check_leading()
+        state = partition.engine.state
+        if request.name not in state.latest:
+            raise CommandRejected(RejectionCode.NOT_FOUND, f"No process with the id {request.name!r} is deployed.")
+        last_key = request.last_key or state.last_key
+        keys = await _collect(partial(list_instance_keys, state, request.name), last_key)
+        removed = Removed(len(keys) if request.is_dry_run else 0, list(map(str, keys[:MAX_SAMPLES])), last_key)
+        # The newest go first and at once, before a process that starts itself has a successor.
+        while keys and not request.is_dry_run:
+            removed.count += await partition.submit(partition.engine.cancel_instances, keys)
+        await partition.wait_for_disk()
+        return removed
+
+    async def purge(self, request: PartitionPurge) -> Done:
+        """Delete erased messages, or move the log past erased data."""
+        partition, keys = self._partition, list(request.messages)
+        while keys:
+            await partition.submit(partition.engine.delete_messages, keys)
+        if not request.messages:
+            for size in [*[PADDING_BYTES] * (PADDING_RECORDS if request.pads else 0), 0]:
+                await partition.submit(partition.engine.purge_log, bytes(size), partition.room.find_common_format())
+        return Done()
+
+    async def delete_messages(self, request: Removal) -> Removed:
+        """Delete the messages that are kept now."""
+        partition = self._partition
+        partition.check_leading()
+        state = partition.engine.state
+        last_key = request.last_key or state.last_key
+        keys = await _collect(partial(list_message_keys, state, request.name, request.correlation_key), last_key)
+        first = [state.messages.get(key) or _read_paged(state, key) for key in keys[:MAX_SAMPLES]]
+        samples = [it.correlation_key[:_MAX_SAMPLE_LENGTH] for it in first if it]
+        removed = Removed(len(keys) if request.is_dry_run else 0, samples, last_key)
+        while keys and not request.is_dry_run:
+            removed.count += await partition.submit(partition.engine.delete_messages, keys)
+        await partition.wait_for_disk()
+        return removed
+
+
+async def _collect(list_next: Callable[[int, int], list[int]], last_key: int) -> array[int]:
+    """Return all keys. Other commands run meanwhile only if there are many on disk."""
+    keys = array("q", list_next(0, last_key))
+    while keys and (portion := list_next(keys[-1], last_key)):
+        keys.extend(portion)
+        await asyncio.sleep(0)
+    return keys
+
+
+def _read_paged(state: State, key: int) -> MessageRow | None:
+    return state.pages.read(key).messages[0] if state.pages.find_page(key) else None

@@ -1,0 +1,86 @@
+"""Calls that read deployed processes, decisions and forms. Only REST has them."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.flow.bindings import choose_form
+from flowplane_engine.core.records.requests import AddDecisions, AddForm
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.languages.bpmn.forms import read_start_form
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.node.gateway.own_protocol import Found
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.languages.bpmn.graph import Process
+    from flowplane_engine.node.gateway.own_protocol import Lookup
+    from flowplane_engine.node.partitions.partition import Partition
+
+
+class DefinitionCalls:
+    """The calls that read what is deployed."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+
+    async def get_process_xml(self, request: Lookup) -> Found:
+        """Return the file of a process version, as it was deployed."""
+        async with self._partition.reading() as state:
+            return Found(_find_process(state, request.key).xml)
+
+    async def get_decision_xml(self, request: Lookup) -> Found:
+        """Return the file that has a version of a decision."""
+        async with self._partition.reading() as state:
+            if (file := state.resources.decisions.get(request.key)) is None:
+                raise CommandRejected(RejectionCode.NOT_FOUND, f"No decision with the key {request.key} is deployed.")
+            return Found(file.content)
+
+    async def get_decision_file_xml(self, request: Lookup) -> Found:
+        """Return a version of a DMN file."""
+        async with self._partition.reading() as state:
+            if not isinstance(file := state.resources.by_key.get(request.key), AddDecisions):
+                raise CommandRejected(RejectionCode.NOT_FOUND, f"No DMN file with the key {request.key} is deployed.")
+            return Found(file.content)
+
+    async def get_start_form(self, request: Lookup) -> Found:
+        """Return the form that a process's start event links or embeds."""
+        async with self._partition.reading() as state:
+            process = _find_process(state, request.key)
+            form, xml = choose_form(state, process, process.start_form_id, process.start_form_binding), process.xml
+        if not process.start_form_id and (embedded := await asyncio.to_thread(read_start_form, xml, process.id)):
+            # It has no key or version of its own.
+            form = AddForm(process.key, process.version, embedded[1].encode(), embedded[0])
+        return describe_form(form)
+
+    async def get_form(self, request: Lookup) -> Found:
+        """Return a version of a form."""
+        async with self._partition.reading() as state:
+            form = state.resources.forms.get(str(request.key))
+            if form is None:
+                raise CommandRejected(RejectionCode.NOT_FOUND, f"No form with the key {request.key} is deployed.")
+            return describe_form(form)
+
+
+def _find_process(state: State, key: int) -> Process:
+    if key not in state.processes:
+        raise CommandRejected(RejectionCode.NOT_FOUND, f"No process with the key {key} is deployed.")
+    return state.processes[key]
+
+
+def describe_form(form: AddForm | None) -> Found:
+    """Describe a form. Its file may have been saved with a byte order mark, or as UTF-16."""
+    if form is None:
+        return Found(b"")
+    description = {
+        "formKey": str(form.key),
+        "formId": form.form_id,
+        "version": form.version,
+        "tenantId": DEFAULT_TENANT,
+        "schema": form.content.decode(json.detect_encoding(form.content), "replace"),
+    }
+    return Found(msgspec.json.encode(description))

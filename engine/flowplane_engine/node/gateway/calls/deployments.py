@@ -1,0 +1,128 @@
+"""Calls that deploy files."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.commands.deployments import CheckedFiles, check_decisions, kind_of, list_checked
+from flowplane_engine.core.records.requests import AddForm
+from flowplane_engine.languages.bpmn.graph import Process
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
+from flowplane_engine.node.gateway.own_protocol import DeployedVersion, DeployedVersions, PreviewedDeployment
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.warnings import attach_warnings
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Sequence
+
+    from flowplane_engine.core.engine import Deployed
+    from flowplane_engine.languages.dmn.model import Decision
+    from flowplane_engine.node.partitions.partition import Partition
+
+
+class DeploymentCalls:
+    """The calls that deploy files."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+        self._checking = asyncio.Lock()
+
+    async def deploy_resources(self, request: gateway.DeployResourceRequest) -> gateway.DeployResourceResponse:
+        """Deploy files atomically."""
+        check_tenant(request.tenantId)
+        deployed = await self._deploy([(resource.name, resource.content) for resource in request.resources])
+        response = gateway.DeployResourceResponse(
+            key=_key_of(deployed),
+            deployments=[description for item in deployed for description in _describe(item)],
+            tenantId=DEFAULT_TENANT,
+        )
+        attach_warnings(response, deployed)
+        return response
+
+    async def deploy_processes(self, request: gateway.DeployProcessRequest) -> gateway.DeployProcessResponse:
+        """Deploy files by the older call, which knows processes only."""
+        deployed = await self._deploy([(process.name, process.definition) for process in request.processes])
+        processes = [_describe_process(it.model, it.resource_name) for it in deployed if isinstance(it.model, Process)]
+        response = gateway.DeployProcessResponse(key=_key_of(deployed), processes=processes)
+        attach_warnings(response, deployed)
+        return response
+
+    async def deploy_previewed(self, request: PreviewedDeployment) -> DeployedVersions:
+        """Deploy files, unless their preview is out of date."""
+        return DeployedVersions([_describe_version(it) for it in await self._deploy(request.files, request.preview_id)])
+
+    async def _deploy(self, files: Sequence[tuple[str, bytes]], preview_id: str = "") -> list[Deployed]:
+        if not files:
+            raise invalid_argument("The deployment has no files.")
+        for name, _ in files:
+            if name.lower().endswith(".rpa"):
+                raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
+        partition, checked = self._partition, await self._check_tables(files)
+        return await partition.submit(
+            partition.engine.deploy, files, partition.room.find_common_format(), checked, preview_id
+        )
+
+    async def _check_tables(self, files: Sequence[tuple[str, bytes]]) -> CheckedFiles:
+        """Use a thread, because a node that is silent for over a second loses its partitions."""
+        known = list_checked(self._partition.engine.state)
+        tables = [(name, xml) for name, xml in files if b"decisionTable>" in xml and xml not in known]
+        if not tables:
+            return {}
+        async with self._checking:
+            return await asyncio.to_thread(check_decisions, tables)
+
+
+def _key_of(deployed: Sequence[Deployed]) -> int:
+    """Return a key for the deployment, of which nothing is kept but its models."""
+    return max(item.model.key for item in deployed)
+
+
+def _describe_version(deployed: Deployed) -> DeployedVersion:
+    it = deployed.model
+    model_id, name = (it.form_id, "") if isinstance(it, AddForm) else (it.id, it.name)
+    return DeployedVersion(kind_of(it), model_id, name, it.version, it.key, deployed.resource_name, deployed.is_new)
+
+
+def _describe(deployed: Deployed) -> Iterator[gateway.Deployment]:
+    model, name = deployed.model, deployed.resource_name
+    if isinstance(model, Process):
+        yield gateway.Deployment(process=_describe_process(model, name))
+    elif isinstance(model, AddForm):
+        form = gateway.FormMetadata(
+            formId=model.form_id, version=model.version, formKey=model.key, resourceName=name, tenantId=DEFAULT_TENANT
+        )
+        yield gateway.Deployment(form=form)
+    else:
+        yield from (gateway.Deployment(decision=_describe_decision(decision)) for decision in model.decisions)
+        requirements = gateway.DecisionRequirementsMetadata(
+            dmnDecisionRequirementsId=model.id,
+            dmnDecisionRequirementsName=model.name,
+            version=model.version,
+            decisionRequirementsKey=model.key,
+            resourceName=name,
+            tenantId=DEFAULT_TENANT,
+        )
+        yield gateway.Deployment(decisionRequirements=requirements)
+
+
+def _describe_process(process: Process, resource_name: str) -> gateway.ProcessMetadata:
+    return gateway.ProcessMetadata(
+        bpmnProcessId=process.id,
+        version=process.version,
+        processDefinitionKey=process.key,
+        resourceName=resource_name,
+        tenantId=DEFAULT_TENANT,
+    )
+
+
+def _describe_decision(decision: Decision) -> gateway.DecisionMetadata:
+    return gateway.DecisionMetadata(
+        dmnDecisionId=decision.id,
+        dmnDecisionName=decision.name,
+        version=decision.version,
+        decisionKey=decision.key,
+        dmnDecisionRequirementsId=decision.file.id,
+        decisionRequirementsKey=decision.file.key,
+        tenantId=DEFAULT_TENANT,
+    )

@@ -1,0 +1,56 @@
+"""The calls about migrations that the gRPC protocol lacks: renewing what an instance would keep, and dry runs."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import nullcontext
+from typing import TYPE_CHECKING
+
+from flowplane_engine.node.gateway.own_protocol import CheckedInstances, Done
+from flowplane_engine.previews.instances import check_instance
+from flowplane_engine.protocol.migrations import CheckedInstance
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.engine import Engine
+    from flowplane_engine.node.gateway.own_protocol import InstanceMigration, MigrationDryRun
+    from flowplane_engine.node.partitions.partition import Partition
+
+
+class MigrationCalls:
+    """Migrates instances of one partition, or checks whether they could migrate."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+
+    async def apply(self, request: InstanceMigration) -> Done:
+        """Migrate an instance."""
+        command = self._partition.engine.migrate_instance
+        await self._partition.submit(command, request.key, request.target_key, request.element_ids, request.renewed)
+        return Done()
+
+    async def check(self, request: MigrationDryRun) -> CheckedInstances:
+        """Try a migration on those of the instances that still run."""
+        items = []
+        async with self._partition.reading():
+            for key in (request.key, *request.further_keys):
+                self._partition.check_leading()
+                if checked := _check(self._partition.engine, key, request):
+                    items.append(checked)
+                # Commands must not wait for a preview.
+                await asyncio.sleep(0)
+        return CheckedInstances(items)
+
+
+def _check(engine: Engine, key: int, request: MigrationDryRun) -> CheckedInstance | None:
+    state = engine.state
+    if request.target_key not in state.processes or request.target_key not in state.catalogue.deployed:
+        return CheckedInstance(key, f"No process with the key {request.target_key} is deployed.")
+    target = state.processes[request.target_key]
+    # An instance on disk is only copied, so that a preview does not fill the memory.
+    page = state.pages.find_page(key)
+    in_memory = [state.instances[key]] if key in state.instances else []
+    with state.pages.copying_tree(page) if page else nullcontext(in_memory) as instances:
+        instance = next((it for it in instances if it.key == key), None)
+        if instance is None:
+            return None
+        return check_instance(engine, instance, target, request.element_ids, request.renewed)

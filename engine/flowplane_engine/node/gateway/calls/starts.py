@@ -1,0 +1,194 @@
+"""Calls that start process instances."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.core.engine import CommandRejected
+from flowplane_engine.core.tables.instances import ElementInstance, Incident
+from flowplane_engine.core.tables.start_keys import FirstStart, make_fingerprint
+from flowplane_engine.core.variables.values import select
+from flowplane_engine.node.gateway.arguments import (
+    DEFAULT_TENANT,
+    check_tenant,
+    invalid_argument,
+    limit_duration,
+    read_variables,
+)
+from flowplane_engine.node.gateway.labels import add_labels, read_ends, read_labels
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.support.equal_json import read_comparable
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.engine import FinishedInstance
+    from flowplane_engine.node.partitions.partition import Partition
+
+DEFAULT_RESULT_TIMEOUT_MS: Final = 15_000
+# Far beyond the official protocol's limits, because release 1.6.0 has accepted any value.
+_MAX_TAGS: Final = 100
+_MAX_LABEL_LENGTH: Final = 1000
+
+
+class StartCalls:
+    """Starts instances. No other call runs between the lookup of a new idempotency key and its start."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+
+    async def create(self, request: gateway.CreateProcessInstanceRequest) -> gateway.CreateProcessInstanceResponse:
+        """Start an instance, or name the one that the same request has started."""
+        arguments, partition = _read_creation(request), self._partition
+        if "fingerprint" in arguments and (first := await self._find_first(request, arguments)):
+            members = self._describe_first(first)
+            await partition.wait_for_disk()
+            if partition.wait_for_delivery is not None:
+                await partition.wait_for_delivery()
+        else:
+            members = _describe_new(await partition.submit(partition.engine.create_instance, **arguments))
+        return add_labels(gateway.CreateProcessInstanceResponse(**members), arguments["tags"], arguments["business_id"])
+
+    async def create_with_result(
+        self, request: gateway.CreateProcessInstanceWithResultRequest
+    ) -> gateway.CreateProcessInstanceWithResultResponse:
+        """Start an instance, and respond with its variables once it has completed. A repeat waits for the first."""
+        arguments = _read_creation(request.request)
+        timeout_ms = limit_duration(request.requestTimeout) if request.requestTimeout > 0 else DEFAULT_RESULT_TIMEOUT_MS
+        members = await self._begin(request.request, arguments)
+        end = await self._wait_for_end(members["processInstanceKey"], timeout_ms)
+        # Avoid a status that clients retry, because a retry would start another instance.
+        if not end.is_completed:
+            raise RpcError(RpcStatus.ABORTED, f"The process instance {end.key} was cancelled, so it has no result.")
+        variables = select(end.variables, frozenset(request.fetchVariables))
+        if len(variables) > MAX_RESPONSE_BYTES:
+            raise RpcError(
+                RpcStatus.ABORTED,
+                f"The process instance {end.key} has completed, but its result takes {len(variables)} bytes, and a "
+                f"client can receive {MAX_RESPONSE_BYTES}. Name the variables that you need in fetchVariables.",
+            )
+        response = gateway.CreateProcessInstanceWithResultResponse(**members, variables=variables.decode())
+        return add_labels(response, arguments["tags"], arguments["business_id"])
+
+    async def _begin(self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]) -> dict[str, Any]:
+        """Describe the instance to wait for. This pauses only before it raises, so the caller cannot miss the end."""
+        partition = self._partition
+        if "fingerprint" in arguments and (first := await self._find_first(request, arguments)):
+            if partition.engine.state.find_instance(first.instance_key):
+                return self._describe_first(first)
+            await partition.wait_for_disk()
+            raise RpcError(
+                RpcStatus.ALREADY_EXISTS,
+                f"This Idempotency-Key has started the process instance {first.instance_key}, which has ended. "
+                "Search its variables for the result.",
+            )
+        try:
+            return _describe_new(partition.begin(partition.engine.create_instance, **arguments))
+        except CommandRejected:
+            # A deposed leader would not know the latest deployments.
+            await partition.wait_for_disk()
+            raise
+
+    async def _wait_for_end(self, key: int, timeout_ms: int) -> FinishedInstance:
+        try:
+            async with asyncio.timeout(timeout_ms / 1000):
+                return await self._partition.wait_for_end(key)
+        except TimeoutError:
+            # The caller may act on these keys, so they must be on disk.
+            async with self._partition.reading() as state:
+                progress = _describe_progress(state.find_instance(key))
+            message = f"The process instance {key} has not completed within {timeout_ms} ms. {progress}"
+            raise RpcError(RpcStatus.DEADLINE_EXCEEDED, message) from None
+
+    async def _find_first(
+        self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]
+    ) -> FirstStart | None:
+        """This is no command, so a repeat is also answered during a shortage."""
+        self._partition.check_leading()
+        keys = self._partition.engine.state.start_keys
+        now = self._partition.read_ms()
+        try:
+            return keys.find(arguments["fingerprint"], now)
+        except CommandRejected:
+            # Release 1.7.0 has stored digests in which every fraction is a float, and a retry may span the upgrade.
+            with suppress(CommandRejected, msgspec.DecodeError):
+                return keys.find(_make_fingerprint(request, arguments, msgspec.json.decode), now)
+            await self._partition.wait_for_disk()
+            raise
+
+    def _describe_first(self, first: FirstStart) -> dict[str, Any]:
+        return _describe(*first, *self._partition.engine.state.catalogue.identify(first.process_key))
+
+
+def _describe_new(instance: ElementInstance) -> dict[str, Any]:
+    process = instance.element.process
+    return _describe(instance.key, process.key, process.id, process.version)
+
+
+def _describe(key: int, process_key: int, process_id: str, version: int) -> dict[str, Any]:
+    return {
+        "processInstanceKey": key,
+        "processDefinitionKey": process_key,
+        "bpmnProcessId": process_id,
+        "version": version,
+        "tenantId": DEFAULT_TENANT,
+    }
+
+
+def _describe_progress(instance: ElementInstance | None) -> str:
+    """Describe an incident that blocks a process instance, if there is one."""
+    pending = [instance] if instance else []
+    while pending:
+        current = pending.pop()
+        for wait in current.waits:
+            if isinstance(wait, Incident):
+                return f"It has the incident {wait.key} at {current.element.id!r}: {wait.message}"
+        pending += current.children
+    return "It is still running."
+
+
+def _read_creation(request: gateway.CreateProcessInstanceRequest) -> dict[str, Any]:
+    """Return the arguments for `Engine.create_instance`."""
+    check_tenant(request.tenantId)
+    if not request.bpmnProcessId and not request.processDefinitionKey:
+        raise invalid_argument("Name the process, by bpmnProcessId or processDefinitionKey.")
+    tags, business_id = read_labels(request)
+    _check_labels(tags, business_id)
+    arguments: dict[str, Any] = {
+        "process_id": request.bpmnProcessId,
+        "version": request.version,
+        "process_key": request.processDefinitionKey,
+        "variables": read_variables(request.variables),
+        "start_at": [instruction.elementId for instruction in request.startInstructions],
+        "traceparent": TRACEPARENT.get(),
+        "business_id": business_id,
+        "tags": tags,
+        "ends_after": read_ends(request),
+    }
+    if IDEMPOTENCY_KEY.get():
+        arguments["fingerprint"] = _make_fingerprint(request, arguments, read_comparable)
+    return arguments
+
+
+def _make_fingerprint(
+    request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any], decode: Callable[[bytes], object]
+) -> bytes:
+    """The digest is stored, so a later release must describe a request in the same way."""
+    process = request.processDefinitionKey or (request.bpmnProcessId, max(request.version, 0))
+    content = decode(arguments["variables"]), arguments["business_id"], sorted(arguments["tags"])
+    return make_fingerprint(IDEMPOTENCY_KEY.get(), (process, content, arguments["start_at"], arguments["ends_after"]))
+
+
+def _check_labels(tags: tuple[str, ...], business_id: str) -> None:
+    if len(tags) > _MAX_TAGS:
+        raise invalid_argument(f"An instance can have at most {_MAX_TAGS} tags.")
+    for label in (business_id, *tags):
+        if len(label) > _MAX_LABEL_LENGTH:
+            raise invalid_argument(f"A businessId or a tag can have at most {_MAX_LABEL_LENGTH:,} characters.")

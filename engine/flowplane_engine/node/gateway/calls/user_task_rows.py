@@ -1,0 +1,148 @@
+"""User tasks and their variables as REST describes them, and the filters and columns of their searches."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.core.flow.bindings import choose_form
+from flowplane_engine.core.tasks.user_tasks import decode_headers
+from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.core.variables.values import own_document
+from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute
+from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.variable_json import split
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.node.gateway.filters import (
+    NUMBER,
+    TEXT,
+    TIME,
+    Field,
+    any_text_of,
+    normalize_json,
+    tags_field,
+    variables_field,
+)
+from flowplane_engine.node.gateway.search import Columns
+from flowplane_engine.protocol.business_ids import write_business_id
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.records.requests import AddForm
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.instances import Job
+    from flowplane_engine.node.gateway.filters import Row
+
+TASK_FILTERS: Final[dict[str, Field]] = {
+    **dict.fromkeys(("state", "assignee", "name", "elementId", "processDefinitionId", "tenantId"), TEXT),
+    **dict.fromkeys(("userTaskKey", "processDefinitionKey", "processInstanceKey", "elementInstanceKey"), TEXT),
+    "businessId": TEXT,
+    "tags": tags_field,
+    **dict.fromkeys(("creationDate", "completionDate", "followUpDate", "dueDate"), TIME),
+    **dict.fromkeys(("processInstanceVariables", "localVariables"), variables_field),
+    "priority": NUMBER,
+    "candidateGroup": any_text_of("candidateGroups"),
+    "candidateUser": any_text_of("candidateUsers"),
+}
+TASK_COLUMNS: Final = Columns(
+    {
+        **dict.fromkeys(("creationDate", "completionDate", "followUpDate", "dueDate", "name", "businessId"), str),
+        "priority": int,
+        "userTaskKey": str,
+    },
+    unique="userTaskKey",
+)
+VARIABLE_FILTERS: Final[dict[str, Field]] = {"name": TEXT}
+VARIABLE_COLUMNS: Final = Columns(
+    dict.fromkeys(("name", "value", "scopeKey", "variableKey", "processInstanceKey", "tenantId"), str), unique="name"
+)
+
+
+class UserTaskRow(Mapping[str, Any]):
+    """A user task. A search looks at many, so each value is worked out only when it is asked for."""
+
+    def __init__(self, job: Job, state: State) -> None:
+        self.job = job
+        self._state = state
+
+    @cached_property
+    def headers(self) -> dict[str, str]:
+        """The job's headers."""
+        return decode_headers(self.job.headers)
+
+    @property
+    def form(self) -> AddForm | None:
+        """The version that the task began with. A form that was deployed later is found too."""
+        form = self._state.resources.forms.get(read_attribute(self.headers, "formKey") or "")
+        if form is None and (definition := self.job.owner.element.job):
+            return choose_form(self._state, self.job.process, definition.form_id, definition.form_binding)
+        return form
+
+    def __getitem__(self, name: str) -> Any:
+        return (_MEMBERS.get(name) or _FOR_FILTERS[name])(self)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(_MEMBERS)
+
+    def __len__(self) -> int:
+        return len(_MEMBERS)
+
+
+def _attribute(name: str) -> Callable[[UserTaskRow], Any]:
+    return lambda row: read_attribute(row.headers, name)
+
+
+def _as_texts(document: bytes) -> dict[str, str]:
+    texts = {}
+    for name, value in split(document).items():
+        try:
+            texts[name] = normalize_json(bytes(value))
+        except EvaluationError:
+            texts[name] = bytes(value).decode()
+    return texts
+
+
+_MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
+    "userTaskKey": lambda row: str(row.job.key),
+    "name": lambda row: (definition.name or None) if (definition := row.job.owner.element.job) else None,
+    "state": lambda row: listening.event.name if (listening := row.job.owner.listening) else "CREATED",
+    **{name: _attribute(name) for name in ("assignee", "candidateGroups", "candidateUsers", "priority")},
+    **{name: _attribute(name) for name in ("creationDate", "dueDate", "followUpDate")},
+    "completionDate": lambda _: None,
+    "formKey": lambda row: str(form.key) if (form := row.form) else None,
+    "externalFormReference": _attribute("externalReference"),
+    "customHeaders": lambda row: {
+        name: text for name, text in row.headers.items() if not name.startswith(HEADER_PREFIX)
+    },
+    "elementId": lambda row: row.job.owner.element.id,
+    "elementInstanceKey": lambda row: str(row.job.owner.key),
+    "processName": lambda row: row.job.process.name or None,
+    "processDefinitionId": lambda row: row.job.process.id,
+    "processDefinitionVersion": lambda row: row.job.process.version,
+    "processDefinitionKey": lambda row: str(row.job.process.key),
+    "processInstanceKey": lambda row: str(row.job.process_instance.key),
+    "rootProcessInstanceKey": lambda row: str(row.job.owner.root.key),
+    "tenantId": lambda _: DEFAULT_TENANT,
+    "businessId": lambda row: write_business_id(row.job.owner.root.business_id),
+    "tags": lambda row: row.job.process_instance.tags,
+}
+_FOR_FILTERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
+    "processInstanceVariables": lambda row: _as_texts(row.job.process_instance.variables),
+    "localVariables": lambda row: _as_texts(row.job.owner.variables),
+}
+
+
+def list_variables(task: Job) -> list[Row]:
+    """Return the variables that a task sees. They have no keys of their own, so each gets that of its scope."""
+    shared = {
+        "isTruncated": False,
+        "tenantId": DEFAULT_TENANT,
+        "processInstanceKey": str(task.process_instance.key),
+        "rootProcessInstanceKey": str(task.owner.root.key),
+    }
+    rows: dict[str, Row] = {}
+    for scope in scopes_of(task.owner):
+        keys = dict.fromkeys(("scopeKey", "variableKey"), str(scope.key))
+        for name, value in _as_texts(own_document(scope)).items():
+            rows.setdefault(name, {"name": name, "value": value, **keys, **shared})
+    return list(rows.values())

@@ -1,0 +1,136 @@
+"""The calls that compute variables from an instance's present state, and refuse a stale change."""
+
+from __future__ import annotations
+
+import hashlib
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.core.commands.modification import find_element_instance
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.core.variables.values import own_document, visible_document
+from flowplane_engine.languages.feel import Context, EvaluationError, Expression, check_size, decode_json, encode_json
+from flowplane_engine.languages.variable_json import join, split
+from flowplane_engine.node.gateway.arguments import read_variables
+from flowplane_engine.node.gateway.calls.pending_changes import submit_change, wait_for_listeners
+from flowplane_engine.node.gateway.own_protocol import Done, PreviewedChange
+from flowplane_engine.protocol.variable_changes import STALE_CHANGE, ChangedValue, ChangePreview
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.node.gateway.own_protocol import ChangeFor
+    from flowplane_engine.node.partitions.partition import Partition
+    from flowplane_engine.protocol.variable_changes import VariableChange
+
+# A batch operation evaluates for many instances at once, so each gets a tenth of a step's budget.
+_MAX_STEPS: Final = 100_000
+_PATTERN_SECONDS: Final = 0.05
+# The reason may quote values, and an outcome is also read by those who may not read variables.
+_NO_RESULT: Final = "An expression gives no value for this instance. Nothing was changed. A preview shows the reason."
+
+
+class VariableChangeCalls:
+    """The calls that preview and make a change of variables."""
+
+    def __init__(self, partition: Partition) -> None:
+        self._partition = partition
+
+    async def preview(self, request: ChangeFor) -> PreviewedChange:
+        """Return the old and the new values."""
+        async with self._partition.reading() as state:
+            plan = _Plan(state, request.change, self._partition.read_ms())
+        return PreviewedChange(plan.describe(request.max_shown_bytes))
+
+    async def change(self, request: ChangeFor) -> Done:
+        """Write the variables. No other command runs between reading and writing them."""
+        partition = self._partition
+        partition.check_leading()
+        engine = partition.engine
+        is_local = request.change.is_local
+        try:
+            *others, last = _Plan(engine.state, request.change, partition.read_ms()).list_writes()
+            begun = [partition.begin(engine.set_variables, *it, is_local=is_local) for it in others]
+        except CommandRejected:
+            # The reason may be a change that is not on disk yet.
+            await partition.wait_for_disk()
+            raise
+        await submit_change(partition, engine.set_variables, *last, is_local=is_local)
+        for pending in filter(None, begun):
+            await wait_for_listeners(partition, engine, pending)
+        return Done()
+
+
+class _Plan:
+    """Each variable is written once, also if several of the element instances see it."""
+
+    def __init__(self, state: State, change: VariableChange, now_ms: int) -> None:
+        self._change = change
+        self._problem: str | None = None
+        # By the key of the scope that has the variable, and its name.
+        self._old: dict[tuple[int, str], bytes] = {}
+        self._new: dict[tuple[int, str], bytes] = {}
+        self._writes: dict[int, dict[str, msgspec.Raw]] = {}
+        for key in change.scope_keys:
+            self._add(find_element_instance(state, key), now_ms)
+        self._version = hashlib.sha256(msgspec.msgpack.encode(sorted(self._old.items()))).hexdigest()[:32]
+        self._is_stale = change.expected_version not in (None, self._version)
+
+    def describe(self, max_bytes: int) -> ChangePreview:
+        length = max_bytes // len(self._old)
+        values = []
+        for place, old in self._old.items():
+            new = self._new[place]
+            old_text, new_text = (it[:length].decode(errors="ignore") or None for it in (old, new))
+            values.append(ChangedValue(place[1], old_text, new_text, max(len(old), len(new)) > length))
+        return ChangePreview(self._version, values, STALE_CHANGE if self._is_stale else self._problem)
+
+    def list_writes(self) -> list[tuple[int, bytes]]:
+        if self._is_stale:
+            raise CommandRejected(RejectionCode.INVALID_STATE, STALE_CHANGE)
+        if self._problem:
+            raise CommandRejected(RejectionCode.INVALID_ARGUMENT, _NO_RESULT)
+        return [(key, read_variables(join(values).decode())) for key, values in self._writes.items()]
+
+    def _add(self, instance: ElementInstance, now_ms: int) -> None:
+        scopes = [instance] if self._change.is_local else list(scopes_of(instance))
+        stored = {scope.key: split(own_document(scope)) for scope in scopes}
+        constants = {name: bytes(value) for name, value in split(self._change.variables).items()}
+        for name, value in (constants | self._compute(instance, now_ms)).items():
+            holder = next((key for key, values in stored.items() if name in values), scopes[-1].key)
+            if (holder, name) not in self._new:
+                self._old[holder, name] = bytes(stored[holder].get(name, b""))
+                self._new[holder, name] = value
+                self._writes.setdefault(instance.key, {})[name] = msgspec.Raw(value)
+            elif self._new[holder, name] != value and not self._problem:
+                self._problem = f"The expression for {name!r} gives different values at the instance's incidents."
+
+    def _compute(self, instance: ElementInstance, now_ms: int) -> dict[str, bytes]:
+        """Return each expression's result, which is empty if it has none."""
+        results = dict.fromkeys(self._change.expressions, b"")
+        try:
+            variables = decode_json(visible_document(instance)) if results else {}
+            context = Context(variables, now_ms, steps=_MAX_STEPS, pattern_seconds=_PATTERN_SECONDS)
+            for name, text in self._change.expressions.items():
+                results[name] = _evaluate(text, context)
+        except EvaluationError as error:
+            self._problem = f"The expression gives no value: {error}."
+        return results
+
+
+def _evaluate(text: str, context: Context) -> bytes:
+    """FEEL answers most mistakes with null, which must not replace business data."""
+    value = Expression(text, is_cached=False).evaluate(context)
+    check_size([value], context)
+    result = encode_json(value)
+    if value is None or (context.notes and _has_null(value)):
+        raise EvaluationError("; ".join(context.notes) or "its result is null")
+    return result
+
+
+def _has_null(value: object) -> bool:
+    if isinstance(value, dict):
+        return any(map(_has_null, value.values()))
+    return any(map(_has_null, value)) if isinstance(value, list) else value is None

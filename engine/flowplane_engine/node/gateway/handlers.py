@@ -1,0 +1,98 @@
+"""The calls that one partition answers, by the names of their methods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, TypeAlias
+
+from flowplane_engine.node.gateway.calls.attachments import AttachmentCalls
+from flowplane_engine.node.gateway.calls.controls import ControlCalls
+from flowplane_engine.node.gateway.calls.decisions import DecisionCalls
+from flowplane_engine.node.gateway.calls.definitions import DefinitionCalls
+from flowplane_engine.node.gateway.calls.deletions import DeletionCalls
+from flowplane_engine.node.gateway.calls.deployments import DeploymentCalls
+from flowplane_engine.node.gateway.calls.events import EventCalls
+from flowplane_engine.node.gateway.calls.expressions import ExpressionCalls
+from flowplane_engine.node.gateway.calls.instances import InstanceCalls
+from flowplane_engine.node.gateway.calls.jobs import JobCalls
+from flowplane_engine.node.gateway.calls.migrations import MigrationCalls
+from flowplane_engine.node.gateway.calls.starts import StartCalls
+from flowplane_engine.node.gateway.calls.user_tasks import UserTaskCalls
+from flowplane_engine.node.gateway.calls.variable_changes import VariableChangeCalls
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.partitions.partition import Partition
+
+Handlers: TypeAlias = dict[str, Callable[[Any], Any]]
+
+
+def partition_handlers(partition: Partition) -> Handlers:
+    """Return the handlers that run their commands on this partition."""
+    deployments = DeploymentCalls(partition)
+    deletions = DeletionCalls(partition)
+    instances = InstanceCalls(partition)
+    migrations = MigrationCalls(partition)
+    starts = StartCalls(partition)
+    jobs = JobCalls(partition)
+    events = EventCalls(partition)
+    definitions = DefinitionCalls(partition)
+    tasks = UserTaskCalls(partition)
+    variables = VariableChangeCalls(partition)
+    controls = ControlCalls(partition)
+    return {
+        "DeployResource": deployments.deploy_resources,
+        "DeployProcess": deployments.deploy_processes,
+        "DeleteResource": deletions.delete,
+        "EvaluateDecision": DecisionCalls(partition).evaluate,
+        "CreateProcessInstance": starts.create,
+        "CreateProcessInstanceWithResult": starts.create_with_result,
+        "CancelProcessInstance": instances.cancel,
+        "ModifyProcessInstance": instances.modify,
+        "MigrateProcessInstance": instances.migrate,
+        "SetVariables": instances.set_variables,
+        "ResolveIncident": instances.resolve_incident,
+        "PublishMessage": events.publish_message,
+        "BroadcastSignal": events.broadcast_signal,
+        "ActivateJobs": jobs.activate,
+        "StreamActivatedJobs": jobs.stream,
+        "CompleteJob": jobs.complete,
+        "FailJob": jobs.fail,
+        "ThrowError": jobs.throw_error,
+        "UpdateJobRetries": jobs.update_retries,
+        "UpdateJobTimeout": jobs.update_timeout,
+        # Those of `own_protocol`.
+        **AttachmentCalls(partition).handlers,
+        "GetProcessXml": definitions.get_process_xml,
+        "DeployPreviewed": deployments.deploy_previewed,
+        "CheckUnused": deletions.check_unused,
+        "GetDecisionXml": definitions.get_decision_xml,
+        "GetDecisionFileXml": definitions.get_decision_file_xml,
+        "EvaluateExpression": ExpressionCalls(partition).evaluate,
+        "GetStartForm": definitions.get_start_form,
+        "GetForm": definitions.get_form,
+        "GetUserTask": tasks.get,
+        "GetUserTaskForm": tasks.get_form,
+        "SearchUserTasks": tasks.search,
+        "SearchUserTaskVariables": tasks.search_variables,
+        "ChangeUserTask": tasks.change,
+        "CompleteUserTask": tasks.complete,
+        "ReadTask": tasks.read,
+        "WorkOnTask": tasks.work,
+        "ApplyModification": instances.apply,
+        "ApplyMigration": migrations.apply,
+        "CheckMigration": migrations.check,
+        "CorrelateMessage": events.correlate_message,
+        "DeliverMessage": events.deliver_message,
+        "FailAnyJob": jobs.fail_any,
+        "FireTimer": events.fire_timer,
+        "PreviewVariables": variables.preview,
+        "ChangeVariables": variables.change,
+        "GetVariable": instances.get_variable,
+        "EvaluateConditions": events.evaluate_conditions,
+        "ActivateAdHocElements": instances.activate_ad_hoc_elements,
+        "PauseProcess": controls.pause_process,
+        "SetLimits": controls.set_limits,
+        "CancelInstances": controls.cancel_instances,
+        "DeleteMessages": controls.delete_messages,
+        "Purge": controls.purge,
+    }

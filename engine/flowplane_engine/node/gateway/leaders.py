@@ -1,0 +1,126 @@
+"""Runs a call on the leader of its partition: on this node, or on the node to which it is forwarded."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.node.errors import NotLeader
+from flowplane_engine.node.gateway.calls.jobs import JobCalls
+from flowplane_engine.node.gateway.handlers import partition_handlers
+from flowplane_engine.node.gateway.own_protocol import OWN_CALLS
+from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway
+from flowplane_engine.node.gateway.statuses import with_statuses
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.node.server.dispatch import explain_error
+from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.partitions.node import Node
+
+# A call waits this long for a leader, so that most clients never notice a change.
+LEADER_WAIT_SECONDS: Final = 10.0
+# Longer than a leader retries an append, plus its waits for results and other partitions.
+_RESPONSE_SECONDS: Final = 45.0
+_DEPLOYMENT_SECONDS: Final = 10.0
+_PAUSE_SECONDS: Final = 0.02
+_DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
+_TYPES: Final[dict[str, tuple[Any, Any]]] = {
+    method.name: (getattr(gateway, method.input_type.name), getattr(gateway, method.output_type.name))
+    for method in GATEWAY_SERVICE.methods
+} | OWN_CALLS
+
+
+# Nodes of neighbouring releases exchange these, so new fields come last and have a default.
+class _ForwardedCall(msgspec.Struct, array_like=True):
+    partition: int
+    method: str
+    request: bytes
+    traceparent: str = ""
+    idempotency_key: str = ""
+
+
+class _Outcome(msgspec.Struct, array_like=True):
+    """`status` is None if the node does not lead the partition."""
+
+    status: int | None
+    response: bytes = b""
+    message: str = ""
+
+
+_encode = msgspec.msgpack.Encoder().encode
+_decode_call = msgspec.msgpack.Decoder(_ForwardedCall).decode
+_decode_outcome = msgspec.msgpack.Decoder(_Outcome).decode
+
+
+class Leaders:
+    """The partitions' leaders, as this node reaches them. A call is repeated only if no leader has received it."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._handlers = {}
+        for replica in node.replicas.values():
+            handlers = {**partition_handlers(replica.partition), "ActivateJobs": JobCalls(replica.partition).poll}
+            self._handlers[replica.id] = {name: with_statuses(handler) for name, handler in handlers.items()}
+
+    async def call(self, choose: Callable[[], int], name: str, request: Any, extra_seconds: float = 0) -> Any:
+        """Return the response of the chosen partition's leader, waiting for one if there is none.
+
+        Raises:
+            RpcError, Unavailable: the call failed, or its outcome is not known.
+        """
+        deadline = time.monotonic() + LEADER_WAIT_SECONDS
+        while True:
+            partition = choose()
+            try:
+                return await self.call_once(partition, name, request, extra_seconds)
+            except NotLeader:
+                if time.monotonic() > deadline:
+                    message = f"Partition {partition} has no leader, and nothing was done. Try again soon."
+                    raise RpcError(RpcStatus.UNAVAILABLE, message) from None
+                await asyncio.sleep(_PAUSE_SECONDS)
+
+    async def call_once(self, partition: int, name: str, request: Any, extra_seconds: float = 0) -> Any:
+        """Like `call`, but raise `NotLeader` instead of waiting."""
+        if self._node.replicas[partition].partition.accepts_commands:
+            return await self._run_here(partition, name, request)
+        call = _encode(
+            _ForwardedCall(partition, name, request.SerializeToString(), TRACEPARENT.get(), IDEMPOTENCY_KEY.get())
+        )
+        outcome = _decode_outcome(await self._node.forward(partition, call, _RESPONSE_SECONDS + extra_seconds))
+        if outcome.status is None:
+            raise NotLeader
+        if outcome.status != RpcStatus.OK:
+            raise RpcError(RpcStatus(outcome.status), outcome.message)
+        return _TYPES[name][1].FromString(outcome.response)
+
+    async def serve_forwarded(self, content: bytes) -> bytes:
+        """Answer a call that another node has authorized and forwarded."""
+        call = _decode_call(content)
+        if not self._node.replicas[call.partition].partition.accepts_commands:
+            return _encode(_Outcome(None))
+        if call.method not in _TYPES:
+            message = "The partition's leader runs an earlier release, which lacks this call. Try again soon."
+            return _encode(_Outcome(RpcStatus.UNAVAILABLE, message=message))
+        TRACEPARENT.set(call.traceparent)
+        IDEMPOTENCY_KEY.set(call.idempotency_key)
+        try:
+            request = _TYPES[call.method][0].FromString(call.request)
+            response = await self._run_here(call.partition, call.method, request)
+        except Exception as error:  # noqa: BLE001 - the client always gets a response
+            status, message = explain_error(error, call.method)
+            return _encode(_Outcome(status, message=message))
+        return _encode(_Outcome(RpcStatus.OK, response.SerializeToString()))
+
+    async def _run_here(self, partition: int, name: str, request: Any) -> Any:
+        response = await self._handlers[partition][name](request)
+        relay = self._node.relay
+        # The client's next instance may start on any partition. Deploying the same files again changes nothing.
+        if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
+            raise RpcError(RpcStatus.UNAVAILABLE, "The deployment is stored, but not on all partitions yet. Try again.")
+        return response

@@ -1,0 +1,88 @@
+"""The gRPC methods and their handlers."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.node.gateway.calls.cluster import ClusterCalls
+from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD
+from flowplane_engine.node.gateway.handlers import partition_handlers
+from flowplane_engine.node.gateway.later_fields import read_number
+from flowplane_engine.node.gateway.leaders import Leaders
+from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, gateway, health, path_of
+from flowplane_engine.node.gateway.routed_jobs import RoutedJobCalls
+from flowplane_engine.node.gateway.routing import Router
+from flowplane_engine.node.gateway.scopes import CALL_SCOPES, Authorize, require_any
+from flowplane_engine.node.gateway.statuses import with_statuses, with_statuses_in_stream
+from flowplane_engine.node.gateway.warnings import take_warning_metadata
+from flowplane_engine.node.server import Method, RpcError, RpcStatus
+from flowplane_engine.protocol.requests import Scope
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from google.protobuf.message import Message
+
+    from flowplane_engine.node.gateway.calls.cluster import Topology
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.partitions.node import Node
+
+
+def node_handlers(node: Node) -> Handlers:
+    """Return handlers that answer every call on this node, wherever its partition is led."""
+    if len(node.replicas) == 1 and not node.layout.is_cluster:
+        return partition_handlers(node.replicas[FIRST_PARTITION].partition)
+    leaders = Leaders(node)
+    node.serve_forwarded = leaders.serve_forwarded
+    jobs = RoutedJobCalls(node, leaders)
+    return {**Router(node, leaders).handlers, "ActivateJobs": jobs.activate, "StreamActivatedJobs": jobs.stream}
+
+
+def methods(handlers: Handlers, topology: Topology, authorize: Authorize | None = None) -> dict[str, Method]:
+    """Return the methods of the gateway and of the health service, by their paths.
+
+    Args:
+        handlers: those of the calls that run commands.
+        topology: describes the cluster.
+        authorize: checks the authorization header of all calls but those about health; None allows all.
+    """
+    cluster = ClusterCalls(topology)
+    handlers = {**handlers, "Topology": cluster.describe_topology}
+    by_path = {}
+    for method in GATEWAY_SERVICE.methods:
+        handler: Callable[[Any], Any] = handlers.get(method.name) or _refuse(method.name)
+        by_path[path_of(method)] = Method(
+            request_type=getattr(gateway, method.input_type.name),
+            handler=with_statuses_in_stream(handler) if method.server_streaming else with_statuses(handler),
+            is_streaming=method.server_streaming,
+            authorize=partial(_admit, authorize, CALL_SCOPES.get(method.name, ())) if authorize else None,
+            authorize_request=partial(_admit_deletion, authorize)
+            if authorize and method.name == "DeleteResource"
+            else None,
+            take_metadata=take_warning_metadata if method.name.startswith("Deploy") else None,
+        )
+    check, watch = (path_of(HEALTH_SERVICE.methods_by_name[name]) for name in ("Check", "Watch"))
+    # Probes have no token.
+    by_path[check] = Method(health.HealthCheckRequest, cluster.check_health)
+    by_path[watch] = Method(health.HealthCheckRequest, cluster.watch_health, is_streaming=True)
+    return by_path
+
+
+def _admit(authorize: Authorize, accepted: tuple[Scope, ...], header: str) -> None:
+    require_any(authorize(header), accepted)
+
+
+def _admit_deletion(authorize: Authorize, header: str, request: Message) -> None:
+    if read_number(request, DELETE_HISTORY_FIELD):
+        _admit(authorize, (Scope.ERASE,), header)
+
+
+def _refuse(name: str) -> Callable[[Any], Awaitable[Message]]:
+    reason = f"This engine has no {name}."
+
+    async def refuse(_: Message) -> Message:
+        raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
+
+    return refuse

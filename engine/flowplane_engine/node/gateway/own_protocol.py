@@ -1,0 +1,355 @@
+"""The messages of calls that the gRPC protocol lacks. REST makes these calls, and nodes forward them like the others.
+
+Nodes of neighbouring releases exchange them, so a new field has a default.
+"""
+
+from __future__ import annotations
+
+from typing import Any, Final, Self
+
+import msgspec
+
+from flowplane_engine.core.commands.modification import Modification
+from flowplane_engine.core.commands.task_work import TaskWork
+from flowplane_engine.core.records.attachment_rows import Attachment
+from flowplane_engine.languages.bpmn.graph import ResourceKind
+from flowplane_engine.node.gateway.search import Search
+from flowplane_engine.protocol.migrations import CheckedInstance
+from flowplane_engine.protocol.variable_changes import ChangePreview, VariableChange
+
+
+class OwnMessage(msgspec.Struct):
+    """Has the two methods by which protocol buffers are forwarded."""
+
+    def SerializeToString(self) -> bytes:  # noqa: N802
+        """Return the message as bytes."""
+        return msgspec.msgpack.encode(self)
+
+    @classmethod
+    def FromString(cls, content: bytes) -> Self:  # noqa: N802
+        """Return the message that these bytes hold."""
+        return msgspec.msgpack.decode(content, type=cls)
+
+
+class Done(OwnMessage):
+    """The response of a command without a result."""
+
+
+class Lookup(OwnMessage):
+    """Asks for what has this key."""
+
+    key: int
+
+
+class Found(OwnMessage):
+    """What a lookup has found, ready for the client. It is empty for a task or process without a form."""
+
+    content: bytes
+
+
+class PreviewedDeployment(OwnMessage):
+    """Files with their names. Unless `preview_id` is "", they are deployed only while that preview holds."""
+
+    files: list[tuple[str, bytes]]
+    preview_id: str
+
+
+class DeployedVersion(msgspec.Struct):
+    """The latest version of a model after a deployment."""
+
+    kind: ResourceKind
+    id: str
+    name: str
+    version: int
+    key: int
+    file_name: str
+    is_new: bool
+
+
+class DeployedVersions(OwnMessage):
+    """All models of a deployment."""
+
+    items: list[DeployedVersion]
+
+
+class PartitionSearch(OwnMessage):
+    """Searches the user tasks of a partition."""
+
+    partition: int
+    search: Search
+
+
+class VariableSearch(OwnMessage):
+    """Searches the variables that a user task sees."""
+
+    key: int
+    search: Search
+
+
+class Matches(OwnMessage):
+    """How many rows match a search, and those that may be on its page."""
+
+    total: int
+    rows: list[dict[str, Any]]
+
+
+class UserTaskChange(OwnMessage):
+    """New attributes of a user task; "" removes one."""
+
+    key: int
+    changes: dict[str, str]
+    only_if_unassigned: bool = False
+    action: str = ""
+
+
+class VariablesFor(OwnMessage):
+    """Variables for a user task, which they complete. `action` is for task listeners."""
+
+    key: int
+    variables: bytes
+    action: str = ""
+
+
+class WorkFor(OwnMessage):
+    """A member's command for a task. It has calls of its own, because an earlier node would ignore the caller."""
+
+    key: int
+    work: TaskWork
+
+
+class MessageDelivery(OwnMessage):
+    """A message for the subscription with this key."""
+
+    key: int
+    variables: bytes
+    message_key: int = 0
+
+
+class ManualFailure(OwnMessage):
+    """Fails the job with this key, whether or not a worker has it."""
+
+    key: int
+    retries: int
+    message: str
+
+
+class VariableLookup(OwnMessage):
+    """Asks for a variable of the scope with this key."""
+
+    key: int
+    name: str
+
+
+class ChangeFor(OwnMessage):
+    """A change of the variables of the process instance with this key. A preview cuts off long values."""
+
+    key: int
+    change: VariableChange
+    max_shown_bytes: int = 0
+
+
+class PreviewedChange(OwnMessage):
+    """What a change of variables would do."""
+
+    preview: ChangePreview
+
+
+class InstanceModification(OwnMessage):
+    """Modifies the process instance with this key."""
+
+    key: int
+    modification: Modification
+
+
+class InstanceMigration(OwnMessage):
+    """Migrates the process instance with this key."""
+
+    key: int
+    target_key: int
+    element_ids: dict[str, str]
+    renewed: list[str]
+
+
+class MigrationDryRun(InstanceMigration):
+    """Only checks the migration, also for further instances of the same partition."""
+
+    further_keys: list[int]
+
+
+class CheckedInstances(OwnMessage):
+    """The results of a `MigrationDryRun`."""
+
+    items: list[CheckedInstance]
+
+
+class MessageCorrelation(OwnMessage):
+    """A message that is not kept for later subscribers."""
+
+    name: str
+    correlation_key: str
+    variables: bytes
+
+
+class Receivers(OwnMessage):
+    """The instances that took a message, and for each further process its subscriptions on other partitions."""
+
+    instance_keys: list[int]
+    message_key: int = 0
+    remote_subscriptions: list[list[int]] = []
+
+
+class ConditionEvaluation(OwnMessage):
+    """Variables for the conditional start events of one process version, or of all latest ones with the key 0."""
+
+    process_key: int
+    variables: bytes
+
+
+class ExpressionEvaluation(OwnMessage):
+    """An expression, which also sees the variables of the element instance with this key, unless that is 0."""
+
+    key: int
+    text: str
+    variables: bytes
+
+
+class StartedInstances(OwnMessage):
+    """The keys of each instance's process version and of the instance."""
+
+    keys: list[tuple[int, int]]
+
+
+class AdHocActivation(OwnMessage):
+    """Elements of an ad hoc subprocess, each with its variables."""
+
+    key: int
+    elements: list[tuple[str, bytes]]
+    cancels_remaining: bool
+
+
+class NewAttachment(OwnMessage):
+    """Begins an upload."""
+
+    attachment: Attachment
+
+
+class AttachmentLookup(OwnMessage):
+    """Asks for a complete attachment."""
+
+    id: str
+
+
+class AttachmentLink(OwnMessage):
+    """The parts of a link, and the token versions that the client's node accepts."""
+
+    key: int
+    expires_at: int
+    signature: str
+    audiences: tuple[str, ...] = ("",)
+
+
+class AttachmentFound(OwnMessage):
+    """An attachment, and the engine's time."""
+
+    attachment: Attachment
+    now: int = 0
+
+
+class PieceTransfer(OwnMessage):
+    """Brings a piece of an attachment, or asks for it."""
+
+    key: int
+    piece_key: int
+    content: bytes = b""
+
+
+class AttachmentRemoval(OwnMessage):
+    """The keys or ids of attachments."""
+
+    names: list[int | str]
+
+
+class ProcessPause(OwnMessage):
+    """Pauses a process, or resumes it."""
+
+    process_id: str
+    is_paused: bool
+
+
+class NewLimits(OwnMessage):
+    """Some of `core.room.Limits`; 0 restores a default."""
+
+    limits: dict[str, int]
+
+
+class Removal(OwnMessage):
+    """A partition's instances of a process, or its messages with a name and perhaps a correlation key, up to a key."""
+
+    partition: int
+    name: str
+    correlation_key: str | None = None
+    last_key: int | None = None
+    is_dry_run: bool = False
+
+
+class Removed(OwnMessage):
+    """How many a removal has ended or would end, and the keys or correlation keys of some."""
+
+    count: int
+    samples: list[str]
+    last_key: int
+
+
+class PartitionPurge(OwnMessage):
+    """One partition's share of `contract.erasures.Purge`."""
+
+    partition: int
+    messages: list[int]
+    pads: bool
+
+
+ATTACHMENT_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
+    "BeginAttachment": (NewAttachment, AttachmentFound),
+    "ContinueAttachment": (PieceTransfer, Done),
+    "FindAttachment": (AttachmentLookup, AttachmentFound),
+    "FollowAttachmentLink": (AttachmentLink, AttachmentFound),
+    "ReadAttachment": (PieceTransfer, Found),
+    "DeleteAttachments": (AttachmentRemoval, Removed),
+}
+# Each call's request and response.
+OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
+    **ATTACHMENT_CALLS,
+    "GetProcessXml": (Lookup, Found),
+    "DeployPreviewed": (PreviewedDeployment, DeployedVersions),
+    "CheckUnused": (Lookup, Done),
+    "GetDecisionXml": (Lookup, Found),
+    "GetDecisionFileXml": (Lookup, Found),
+    "EvaluateExpression": (ExpressionEvaluation, Found),
+    "GetStartForm": (Lookup, Found),
+    "GetForm": (Lookup, Found),
+    "GetUserTask": (Lookup, Found),
+    "GetUserTaskForm": (Lookup, Found),
+    "SearchUserTasks": (PartitionSearch, Matches),
+    "SearchUserTaskVariables": (VariableSearch, Matches),
+    "ChangeUserTask": (UserTaskChange, Done),
+    "CompleteUserTask": (VariablesFor, Done),
+    "ReadTask": (WorkFor, Found),
+    "WorkOnTask": (WorkFor, Done),
+    "ApplyModification": (InstanceModification, Done),
+    "ApplyMigration": (InstanceMigration, Done),
+    "CheckMigration": (MigrationDryRun, CheckedInstances),
+    "CorrelateMessage": (MessageCorrelation, Receivers),
+    "DeliverMessage": (MessageDelivery, Receivers),
+    "FailAnyJob": (ManualFailure, Done),
+    "FireTimer": (Lookup, Done),
+    "PreviewVariables": (ChangeFor, PreviewedChange),
+    "ChangeVariables": (ChangeFor, Done),
+    "GetVariable": (VariableLookup, Found),
+    "EvaluateConditions": (ConditionEvaluation, StartedInstances),
+    "ActivateAdHocElements": (AdHocActivation, Done),
+    "PauseProcess": (ProcessPause, Done),
+    "SetLimits": (NewLimits, NewLimits),
+    "CancelInstances": (Removal, Removed),
+    "DeleteMessages": (Removal, Removed),
+    "Purge": (PartitionPurge, Done),
+}

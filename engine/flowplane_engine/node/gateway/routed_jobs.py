@@ -1,0 +1,126 @@
+"""Activates jobs from all partitions, for the workers that are connected to this node."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import aclosing, contextmanager, suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.gateway.calls.jobs import PUSHED_JOBS, check_worker, read_request, read_wait_ms
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.partitions.stream_pace import StreamPace
+from flowplane_engine.node.partitions.stream_watch import StreamWatch
+from flowplane_engine.node.partitions.waiters import HandedJob, Waiter
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.support.tasks import BackgroundTasks
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Iterable, Iterator
+
+    from flowplane_engine.node.gateway.leaders import Leaders
+    from flowplane_engine.node.partitions.node import Node
+
+
+_NO_WAIT: Final = -1
+_DEADLINE_MARGIN_MS: Final = 5000
+
+
+class RoutedJobCalls:
+    """The calls that activate jobs."""
+
+    def __init__(self, node: Node, leaders: Leaders) -> None:
+        self._node = node
+        self._leaders = leaders
+        self._background = BackgroundTasks()
+
+    async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
+        """Respond with jobs as soon as there are any, or with none when the request times out."""
+        wait_ms, room = read_wait_ms(request), request.maxJobsToActivate
+        if not wait_ms:
+            # A replica may not show the newest jobs yet, so ask each leader.
+            for partition in self._node.ready_jobs.rotate(request.type):
+                if room and (jobs := await self._take(partition, request, room)):
+                    room -= len(jobs)
+                    with self._releasing_unsent(jobs):
+                        yield gateway.ActivateJobsResponse(jobs=jobs)
+        elif room:
+            for replica in self._node.replicas.values():
+                if replica.partition.accepts_commands:
+                    replica.partition.check_room()
+            wanted = read_request(request, room, wait_ms)
+            wanted.fetch = partial(self._fetch, request)
+            if jobs := await self._node.ready_jobs.poll(wanted):
+                with self._releasing_unsent(jobs):
+                    yield gateway.ActivateJobsResponse(jobs=jobs)
+
+    async def stream(self, request: gateway.StreamActivatedJobsRequest) -> AsyncGenerator[gateway.ActivatedJob]:
+        """Stream jobs as they appear, until the worker disconnects."""
+        check_worker(request.type, request.worker, request.timeout, request.tenantIds)
+        poll = gateway.ActivateJobsRequest(
+            type=request.type, worker=request.worker, timeout=request.timeout, fetchVariable=request.fetchVariable
+        )
+        node, wanted = self._node, read_request(request, PUSHED_JOBS)
+        node.ready_jobs.check_open()
+        wanted.fetch = partial(self._fetch, poll)
+        watch = StreamWatch(request.type, PUSHED_JOBS, node.list_states, node.clock.read_ms)
+        pace = StreamPace(lambda key: node.replicas[partition_of_key(key)].state) if node.layout.is_cluster else None
+        async with aclosing(node.ready_jobs.waiters.stream(Waiter(wanted, watch, pace))) as jobs:
+            async for job in jobs:
+                yield job
+
+    async def _fetch(self, request: gateway.ActivateJobsRequest, partition: int, limit: int) -> list[HandedJob]:
+        return [
+            HandedJob(job.key, job.deadline, job, job.ByteSize(), lambda it: self._release([it.description]))
+            for job in await self._take(partition, request, limit)
+        ]
+
+    async def _take(
+        self, partition: int, request: gateway.ActivateJobsRequest, limit: int
+    ) -> list[gateway.ActivatedJob]:
+        """Activate the jobs that a partition has now. One without a leader has none."""
+        poll = gateway.ActivateJobsRequest()
+        poll.CopyFrom(request)
+        poll.maxJobsToActivate, poll.requestTimeout = limit, _NO_WAIT
+        # Once the leader is asked, its answer must be read even if the worker leaves, or the jobs would stay locked.
+        asking = self._background.start(self._ask(partition, poll))
+        try:
+            return await asyncio.shield(asking)
+        except asyncio.CancelledError:
+            asking.add_done_callback(self._release_answer)
+            raise
+
+    async def _ask(self, partition: int, poll: gateway.ActivateJobsRequest) -> list[gateway.ActivatedJob]:
+        try:
+            return list((await self._leaders.call_once(partition, "ActivateJobs", poll)).jobs)
+        except (NotLeader, Unavailable):
+            return []
+        except RpcError as error:
+            if error.status is RpcStatus.UNAVAILABLE:
+                return []
+            raise
+
+    @contextmanager
+    def _releasing_unsent(self, jobs: Iterable[gateway.ActivatedJob]) -> Iterator[None]:
+        try:
+            yield
+        except (GeneratorExit, asyncio.CancelledError):
+            self._release(jobs)
+            raise
+
+    def _release_answer(self, asking: asyncio.Task[list[gateway.ActivatedJob]]) -> None:
+        if not asking.cancelled() and asking.exception() is None:
+            self._release(asking.result())
+
+    def _release(self, jobs: Iterable[gateway.ActivatedJob]) -> None:
+        for job in jobs:
+            self._background.start(self._expire(job))
+
+    async def _expire(self, job: gateway.ActivatedJob) -> None:
+        """End an activation now or leave it to its deadline. Near that, a late call might end another worker's."""
+        if job.deadline > self._node.clock.read_ms() + _DEADLINE_MARGIN_MS:
+            request = gateway.UpdateJobTimeoutRequest(jobKey=job.key, timeout=1)
+            with suppress(RpcError, Unavailable, NotLeader):
+                await self._leaders.call_once(partition_of_key(job.key), "UpdateJobTimeout", request)

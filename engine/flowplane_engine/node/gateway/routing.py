@@ -1,0 +1,110 @@
+"""Chooses the partition for each call that has a single response."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT
+from flowplane_engine.node.gateway.arguments import limit_duration
+from flowplane_engine.node.gateway.own_protocol import ATTACHMENT_CALLS, Lookup
+from flowplane_engine.node.gateway.placement import Placement
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.gateway.leaders import Leaders
+    from flowplane_engine.node.partitions.node import Node
+
+# The calls that go to the partition of a key, with the field that holds it.
+_KEY_FIELDS: Final = {
+    "CancelProcessInstance": "processInstanceKey",
+    "ModifyProcessInstance": "processInstanceKey",
+    "MigrateProcessInstance": "processInstanceKey",
+    "ApplyMigration": "key",
+    "CheckMigration": "key",
+    "SetVariables": "elementInstanceKey",
+    "FailAnyJob": "key",
+    "FireTimer": "key",
+    "PreviewVariables": "key",
+    "ChangeVariables": "key",
+    "GetVariable": "key",
+    "ResolveIncident": "incidentKey",
+    "CompleteJob": "jobKey",
+    "FailJob": "jobKey",
+    "ThrowError": "jobKey",
+    "UpdateJobRetries": "jobKey",
+    "UpdateJobTimeout": "jobKey",
+    **dict.fromkeys(("GetProcessXml", "GetStartForm", "GetForm", "ApplyModification", "DeliverMessage"), "key"),
+    **dict.fromkeys(("GetDecisionXml", "GetDecisionFileXml", "EvaluateExpression"), "key"),
+    **dict.fromkeys(("GetUserTask", "GetUserTaskForm", "SearchUserTaskVariables"), "key"),
+    **dict.fromkeys(("ChangeUserTask", "CompleteUserTask", "ReadTask", "WorkOnTask", "ActivateAdHocElements"), "key"),
+}
+
+
+class Router:
+    """Sends calls to the leaders of their partitions."""
+
+    def __init__(self, node: Node, leaders: Leaders) -> None:
+        self._node = node
+        self._leaders = leaders
+        self._choose_next = Placement(node).choose
+
+    @property
+    def handlers(self) -> Handlers:
+        """The handlers, by the names of their methods."""
+        homes = self._node.layout.message_partitions
+        choices: dict[str, Callable[[Any], int]] = {
+            **dict.fromkeys(ATTACHMENT_CALLS, lambda _: FIRST_PARTITION),
+            "DeployResource": lambda _: FIRST_PARTITION,
+            "DeployProcess": lambda _: FIRST_PARTITION,
+            "DeployPreviewed": lambda _: FIRST_PARTITION,
+            "PauseProcess": lambda _: FIRST_PARTITION,
+            "SetLimits": lambda _: FIRST_PARTITION,
+            "CreateProcessInstance": self._choose_for_start,
+            "CreateProcessInstanceWithResult": self._choose_for_start,
+            "EvaluateDecision": self._choose_next,
+            "BroadcastSignal": self._choose_next,
+            "EvaluateConditions": self._choose_next,
+            "PublishMessage": lambda request: partition_of_message(request.correlationKey, homes),
+            "CorrelateMessage": lambda request: partition_of_message(request.correlation_key, homes),
+            "SearchUserTasks": lambda request: request.partition,
+            "CancelInstances": lambda request: request.partition,
+            "DeleteMessages": lambda request: request.partition,
+            "Purge": lambda request: request.partition,
+            **{name: partial(self._choose_by_key, field) for name, field in _KEY_FIELDS.items()},
+        }
+        routed: Handlers = {name: partial(self._route, name, choose) for name, choose in choices.items()}
+        return routed | {"DeleteResource": self._delete_resource}
+
+    async def _delete_resource(self, request: Any) -> Any:
+        """Ask the leaders first, because this node's replicas may lack an instance that was just acknowledged."""
+        if self._node.replicas[FIRST_PARTITION].partition.room.find_common_format() < CONTROLS_FORMAT:
+            reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
+            raise RpcError(RpcStatus.UNAVAILABLE, reason)
+        for partition in self._node.replicas.keys() - {FIRST_PARTITION}:
+            await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(request.resourceKey))
+        return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
+
+    async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
+        waits_ms = limit_duration(request.requestTimeout) if name == "CreateProcessInstanceWithResult" else 0
+        return await self._leaders.call(partial(choose, request), name, request, max(waits_ms, 0) / 1000)
+
+    def _choose_for_start(self, _: object) -> int:
+        """An idempotency key has one home for ever, like a correlation key.
+
+        It is not refused during an upgrade: that would stop clients that have always sent one, and protect nobody,
+        because the nodes of an earlier release accept and ignore it.
+        """
+        if not (key := IDEMPOTENCY_KEY.get()):
+            return self._choose_next()
+        return partition_of_message(key, self._node.layout.message_partitions)
+
+    def _choose_by_key(self, field: str, request: Any) -> int:
+        partition = partition_of_key(getattr(request, field))
+        # Any partition can say that it does not know a key.
+        return partition if partition in self._node.replicas else FIRST_PARTITION

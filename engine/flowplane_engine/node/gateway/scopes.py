@@ -1,0 +1,46 @@
+"""The scope that each gRPC call needs. A call that is not listed needs a token without scopes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final, TypeAlias
+
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.requests import Scope
+
+# Gets an authorization header, and returns its scopes, or None if it allows everything. Raises `RpcError`.
+Authorize: TypeAlias = Callable[[str], frozenset[str] | None]
+
+_CALLS: Final = {
+    Scope.CREDENTIAL: ("Topology",),
+    Scope.WORK_JOBS: (
+        "ActivateJobs",
+        "StreamActivatedJobs",
+        "CompleteJob",
+        "FailJob",
+        "ThrowError",
+        "UpdateJobRetries",
+        "UpdateJobTimeout",
+    ),
+    Scope.WRITE_INSTANCES: (
+        "CreateProcessInstance",
+        "CreateProcessInstanceWithResult",
+        "CancelProcessInstance",
+        "ModifyProcessInstance",
+        "MigrateProcessInstance",
+        "SetVariables",
+        "ResolveIncident",
+        "EvaluateDecision",
+    ),
+    Scope.PUBLISH: ("PublishMessage", "BroadcastSignal"),
+    Scope.DEPLOY: ("DeployResource", "DeployProcess"),
+    Scope.DELETE_MODELS: ("DeleteResource",),
+}
+CALL_SCOPES: Final = {name: (scope,) for scope, names in _CALLS.items() for name in names}
+
+
+def require_any(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
+    """Raise `RpcError` unless a token has one of the accepted scopes. None stands for a token without scopes."""
+    if granted is not None and granted.isdisjoint(accepted):
+        lack = f"lacks the scope {' or '.join(accepted)}" if accepted else "has scopes, and none covers this call"
+        raise RpcError(RpcStatus.PERMISSION_DENIED, f"The access token {lack}.")

@@ -1,0 +1,127 @@
+"""The pages of searches without the view. Each partition selects candidates, and the gateway cuts the page. Pure."""
+
+from __future__ import annotations
+
+import base64
+from bisect import insort
+from dataclasses import dataclass
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
+
+import msgspec
+
+from flowplane_engine.node.gateway.arguments import invalid_argument
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable, Mapping, Sequence
+
+    from flowplane_engine.node.gateway.filters import Row
+
+# A page ends at this row at the latest, because each partition sends all rows up to there. A cursor goes further.
+MAX_ROWS: Final = 10_000
+
+_Rank: TypeAlias = list[tuple[bool, Any]]
+_decode_cursor = msgspec.json.Decoder(list[str | int | None]).decode
+
+
+class Search(msgspec.Struct):
+    """A filter and a page.
+
+    Attributes:
+        filter: as JSON (`node.gateway.filters`).
+        order: columns, and whether each descends. The last one is unique.
+        cursor: the values of these columns in the row that the page follows, or precedes if `is_backward`.
+    """
+
+    filter: bytes
+    order: list[tuple[str, bool]]
+    offset: int
+    limit: int
+    cursor: list[str | int | None] | None = None
+    is_backward: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class Columns:
+    """The columns that rows can be sorted by, with their types, and the unique one that comes last."""
+
+    types: Mapping[str, type]
+    unique: str
+
+
+def read_order(fields: Sequence[tuple[str, bool]], columns: Columns) -> list[tuple[str, bool]]:
+    """Return the complete order of a search. Raises `RpcError`."""
+    for name, _ in fields:
+        if name not in columns.types:
+            raise invalid_argument(f"Results cannot be sorted by {name[:100]!r}, only by: {', '.join(columns.types)}.")
+    order: dict[str, bool] = {}
+    for name, descends in (*fields, (columns.unique, False)):
+        order.setdefault(name, descends)
+    return list(order.items())
+
+
+def read_cursor(text: str, order: Sequence[tuple[str, bool]], columns: Columns) -> list[str | int | None]:
+    """Return the position that `write_cursor` has written. Raises `RpcError`."""
+    try:
+        cursor = _decode_cursor(base64.b64decode(text, validate=True))
+        for value, (name, _) in zip(cursor, order, strict=True):
+            if not isinstance(value, columns.types[name] | None):
+                raise TypeError(name)
+    except (ValueError, TypeError, msgspec.DecodeError):
+        raise invalid_argument("The page's cursor is not from a search with the same sort order.") from None
+    return cursor
+
+
+def write_cursor(row: Row, search: Search) -> str:
+    """Return the position of a row, for a client to continue from."""
+    return base64.b64encode(msgspec.json.encode(_position(row, search))).decode()
+
+
+class Candidates:
+    """The rows from the cursor to the page's far end, nearest first. Adding one is quick, however many come."""
+
+    def __init__(self, search: Search) -> None:
+        self._search = search
+        self._ranked: list[tuple[_Rank, Row]] = []
+        self._cursor = None if search.cursor is None else self._rank(search.cursor)
+
+    @property
+    def rows(self) -> list[Row]:
+        """The rows so far."""
+        return [row for _, row in self._ranked]
+
+    def add(self, row: Row) -> None:
+        """Keep a row if it may be on the page."""
+        rank = self._rank(_position(row, self._search))
+        if self._cursor is None or self._cursor < rank:
+            insort(self._ranked, (rank, row), key=itemgetter(0))
+            del self._ranked[self._search.offset + self._search.limit :]
+
+    def _rank(self, position: Sequence[Any]) -> _Rank:
+        """Missing values come last, whether a column ascends or descends."""
+        is_backward = self._search.is_backward
+        return [
+            ((value is None) is not is_backward, value if descends is is_backward else _Reversed(value))
+            for value, (_, descends) in zip(position, self._search.order, strict=True)
+        ]
+
+
+@dataclass(frozen=True, slots=True)
+class _Reversed:
+    value: Any
+
+    def __lt__(self, other: _Reversed) -> bool:
+        return bool(other.value < self.value)
+
+
+def cut_page(rows: Iterable[Row], search: Search) -> list[Row]:
+    """Return the page among the candidates of all partitions."""
+    candidates = Candidates(search)
+    for row in rows:
+        candidates.add(row)
+    page = candidates.rows[search.offset :]
+    return page[::-1] if search.is_backward else page
+
+
+def _position(row: Row, search: Search) -> list[Any]:
+    return [row[name] for name, _ in search.order]

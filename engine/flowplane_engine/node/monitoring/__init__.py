@@ -1,0 +1,1 @@
+"""What a node reports about itself: its status for the control plane, and its metrics."""

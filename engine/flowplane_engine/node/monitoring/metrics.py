@@ -1,0 +1,98 @@
+"""The metrics of a node in the format of Prometheus."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any
+
+from prometheus_client import CollectorRegistry, generate_latest
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.exposition import CONTENT_TYPE_PLAIN_0_0_4 as CONTENT_TYPE
+from prometheus_client.registry import Collector
+
+from flowplane_engine.core.state.listings import count_waits
+from flowplane_engine.core.tables.instances import Incident
+from flowplane_engine.node.view_host.start_throttle import find_deciding_lag
+
+if TYPE_CHECKING:
+    from collections.abc import Iterator
+
+    from flowplane_engine.node.partitions.node import Node
+
+__all__ = ["CONTENT_TYPE", "render"]
+
+GAUGES = {
+    "healthy_partitions": "Partitions that have a leader",
+    "position": "Last record of the log, summed over partitions",
+    "snapshot_position": "Last record that a snapshot covers, summed over partitions",
+    "log_bytes": "Size of the log",
+    "unarchived_records": "Records that still have to be archived",
+    "unviewed_records": "Records that this node's view has not stored yet",
+    "disk_free_bytes": "Free space on the disk of the data",
+    "memory_bytes": "Resident memory of the node",
+    "clock_ahead_ms": "How far the engine's time is ahead of the machine's clock; negative if behind",
+}
+COUNTERS = {
+    "commands": "Commands that were run",
+    "rejections": "Commands that were rejected",
+    "refusals": "Commands that a limit refused",
+    "failures": "Commands that failed unexpectedly",
+    "set_aside": "Due items and requests of other partitions that failed unexpectedly, and were set aside",
+    "batches": "Batches written to the log",
+    "events": "Events written to the log",
+}
+
+
+class _NodeCollector(Collector):
+    def __init__(self, node: Node, status: dict[str, Any]) -> None:
+        self._node = node
+        self._status = status
+
+    def collect(self) -> Iterator[Metric]:
+        partitions = [replica.partition for replica in self._node.replicas.values()]
+        states = [partition.engine.state for partition in partitions]
+        gauges = [
+            ("ready", "Whether commands are accepted", self._status["state"] == "serving"),
+            ("archive_failing", "Whether the last attempt to archive failed", bool(self._status["archive_failure"])),
+            ("log_server_outdated", "Whether the log server is outdated", self._status["is_log_server_outdated"]),
+            ("led_partitions", "Partitions that this node leads", sum(it.is_leading for it in partitions)),
+            ("incidents", "Open incidents", count_waits(states)[Incident.__name__]),
+            ("element_instances", "Active element instances", sum(it.count_elements() for it in states)),
+            (
+                "paged_items",
+                "Instances, messages and subscriptions on disk",
+                sum(it.pages.totals.pages for it in states),
+            ),
+            (
+                "waiting_workers",
+                "Workers that wait for jobs",
+                sum(it.jobs.waiting_workers for it in partitions) + len(self._node.ready_jobs.waiters.list_all()),
+            ),
+            (
+                "pending_requests",
+                "Requests between partitions that have not arrived yet",
+                self._node.relay.count_pending() if self._node.relay else 0,
+            ),
+            (
+                "view_lag_ratio",
+                "The view's lag as a share of the log that is kept for it; above 0.5, starts slow down",
+                find_deciding_lag(self._node),
+            ),
+            *((name, text, self._status[name]) for name, text in GAUGES.items()),
+        ]
+        for name, text, value in gauges:
+            yield GaugeMetricFamily(f"flowplane_engine_{name}", text, value=value)
+        text = "What the history has lost before the end of its retention, in the last 7 days"
+        losses = GaugeMetricFamily("flowplane_engine_history_losses", text, labels=("kind", "cause"))
+        for loss in self._status["history_losses"] or ():
+            losses.add_metric((loss["kind"], loss["cause"]), loss["count"])
+        yield losses
+        for name, text in COUNTERS.items():
+            total = sum(getattr(partition.counts, name) for partition in partitions)
+            yield CounterMetricFamily(f"flowplane_engine_{name}", text, value=total)
+
+
+def render(node: Node, status: dict[str, Any]) -> bytes:
+    """Return all metrics."""
+    registry = CollectorRegistry(auto_describe=False)
+    registry.register(_NodeCollector(node, status))
+    return generate_latest(registry)

@@ -1,0 +1,135 @@
+"""The status that a node reports to the control plane: its state, positions and counts."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine import __version__
+from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.management_server import NOT_READY, json_response
+from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.storage.log.program import describe_program
+from flowplane_engine.storage.usage import count_started
+from flowplane_engine.support.process_use import describe_use
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.audit.access_routes import AccessRoutes
+    from flowplane_engine.node.backup.archiving import Archiver
+    from flowplane_engine.node.management_server import Query, Routes
+    from flowplane_engine.node.moves.freeze_keeper import SealKeeper
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.view_host.host import ViewHost
+    from flowplane_engine.storage.versions import DataVersions
+
+_SUMMED: Final = ("position", "snapshot_position", "log_bytes")
+
+
+class NodeStatus:
+    """The status routes of the management interface."""
+
+    def __init__(
+        self,
+        node: Node,
+        versions: DataVersions,
+        archiver: Archiver,
+        view: ViewHost,
+        seal: SealKeeper,
+        access: AccessRoutes,
+    ) -> None:
+        self._seal = seal
+        self._access = access
+        self._node = node
+        self._versions = versions
+        self._archiver = archiver
+        self._view = view
+        # Read once: a node keeps serving after its files have been deleted, but never changes its timeline.
+        self._timeline = {"epoch": versions.current.timeline, "instances_inherited": versions.inherited_usage}
+
+    @property
+    def routes(self) -> Routes:
+        """The handlers, by method and path."""
+        return {
+            ("GET", "/healthz"): self._get_alive,
+            ("GET", "/readyz"): self._get_ready,
+            ("GET", "/status"): self._get_status,
+            ("GET", "/usage"): self._get_usage,
+            ("GET", "/metrics"): self._get_metrics,
+            ("POST", "/snapshot"): self._take_snapshot,
+        }
+
+    async def _get_alive(self, _: Query) -> HttpResponse:
+        return json_response({"alive": True})
+
+    async def _get_ready(self, _: Query) -> HttpResponse:
+        is_ready = self._node.state == "serving"
+        return json_response({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
+
+    async def _get_status(self, _: Query) -> HttpResponse:
+        failures = sum(replica.partition.counts.failures for replica in self._node.replicas.values())
+        return json_response(self.describe() | describe_use() | {"failed_commands": failures})
+
+    def describe(self) -> dict[str, Any]:
+        """Return the node's status."""
+        node = self._node
+        partitions = [
+            {
+                "id": replica.id,
+                "leader": node.find_leader(replica.id),
+                "position": replica.log.last_position,
+                "snapshot_position": replica.snapshotting.position,
+                "log_bytes": replica.log.size,
+            }
+            for replica in node.replicas.values()
+        ]
+        return {
+            "version": __version__,
+            "format": node.format,
+            "state": node.state,
+            "reason": node.problem or node.capacity.shortage or "",
+            "data_loss": node.describe_loss(),
+            "node_id": node.layout.node_id,
+            "nodes": [member.node_id for member in node.members],
+            "partitions": partitions,
+            "healthy_partitions": sum(partition["leader"] is not None for partition in partitions),
+            "open_partitions": node.growth.count_open(),
+            **{name: sum(partition[name] or 0 for partition in partitions) for name in _SUMMED},
+            "disk_free_bytes": node.capacity.disk.free_bytes,
+            "memory_bytes": node.capacity.memory_bytes,
+            "clock_ahead_ms": node.clock.ahead_ms,
+            "conversion": self._versions.conversion_step,
+            "keeps_previous": self._versions.keeps_previous,
+            **describe_program(is_used=node.layout.has_log_server),
+            **self._archiver.describe(),
+            **self._view.describe(),
+            **self._seal.describe(),
+            **self._access.describe(),
+        }
+
+    async def _get_usage(self, _: Query) -> HttpResponse:
+        if not self._node.is_ready:
+            return NOT_READY
+        counts = count_started(replica.state for replica in self._node.replicas.values())
+        leading = [replica.partition for replica in self._node.replicas.values() if replica.partition.is_leading]
+        try:
+            # Reported counts are billed, so they must survive a crash. A follower has only what is on disk.
+            for partition in leading:
+                await partition.wait_for_disk()
+        except Unavailable:
+            return NOT_READY
+        return json_response({"instances_started": counts, **self._timeline})
+
+    async def _get_metrics(self, _: Query) -> HttpResponse:
+        # Only nodes that are scraped pay for the library.
+        from flowplane_engine.node.monitoring.metrics import CONTENT_TYPE, render  # noqa: PLC0415
+
+        return HttpResponse(HTTPStatus.OK, render(self._node, self.describe()), CONTENT_TYPE)
+
+    async def _take_snapshot(self, _: Query) -> HttpResponse:
+        try:
+            return json_response({"position": sum((await self._node.take_snapshots()).values())})
+        except Unavailable:
+            return NOT_READY
+        except SnapshotFailed:
+            return json_response({"error": "snapshot_failed"}, HTTPStatus.INTERNAL_SERVER_ERROR)

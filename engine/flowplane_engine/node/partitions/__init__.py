@@ -1,0 +1,1 @@
+"""Runs partitions: commands, jobs, snapshots and the watch on memory."""

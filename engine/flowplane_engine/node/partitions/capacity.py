@@ -1,0 +1,164 @@
+"""Detects disk and memory shortages, during which the node rejects some work."""
+
+from __future__ import annotations
+
+import ctypes
+import logging
+import mmap
+import os
+import time
+import weakref
+from enum import StrEnum
+from math import inf
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.limits.budgets import LARGE_BYTES
+from flowplane_engine.core.limits.memory_limits import LOW_MEMORY_SHARE
+from flowplane_engine.node.partitions.background import BackgroundWork
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.storage.disk import DataDisk
+
+logger = logging.getLogger(__name__)
+
+# Below this limit, the node's own code leaves hardly any room for work.
+_MIN_LIMIT_MEGABYTES: Final = 80
+# From here to a shortage, memory is kept for the processes that have not run away.
+_TIGHT_SHARE: Final = 0.7
+_CHECK_SECONDS: Final = 0.2
+# Finding the largest instance reads all of them.
+_LARGEST_SECONDS: Final = 2.0
+_MEGABYTE: Final = 1024 * 1024
+# While memory is full, running instances may still grow into this much.
+_RESERVE_BYTES: Final = 16 * _MEGABYTE
+# Small results and messages fit for as long again, because they let instances finish.
+_MIN_GROWTH_BYTES: Final = 2048
+# The log server and the view.
+_OTHER_PROCESSES_BYTES: Final = 128 * _MEGABYTE
+# Requests that are being read, and batches or blocks that are being written.
+_BUFFER_BYTES: Final = 16 * _MEGABYTE
+
+
+class Shortage(StrEnum):
+    """A resource shortage. During any of these, the node rejects commands that make the data grow."""
+
+    DISK_FULL = "disk_full"
+    MEMORY_FULL = "memory_full"
+    DISK_LOW = "disk_low"
+    MEMORY_LOW = "memory_low"
+
+    @property
+    def message(self) -> str:
+        """The error message for a rejected command."""
+        if self is Shortage.DISK_FULL:
+            return "The node's disk is full. All commands are rejected until space is freed."
+        resource = "disk" if self is Shortage.DISK_LOW else "memory"
+        return f"The node's {resource} is nearly full, so new work is rejected. Running work can be completed."
+
+
+class Capacity:
+    """The disk and memory of this node.
+
+    Attributes:
+        is_tight: memory was close to a shortage, or in one, when `shortage` was last found.
+        is_exporting: a snapshot is being written from a page file.
+        measure_largest: returns the bytes of the largest instance in memory, with all that it has called.
+    """
+
+    def __init__(self, disk: DataDisk, memory_limit_bytes: int, memory_size_bytes: int = 0) -> None:
+        """The limit is for this process, and the size for all of the node's processes. 0 means unlimited."""
+        if 0 < memory_limit_bytes < _MIN_LIMIT_MEGABYTES * _MEGABYTE:
+            logger.warning("memory_limit_too_low needed_megabytes=%d", _MIN_LIMIT_MEGABYTES)
+        self.disk = disk
+        self.measure_largest: Callable[[], int] = int
+        self._largest_bytes = 0
+        self._largest_due_at = 0.0
+        self.is_tight = self.is_exporting = False
+        self.memory_limit_bytes = memory_limit_bytes
+        self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes or inf
+        self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES if memory_size_bytes else inf
+        self._low_bytes = LOW_MEMORY_SHARE * memory_limit_bytes or inf
+        self._full_bytes = max(self._low_bytes, min(memory_limit_bytes, self._own_bytes - _RESERVE_BYTES))
+        self._fork: BackgroundWork | None = None
+        self._fork_bytes = 0
+        self._unchecked_bytes = 0
+        self._shortage: Shortage | None = None
+        self._next_check_at = 0.0
+        # Open from the start: a node may run out of file descriptors under a flood of connections.
+        self._statistics = os.open("/proc/self/statm", os.O_RDONLY)
+        weakref.finalize(self, os.close, self._statistics)
+
+    @property
+    def memory_bytes(self) -> int:
+        """The resident memory of this process."""
+        return int(os.pread(self._statistics, 256, 0).split()[1]) * mmap.PAGESIZE
+
+    @property
+    def full_bytes(self) -> int | None:
+        """The use at which memory is full. On a small size, that is below the limit."""
+        return int(self._full_bytes) if self.memory_limit_bytes else None
+
+    @property
+    def shortage(self) -> Shortage | None:
+        """The most severe shortage, cached briefly."""
+        if (now := time.monotonic()) >= self._next_check_at:
+            self._shortage, self._next_check_at = self._find_shortage(), now + _CHECK_SECONDS
+        return self._shortage
+
+    @property
+    def max_growth(self) -> int:
+        """How many bytes one step may add while memory is full. It shrinks as the reserve is used up."""
+        left = int(self._full_bytes + _RESERVE_BYTES - self.memory_bytes)
+        return max(left // 8, _MIN_GROWTH_BYTES) if left > -_RESERVE_BYTES else 0
+
+    @property
+    def is_forked(self) -> bool:
+        """Whether a snapshot is being written. Only one is at a time, because each fork may double the node."""
+        return self.is_exporting or (self._fork is not None and not self._fork.has_ended)
+
+    def fork(self, work: Callable[[], None], rows: int) -> BackgroundWork | None:
+        """Start a process that copies a page for each of these rows, if the size allows for it and while it does."""
+        used = self.memory_bytes
+        self._fork_bytes = min(used, _BUFFER_BYTES + rows * mmap.PAGESIZE)
+        self._fork = BackgroundWork(work) if used + self._fork_bytes <= self._own_bytes else None
+        return self._fork
+
+    def note_growth(self, size: int) -> None:
+        """Count bytes that the state has got. A model can add a hundred megabytes between two timed checks."""
+        self._unchecked_bytes += size
+        if self._unchecked_bytes > _MEGABYTE:
+            self._unchecked_bytes, self._next_check_at = 0, 0.0
+
+    def _find_shortage(self) -> Shortage | None:
+        if (used := self.memory_bytes) >= self._tight_bytes:
+            return_free_memory()
+            used = self.memory_bytes
+        # On a busy machine, a fork lasts long enough for the node to grow into its room.
+        if self._fork is not None and used + self._fork_bytes > self._own_bytes:
+            self._fork.cancel()
+        self.is_tight = used >= self._tight_bytes
+        if self.disk.is_full:
+            return Shortage.DISK_FULL
+        if used >= self._full_bytes:
+            return Shortage.MEMORY_FULL
+        if self.disk.is_low:
+            return Shortage.DISK_LOW
+        is_low = used >= self._low_bytes and used >= self._low_bytes + self._find_tolerance()
+        return Shortage.MEMORY_LOW if is_low else None
+
+    def _find_tolerance(self) -> float:
+        """One large instance may take half of the room for growth, so that it alone never has new work rejected."""
+        if (now := time.monotonic()) >= self._largest_due_at:
+            self._largest_bytes = self.measure_largest()
+            self._largest_due_at = now + _LARGEST_SECONDS
+        if self._largest_bytes <= LARGE_BYTES:
+            return 0
+        return min(self._largest_bytes, (self._full_bytes - self._low_bytes) / 2)
+
+
+def return_free_memory() -> None:
+    """Have glibc give freed memory back to the system. It would keep that, and it would count as used."""
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
+        trim(0)

@@ -1,0 +1,118 @@
+"""Keeps the view's documents on the log servers, sealed."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.protocol import messages
+from flowplane_engine.protocol.entries import LEASE, Document, Mark, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.storage.log.client import RequestFailed
+from flowplane_engine.storage.log.key_values import Entry, Found, KeyValues
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from pathlib import Path
+
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.storage.log.heads import Head
+    from flowplane_engine.support.encryption import Sealer
+
+logger = logging.getLogger(__name__)
+
+_BUCKET: Final = "settings"
+
+
+class Changes(NamedTuple):
+    """Sealed entries up to a revision. `origin` names their bucket and key, and is "" without a bucket."""
+
+    origin: str
+    revision: int
+    entries: list[Entry]
+
+
+class DocumentStore:
+    """Any node reads the documents, and the active view's node writes them. The bucket is created for the first one.
+
+    Attributes:
+        on_loss: restarts the view, which then writes the documents that the log servers have lost.
+    """
+
+    def __init__(self, node: Node, sealer: Sealer, data: Path) -> None:
+        self.on_loss: Callable[[], None] = lambda: None
+        self._bucket = KeyValues(_BUCKET, node.layout.replicas, data)
+        self._writing = asyncio.Lock()
+        self._had_loss = False
+        self._node = node
+        self._sealer = sealer
+        self._failure = ""
+
+    async def read_head(self) -> Head:
+        """Return how far the documents go. Raises `RequestFailed`."""
+        return await self._bucket.read_head(await self._node.connect_for_view())
+
+    async def read_changes(self, origin: str = "", revision: int = 0) -> Changes:
+        """Return what has changed since earlier `Changes`, or all if their origin differs. Raises `RequestFailed`."""
+        if not (head := await self.read_head()).id:
+            return Changes("", 0, [])
+        # After a change of the key, a backup must not depend on what the old one has sealed.
+        current = f"{head.id}-{self._sealer.key_id.hex()}"
+        after = revision if origin == current and revision <= head.last else 0
+        found = await self._read_without_loss(head.id, after)
+        entries = [self._seal_again(entry) for entry in found.entries if entry.key != LEASE]
+        return Changes(current, max([head.last, *(entry.revision for entry in entries)]), entries)
+
+    async def purge(self) -> None:
+        """Take the replaced documents off the log servers' disks. Raises `RequestFailed`."""
+        async with self._writing:
+            if (found := await self._read_without_loss()).head.id:
+                await self._bucket.rewrite(await self._node.connect_for_view(writes=True), found)
+
+    async def serve(self, request: ReadDocuments | WriteDocuments) -> bytes:
+        """Answer the view."""
+        try:
+            replica = await (self._read(request) if isinstance(request, ReadDocuments) else self._write(request))
+        except RequestFailed as error:
+            if self._node.is_ready and self._failure != str(error):
+                logger.warning("settings_not_replicated reason=%s", error)
+            self._failure = str(error)
+            return b""
+        self._failure = ""
+        return messages.encode(replica)
+
+    async def _read(self, request: ReadDocuments) -> Replica:
+        client, seen = await self._node.connect_for_view(writes=request.creates), request.after or Mark()
+        head, entries, has_loss = await self._bucket.read(client, seen.id, seen.revision)
+        if not head.id:
+            return Replica((await self._bucket.create(client)).id if request.creates else "")
+        return Replica(head.id, head.last, [open_entry(self._sealer, entry) for entry in entries], has_loss)
+
+    async def _read_without_loss(self, bucket_id: str = "", after: int = 0) -> Found:
+        found = await self._bucket.read(await self._node.connect_for_view(), bucket_id, after)
+        if found.has_loss and not self._had_loss:
+            self.on_loss()
+        self._had_loss = found.has_loss
+        if found.has_loss:
+            raise RequestFailed("the log servers have lost settings")
+        return found
+
+    async def _write(self, request: WriteDocuments) -> Replica:
+        async with self._writing:
+            client = await self._node.connect_for_view(writes=True)
+            for after, (name, content) in enumerate(request.contents.items(), request.after):
+                value = self._sealer.seal(name, content) if content and name != LEASE else content
+                await self._bucket.put(client, name, value, after)
+        return Replica()
+
+    def _seal_again(self, entry: Entry) -> Entry:
+        if self._sealer.is_current(entry.value) or not (content := self._sealer.open(entry.key, entry.value)):
+            return entry
+        return entry._replace(value=self._sealer.seal(entry.key, content))
+
+
+def open_entry(sealer: Sealer, entry: Entry) -> Document:
+    """Return the document in a sealed entry."""
+    if not entry.value or entry.key == LEASE:
+        return Document(entry.key, entry.value, entry.revision)
+    return Document(entry.key, sealer.open(entry.key, entry.value), entry.revision, not sealer.is_current(entry.value))

@@ -1,0 +1,201 @@
+"""Hands a partition's jobs to waiting workers.
+
+Jobs are handed out when a batch is about to be written, so that a job is activated in the batch that creates it. The
+worker gets it once that is on disk.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import AsyncGenerator, Callable
+from contextlib import suppress
+from math import inf
+from typing import Any, Protocol, TypeVar
+
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.core.tables.instances import Job
+from flowplane_engine.node.errors import CommandFailed, Unavailable
+from flowplane_engine.node.partitions.stream_pace import KeyAges
+from flowplane_engine.node.partitions.stream_watch import StreamWatch
+from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES, HandedJob, JobRequest, Waiter, Waiters
+
+T = TypeVar("T")
+
+# The response overhead per job, beyond its description.
+FRAMING_BYTES = 5
+# Jobs are activated in chunks, because only their descriptions show how many fit.
+CHUNK_SIZE = 32
+# A job on disk takes about a millisecond to load, and a node that is silent for a second loses its partitions. Once a
+# batch has spent this long on such jobs, a type's first worker gets one chunk, and the others wait for the next batch.
+_LOADING_SECONDS = 0.05
+
+
+class Host(Protocol):
+    """The part of the partition's interface that job dispatch needs."""
+
+    engine: Engine
+
+    @property
+    def accepts_commands(self) -> bool:
+        """Whether it leads, and is not about to hand over."""
+
+    def read_ms(self) -> int:
+        """Return the engine's time."""
+
+    def check_leading(self) -> None:
+        """Raise `Unavailable` when this node does not lead the partition."""
+
+    def check_room(self) -> None:
+        """Raise `Overloaded` when nothing can be written."""
+
+    def execute(self, command: Callable[..., T], *args: Any) -> T:
+        """Run a command now. Its events join the open batch."""
+
+    def request_commit(self) -> None:
+        """Schedule a write of the open batch."""
+
+
+JobActivation = tuple[Waiter, list[HandedJob]]
+
+
+class JobDispatcher:
+    """Serves the workers that wait at one partition.
+
+    Attributes:
+        own: those that wait for this partition alone, while this node leads it.
+        shared: those that wait for all partitions (`node.partitions.ready_jobs`).
+    """
+
+    def __init__(self, host: Host) -> None:
+        self.own = Waiters(self._request_activation)
+        self.shared = Waiters(self._request_activation)
+        self.ages = KeyAges()
+        self._host = host
+        self._activations: list[JobActivation] = []
+        self._loading_seconds = 0.0
+
+    @property
+    def waiting_workers(self) -> int:
+        """Count the workers that wait for this partition alone."""
+        return len(self.own.list_all())
+
+    async def poll(self, request: JobRequest[T]) -> list[T]:
+        """Activate jobs, and wait for a first one as long as the request says.
+
+        Raises:
+            Unavailable: this node does not lead the partition, or no longer.
+            Overloaded: the disk is full.
+        """
+        self._host.check_leading()
+        self._host.check_room()
+        waiter = Waiter(request)
+        if not request.wait_ms:
+            self._hand_out_to(waiter, request.limit, self.own)
+            if not waiter.pending_jobs:
+                return []
+            self._host.request_commit()
+        return await self.own.poll(waiter)
+
+    def stream(self, request: JobRequest[T]) -> AsyncGenerator[T]:
+        """See `Waiters.stream`. Raises `Unavailable` when this node does not lead the partition, or no longer."""
+        self._host.check_leading()
+        watch = StreamWatch(request.type, request.limit, lambda: [self._host.engine.state], self._host.read_ms)
+        return self.own.stream(Waiter(request, watch))
+
+    def can_serve(self, job_type: str) -> bool:
+        """See `JobSource`."""
+        return self._host.accepts_commands and job_type in self._host.engine.state.ready_jobs
+
+    def find_waited_seconds(self, job_type: str) -> float:
+        """Return the age of the first job of a type that has ready ones."""
+        queue = self._host.engine.state.ready_jobs[job_type]
+        return inf if queue.paged else self.ages.find_age(next(iter(queue)))
+
+    def hand_out(self) -> None:
+        """Activate jobs for waiting workers. Their events are part of the open batch."""
+        ready = self._host.engine.state.ready_jobs
+        for waiters in (self.own, self.shared) if self._host.accepts_commands else (self.own,):
+            for job_type in ready.keys() & waiters.by_type.keys():
+                line = [it for it in waiters.by_type[job_type] if it.promised is self or not it.is_promised]
+                has_served = False
+                for place, waiter in enumerate(line):
+                    if job_type not in ready:
+                        break
+                    if has_served and ready[job_type].paged and self._loading_seconds > _LOADING_SECONDS:
+                        self._host.request_commit()
+                        break
+                    room = waiter.find_room(self.find_waited_seconds(job_type) if waiter.pace else 0)
+                    share = -(-ready[job_type].total // (len(line) - place))
+                    self._hand_out_to(waiter, min(room, share) if waiter.is_stream else room, waiters)
+                    has_served |= room > 0
+
+    def take_activations(self) -> list[JobActivation]:
+        """Return what was handed out in the open batch; `deliver` it once the batch is on disk."""
+        activations, self._activations, self._loading_seconds = self._activations, [], 0.0
+        return activations
+
+    def deliver(self, activations: list[JobActivation]) -> None:
+        """Deliver jobs to their workers."""
+        for waiter, jobs in activations:
+            waiter.deliver(jobs)
+
+    def disconnect(self, error: Exception, undelivered: list[JobActivation]) -> None:
+        """End the waits for this partition alone with an error: this node no longer leads."""
+        self.own.fail_all(error)
+        for waiter, jobs in undelivered + self.take_activations():
+            for job in jobs:
+                waiter.forget(job)
+            if waiter.request.fetch is None:
+                waiter.fail(error)
+            else:
+                self.shared.add(waiter)
+
+    def _hand_out_to(self, waiter: Waiter, limit: int, waiters: Waiters) -> None:
+        engine, request = self._host.engine, waiter.request
+        handed: list[HandedJob] = []
+        while (count := min(limit - len(handed), CHUNK_SIZE)) > 0 and waiter.pending_bytes < MAX_RESPONSE_BYTES:
+            queue = engine.state.ready_jobs.get(request.type)
+            began = time.monotonic() if queue is not None and queue.paged else None
+            jobs = self._host.execute(engine.activate_jobs, request.type, count, request.timeout_ms, request.worker)
+            is_full = False
+            for job in jobs:
+                description = None if is_full else request.describe(engine, job)
+                size = 0 if description is None else request.size_of(description) + FRAMING_BYTES
+                if size > MAX_RESPONSE_BYTES:
+                    self._refuse_large_job(job, size)
+                elif is_full or not waiter.has_room_for(size):
+                    is_full = True
+                    self._host.execute(engine.release_job, job.key)
+                else:
+                    # With the first job, because a later command may fail.
+                    if not handed:
+                        self._activations.append((waiter, handed))
+                        waiters.note_served(waiter)
+                    handed.append(HandedJob(job.key, job.deadline, description, size, self._release))
+                    waiter.expect(handed[-1])
+            if (began is not None and self._has_loaded_enough(began)) or is_full or len(jobs) < count:
+                break
+
+    def _has_loaded_enough(self, began: float) -> bool:
+        self._loading_seconds += time.monotonic() - began
+        return self._loading_seconds > _LOADING_SECONDS
+
+    def _refuse_large_job(self, job: Job, size: int) -> None:
+        """Turn a job that no worker can receive into an incident, or it would be tried forever."""
+        message = (
+            f"The job takes {size} bytes, and a worker can receive {MAX_RESPONSE_BYTES}. "
+            "Make its variables smaller, or let the worker fetch only those it needs."
+        )
+        self._host.execute(self._host.engine.fail_job, job.key, 0, 0, message)
+
+    def _request_activation(self, job_type: str) -> None:
+        if job_type in self._host.engine.state.ready_jobs:
+            self._host.request_commit()
+
+    def _release(self, job: HandedJob) -> None:
+        # After its deadline another worker may have it. A command that fails leaves it to the deadline as well.
+        if job.deadline > self._host.read_ms():
+            with suppress(CommandRejected, CommandFailed, Unavailable):
+                self._host.execute(self._host.engine.release_job, job.key)
+            self._host.request_commit()

@@ -1,0 +1,293 @@
+"""What every node has: a replica of each partition.
+
+`node.partitions.single` and `node.cluster.node` decide who leads them.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from abc import ABC, abstractmethod
+from contextlib import contextmanager
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine import __version__
+from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.partitions.capacity import Shortage
+from flowplane_engine.node.partitions.freeze_switch import SealSwitch
+from flowplane_engine.node.partitions.growth import PartitionGrowth
+from flowplane_engine.node.partitions.ready_jobs import ReadyJobs
+from flowplane_engine.node.partitions.relay import Relay
+from flowplane_engine.node.partitions.tracing import TracingSwitch
+from flowplane_engine.node.partitions.view_lag import ViewLag
+from flowplane_engine.storage.log.client import RequestFailed
+from flowplane_engine.storage.log.errors import LogDamaged
+from flowplane_engine.storage.records import UnknownRecord
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable, Iterator, Mapping
+
+    from flowplane_engine.core.state.state import State
+    from flowplane_engine.node.management_server import Routes
+    from flowplane_engine.node.partitions.capacity import Capacity
+    from flowplane_engine.node.partitions.replica import Replica
+    from flowplane_engine.protocol.roles import ViewReport
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.storage.log.client import LogAccess, LogClient
+    from flowplane_engine.support.clock import EngineClock
+
+_SNAPSHOT_CHECK_SECONDS: Final = 1.0
+
+
+@dataclass(frozen=True, slots=True)
+class Member:
+    """A running node, and where clients reach it."""
+
+    node_id: int
+    host: str
+    port: int
+    version: str = __version__
+    shortage: str = ""
+    load: float = 0.0
+    view_lag: float | None = None
+    quiet_for: int = 0
+
+
+class Node(ABC):
+    """Runs the partitions on this node.
+
+    Attributes:
+        address: the host and port for clients.
+        serve_forwarded: answers a call that another node has forwarded.
+        serve_view: answers what another node asks of this node's view.
+        serve_access: takes another node's revocations and journal entries.
+        view_report: what this node tells the others of its view; None if it runs without views.
+        replaced_by: the placement as which the cluster runs elsewhere, or 0.
+        hear_of_owner: gets that number from each other node.
+    """
+
+    def __init__(
+        self, folder: DataFolder, replicas: Mapping[int, Replica], clock: EngineClock, capacity: Capacity
+    ) -> None:
+        self.layout = folder.layout
+        self.replicas = replicas
+        self.clock = clock
+        self.capacity = capacity
+        self.growth = PartitionGrowth(replicas, folder)
+        self.relay = Relay(replicas) if len(replicas) > 1 else None
+        self.ready_jobs = ReadyJobs(replicas)
+        self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
+        self.seal = SealSwitch(replicas.values(), folder, self.tracing)
+        self.replaced_by = 0
+        self.hear_of_owner: Callable[[int], None] = lambda _: None
+        self.address = ("", 0)
+        self.serve_forwarded: Callable[[bytes], Awaitable[bytes]] | None = None
+        self.serve_view: Callable[[bytes], Awaitable[bytes]] | None = None
+        self.serve_access: Callable[[bytes], Awaitable[bytes]] | None = None
+        self.view_report: ViewReport | None = None
+        self.view_lag = ViewLag(
+            lambda: [(it.log, it.snapshotting.viewed_position) for it in self.replicas.values()], capacity.disk
+        )
+        capacity.measure_largest = self._measure_largest
+        self._folder = folder
+        self._was_ready = False
+        self._is_stopping = False
+        for replica in replicas.values():
+            replica.partition.room.list_others = partial(self.list_states, replica.id)
+
+    def list_states(self, without: int = 0) -> list[State]:
+        """Return this node's state of each partition, or of all but one."""
+        return [replica.state for replica in self.replicas.values() if replica.id != without]
+
+    @abstractmethod
+    async def run(self) -> None:
+        """Run until `stop`.
+
+        Raises:
+            CannotRun: the data cannot be read.
+        """
+
+    @abstractmethod
+    def stop(self) -> None:
+        """Write the open batches and let `run` return."""
+
+    def halt(self, owner: int) -> None:
+        """Run nothing more, because the cluster runs elsewhere."""
+        self.replaced_by = owner
+        for replica in self.replicas.values():
+            replica.partition.halt()
+
+    @property
+    def is_held(self) -> bool:
+        """Whether it is sealed or replaced."""
+        return bool(self.seal.sealed_for or self.replaced_by)
+
+    # For the gateway --------------------------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def is_ready(self) -> bool:
+        """Whether this node has caught up with every partition, and can answer clients."""
+
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether this node reaches none of the logs, while other nodes might."""
+        return False
+
+    def describe_loss(self) -> dict[str, object] | None:
+        """Return what is left if a majority of a cluster's log servers have lost their files, or else None."""
+        return None
+
+    @abstractmethod
+    def find_leader(self, partition: int) -> int | None:
+        """Return the id of the node that accepts a partition's commands, as far as this node knows."""
+
+    @property
+    def members(self) -> list[Member]:
+        """The running nodes, by id."""
+        shortage, lag = self.capacity.shortage or "", self.view_lag.measure()
+        return [
+            Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=lag, quiet_for=self.seal.quiet_for)
+        ]
+
+    async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
+        """Have a partition's leader on another node answer a call.
+
+        Raises:
+            NotLeader: no node has received the call.
+            Unavailable: its outcome is not known.
+        """
+        raise NotLeader
+
+    def end_job_waits(self) -> None:
+        """End every poll that is still waiting for jobs, because this node is about to stop."""
+        self.ready_jobs.end_waits()
+        for replica in self.replicas.values():
+            replica.partition.jobs.own.end_polls()
+
+    # For the view -----------------------------------------------------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def log_access(self) -> LogAccess | None:
+        """How this node last reached the logs."""
+
+    @abstractmethod
+    async def connect_to_log(self) -> LogClient:
+        """Return this node's connection to a log server. Raises `RequestFailed`."""
+
+    async def connect_for_view(self, *, writes: bool = False) -> LogClient:
+        """Return that connection if the view's streams may be used now. Raises `RequestFailed`."""
+        # Until a single node is ready, it may put back its log's safety copy. A cluster needs only a majority.
+        self._was_ready = self.is_ready or (self._was_ready and self.layout.is_cluster)
+        if not self._was_ready:
+            raise RequestFailed("the node is not ready")
+        # After a failed write, a log server never writes again.
+        if writes and self.capacity.disk.is_full:
+            raise RequestFailed("the disk is full")
+        return await self.connect_to_log()
+
+    def list_peer_views(self) -> dict[int, ViewReport | None]:
+        """Return the report of each other running node. One of an earlier release has none."""
+        return {}
+
+    def list_missing_nodes(self) -> dict[int, int]:
+        """Return since when each node that should run has been silent."""
+        return {}
+
+    async def call_view(self, node_id: int, content: bytes, seconds: float) -> bytes:
+        """Have `serve_view` of another node answer. Raises as `forward`."""
+        raise NotLeader
+
+    # For the control plane --------------------------------------------------------------------------------------------
+
+    def list_access_peers(self) -> list[str]:
+        """Return the names of the other processes with `serve_access`, beginning with the next node's."""
+        return []
+
+    async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
+        """Have `serve_access` of one of them answer. Raises as `forward`."""
+        raise NotLeader
+
+    @property
+    @abstractmethod
+    def problem(self) -> str:
+        """The code of what keeps this node from serving, or ""."""
+
+    @property
+    def format(self) -> int:
+        """The format of this node's data."""
+        return self._folder.format
+
+    @property
+    def routes(self) -> Routes:
+        """The management routes that only this kind of node has."""
+        return {}
+
+    @property
+    def state(self) -> str:
+        """The node's state, as one word."""
+        if self._is_stopping or self.replaced_by:
+            return "stopping"
+        if self.problem:
+            return "blocked"
+        if self.is_ready:
+            return "blocked" if self.capacity.shortage is Shortage.DISK_FULL else "serving"
+        return "starting"
+
+    def _measure_largest(self) -> int:
+        return max((it.tree_size for state in self.list_states() for it in state.instances.values()), default=0)
+
+    async def take_snapshots(self) -> dict[int, int]:
+        """Take a snapshot of each partition now, and return their positions.
+
+        Raises:
+            Unavailable: the node is not serving.
+            SnapshotFailed: one was not written.
+        """
+        return {replica.id: await self._take_snapshot(replica) for replica in self.replicas.values()}
+
+    async def find_ends(self) -> dict[int, int]:
+        """Return the positions at which all logs ended at one moment during this call.
+
+        Raises:
+            LogUnavailable: no such moment was found.
+        """
+        return await self.find_each_end()
+
+    async def find_each_end(self) -> dict[int, int]:
+        """Return positions that cover everything acknowledged before this call. Raises `LogUnavailable`."""
+        return {partition: replica.log.last_position for partition, replica in self.replicas.items()}
+
+    async def _take_snapshot(self, replica: Replica) -> int:
+        requested = None
+        # A snapshot starts with a batch, and only after the snapshot in progress has finished.
+        while requested is None or not requested.done():
+            if self.state != "serving":
+                raise Unavailable("The node is not accepting commands.")
+            requested = requested or replica.snapshotting.request()
+            replica.request_snapshot_check()
+            await asyncio.wait([requested], timeout=_SNAPSHOT_CHECK_SECONDS)
+        return requested.result()
+
+    @contextmanager
+    def _explaining_damage(self) -> Iterator[None]:
+        path = self._folder.path
+        try:
+            yield
+        except LogDamaged as error:
+            advice = "Restore a copy of the folder, or use --salvage to keep what can still be read."
+            if self.layout.is_cluster:
+                advice = "If the other nodes serve, move the folder aside, and this node copies their data."
+            message = f"The data in {path} is damaged: {error}. Nothing was deleted. {advice}"
+            raise CannotRun(Problem.DATA_DAMAGED, message) from error
+        except MemoryError:
+            message = (
+                f"The data in {path} does not fit into this node's memory. It is intact: give the node more memory."
+            )
+            raise CannotRun(Problem.OUT_OF_MEMORY, message) from None
+        except UnknownRecord as error:
+            message = f"The log in {path} has records of a later release, or damaged ones: {error}."
+            raise CannotRun(Problem.NEWER_FORMAT, message) from error

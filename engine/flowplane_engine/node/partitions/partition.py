@@ -1,0 +1,480 @@
+"""One partition on this node: runs commands, and responds once their events are on disk.
+
+A command runs immediately, in memory, and its events join the open batch. One loop writes that batch to the log while
+the next one fills. Only one append is in flight, because each is conditional on the last known position. Callers and
+workers receive a result when its batch is on disk.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager, suppress
+from dataclasses import dataclass, field
+from typing import Any, Protocol, TypeVar
+
+from flowplane_engine.core.engine import Engine, FinishedInstance
+from flowplane_engine.core.flow.tracing import Tracer
+from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.paging.page_rows import PagesFailed
+from flowplane_engine.core.records.events import Event
+from flowplane_engine.core.records.freeze import NO_SEAL, SEALED_REASON, Seal
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.state import State
+from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
+from flowplane_engine.node.partitions.capacity import Shortage
+from flowplane_engine.node.partitions.failed_commands import FailedItem, MemoryInvalid, detach_item
+from flowplane_engine.node.partitions.finishing_commands import FINISHING_COMMANDS
+from flowplane_engine.node.partitions.group_commit import GroupCommit
+from flowplane_engine.node.partitions.jobs import JobActivation, JobDispatcher
+from flowplane_engine.support.redaction import describe_failure
+
+T = TypeVar("T")
+
+logger = logging.getLogger(__name__)
+
+# Beyond one of these the open batch takes no further commands.
+MAX_OPEN_EVENTS = 100_000
+MAX_OPEN_CALLERS = 10_000
+MAX_OPEN_BYTES = 64 * 1024 * 1024
+# A machine's clock may be set forwards while this node waits for the next timer.
+MAX_TIMER_SECONDS = 10.0
+SHORTAGE_PAUSE_MS = 1000
+
+
+class Clock(Protocol):
+    """The engine's time source."""
+
+    def read_ms(self) -> int:
+        """Return the milliseconds since 1970."""
+
+
+class CapacitySource(Protocol):
+    """The node's disk and memory."""
+
+    memory_limit_bytes: int
+    is_tight: bool
+
+    @property
+    def shortage(self) -> Shortage | None:
+        """The current shortage, if any."""
+
+    @property
+    def max_growth(self) -> int:
+        """How many bytes one step may add while memory is full."""
+
+    def note_growth(self, size: int) -> None:
+        """Count bytes that the state has got."""
+
+
+@dataclass(slots=True)
+class Batch:
+    """Events that are written together, and the callers that wait for them.
+
+    `needs_record` is false if there is nothing to write.
+    """
+
+    events: list[Event] = field(default_factory=list)
+    callers: list[asyncio.Future[None]] = field(default_factory=list)
+    activations: list[JobActivation] = field(default_factory=list)
+    finished: list[FinishedInstance] = field(default_factory=list)
+    time: int = 0
+    needs_record: bool = False
+
+
+@dataclass(slots=True)
+class Counts:
+    """Counters since the node started, for metrics."""
+
+    commands: int = 0
+    rejections: int = 0
+    refusals: int = 0
+    failures: int = 0
+    set_aside: int = 0
+    batches: int = 0
+    events: int = 0
+
+
+class Partition:
+    """A partition, which this node leads while `lead` runs.
+
+    Attributes:
+        wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
+        tracer: None while the cluster exports no traces.
+        is_sealed: it runs no command, although it may lead.
+    """
+
+    def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
+        """`is_replicated`: another node may have taken over, which this one learns only by an append."""
+        self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
+        self.tracer: Tracer | None = None
+        self.is_sealed = self._is_halted = False
+        self._seal = NO_SEAL
+        self._is_replicated = is_replicated
+        self.engine = Engine()
+        self.jobs = JobDispatcher(self)
+        self.counts = Counts()
+        self.room = Room(capacity.memory_limit_bytes)
+        self._clock = clock
+        self._capacity = capacity
+        self._is_leading = False
+        self._unavailable_reason = "The node is starting. Try again soon."
+        self._failure: MemoryInvalid | None = None
+        self._wake = asyncio.Event()
+        self._group = GroupCommit()
+        self._callers: list[asyncio.Future[None]] = []
+        self._open_bytes = 0
+        self._is_writing = False
+        self._ends: dict[int, list[asyncio.Future[FinishedInstance]]] = {}
+        self._is_stopping = False
+        self._timer: asyncio.TimerHandle | None = None
+        self._timer_due = 0
+
+    # For the gateway --------------------------------------------------------------------------------------------------
+
+    @property
+    def is_leading(self) -> bool:
+        """Return whether commands are accepted."""
+        return self._is_leading and self._failure is None
+
+    @property
+    def accepts_commands(self) -> bool:
+        """Like `is_leading`, but false once `stop` was called: further commands would delay the next leader."""
+        return self.is_leading and not self._is_stopping
+
+    async def submit(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+        """Run a command of `engine` now, and return its result once its events are on disk.
+
+        Raises:
+            CommandRejected: the command cannot be done, and nothing has changed.
+            Overloaded: a limit is reached, and nothing was done.
+            Unavailable: this node does not lead; or it stopped doing so before it knew that the events are on disk.
+            CommandFailed: the engine failed unexpectedly.
+        """
+        sent_before = self.engine.sent_requests
+        try:
+            result = self.begin(command, *args, **kwargs)
+        except CommandRejected:
+            # The reason may be an event that is not on disk yet, such as the same command from another caller.
+            await self.wait_for_disk()
+            raise
+        has_sent = self.engine.sent_requests != sent_before
+        await self.wait_for_disk()
+        if has_sent and self.wait_for_delivery is not None:
+            # The client's next command may depend on them, such as a message on a subscription.
+            await self.wait_for_delivery()
+        return result
+
+    def begin(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+        """Run a command like `submit`, but return immediately. The caller continues with `wait_for_end`."""
+        size = 0
+        for value in (*args, *kwargs.values()) if kwargs else args:
+            if type(value) is bytes:
+                size += len(value)
+        self._admit(command, size)
+        result = self.execute(command, *args, **kwargs)
+        self._open_bytes += size
+        self._group.note_command()
+        self._capacity.note_growth(size)
+        self.request_commit()
+        return result
+
+    @asynccontextmanager
+    async def reading(self) -> AsyncIterator[State]:
+        """Lend the state. The block's result or rejection leaves only once what it has read is on disk.
+
+        Raises:
+            Unavailable: this node does not lead.
+        """
+        self.check_leading()
+        engine = self.engine
+        try:
+            yield engine.state
+        except CommandRejected:
+            await self.wait_for_disk()
+            raise
+        except PagesFailed:
+            self._wake.set()
+            raise
+        if self.engine is not engine:
+            raise Unavailable("The node has read its log again meanwhile. Try again.")
+        await self.wait_for_disk()
+
+    async def wait_for_end(self, instance_key: int) -> FinishedInstance:
+        """Wait until a process instance has ended, and that is on disk. Limit the time with `asyncio.timeout`.
+
+        Raises:
+            Unavailable: this node no longer leads. The instance continues.
+        """
+        self.check_leading()
+        future: asyncio.Future[FinishedInstance] = asyncio.get_running_loop().create_future()
+        waiting = self._ends.setdefault(instance_key, [])
+        waiting.append(future)
+        try:
+            return await future
+        finally:
+            if not future.done() or future.cancelled():
+                waiting.remove(future)
+                if not waiting:
+                    self._ends.pop(instance_key, None)
+
+    def read_ms(self) -> int:
+        """Return the engine's time."""
+        return self._clock.read_ms()
+
+    def check_leading(self) -> None:
+        """Raise `Unavailable` when commands are not accepted."""
+        if self._failure is not None:
+            raise Unavailable("The node is replaying its log after an unexpected failure. Try again soon.")
+        if not self._is_leading:
+            raise Unavailable(self._unavailable_reason)
+
+    def check_room(self, *, is_growing: bool = False) -> None:
+        """Raise `Overloaded` when disk or memory have no room for a command."""
+        shortage = self._capacity.shortage
+        if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
+            self.counts.refusals += 1
+            raise Overloaded(shortage.message)
+
+    def execute(self, command: Callable[..., T], *args: Any, **kwargs: Any) -> T:
+        """Run a command now and leave its events in the open batch. Use `submit` if a client receives the result.
+
+        Raises:
+            CommandRejected, Unavailable, CommandFailed: as `submit`.
+        """
+        self.check_leading()
+        if self.is_sealed:
+            raise Unavailable(SEALED_REASON)
+        engine = self.engine
+        engine.set_time(self._clock.read_ms())
+        engine.set_tracer(self.tracer)
+        if (shortage := self._capacity.shortage) is not None or self.room.refusal:
+            self.room.refusal = "" if shortage is None else shortage.message
+            self.room.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
+        self.room.is_tight = self._capacity.is_tight
+        complete_events, written_bytes = len(engine.events), engine.written_bytes
+        self.counts.commands += 1
+        try:
+            return command(*args, **kwargs)
+        except CommandRejected as rejection:
+            if rejection.code is RejectionCode.NO_ROOM:
+                self.counts.refusals += 1
+            else:
+                self.counts.rejections += 1
+            raise
+        except Exception as error:  # noqa: BLE001 - whatever it is, half of the command may be in memory
+            self.counts.failures += 1
+            is_unreadable = isinstance(error.__cause__ or error, PagesFailed)
+            self._failure = MemoryInvalid(complete_events, None if is_unreadable else detach_item(error))
+            self._wake.set()
+            logger.error("command_failed command=%s reason=%s", command.__name__, describe_failure(error))
+            raise StateUnreadable if is_unreadable else CommandFailed from None
+        finally:
+            self._capacity.note_growth(engine.written_bytes - written_bytes)
+
+    async def wait_for_disk(self) -> None:
+        """Return once everything that is in memory now is on disk, and no other node has written since."""
+        self.check_leading()
+        if not self.engine.events and not self._is_writing and not self._is_replicated:
+            return
+        future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._callers.append(future)
+        self._wake.set()
+        await future
+
+    def request_commit(self) -> None:
+        """Schedule a write of the open batch, after the previous batch is on disk."""
+        self._wake.set()
+
+    # For the node -----------------------------------------------------------------------------------------------------
+
+    async def lead(
+        self, engine: Engine, write: Callable[[Batch], Awaitable[None]], failed_item: FailedItem | None = None
+    ) -> None:
+        """Accept commands for an engine that is in sync with the log, until `stop`. `failed_item` is set aside first.
+
+        `write` gets every batch, also one without events. When it is called, the engine equals the log with this batch,
+        unless `is_leading` shows that a command has failed partway.
+
+        Raises:
+            MemoryInvalid: the engine is to be read from the log again.
+            Exception: what `write` raises; then it is not known whether the last batch is on disk.
+        """
+        self.engine = engine
+        engine.take_over(self.room)
+        self._failure = None
+        self._is_stopping = False
+        self._is_leading = True
+        batch = Batch()
+        try:
+            self._log_seal()
+            if failed_item is not None and not self.is_sealed:
+                self.counts.set_aside += 1
+                self.execute(engine.set_aside, failed_item)
+            self._process_due()
+            self._wake.set()
+            while True:
+                await self._wake.wait()
+                self._wake.clear()
+                batch = self._close_batch()
+                self._is_writing = bool(batch.events)
+                await write(batch)
+                self._is_writing = False
+                self._respond(batch)
+                batch = Batch()
+                if self._failure is not None:
+                    raise self._failure
+                if not self._is_stopping:
+                    self._set_timer()
+                    if self._is_replicated:
+                        await self._group.wait()
+                elif engine.events or self._callers:
+                    self._wake.set()
+                else:
+                    return
+        except CommandFailed:
+            assert self._failure is not None
+            raise self._failure from None
+        finally:
+            self._stop_leading(batch)
+
+    def stop(self, reason: str = "The node is stopping. Try again after it restarts.") -> None:
+        """Make `lead` return once all pending events are written. Commands are accepted until then."""
+        self._is_stopping = True
+        self._unavailable_reason = reason
+        self._wake.set()
+
+    def follow_seal(self, seal: Seal) -> None:
+        """Log a seal or its lifting now, or else before the first command that this node runs as the leader."""
+        self._seal = seal
+        self._log_seal()
+
+    def follow_clock(self) -> None:
+        """Process what is due, and set the timer again, because the clock has been moved."""
+        if self._timer is not None:
+            self._timer.cancel()
+        self._process_due()
+
+    def halt(self) -> None:
+        """Run no further command in this process."""
+        self.is_sealed = self._is_halted = True
+
+    def end_waits(self, error: Exception) -> None:
+        """Fail those who wait for jobs or for the end of an instance."""
+        self.jobs.own.end_polls()
+        self.jobs.own.fail_all(error)
+        ends, self._ends = self._ends, {}
+        for future in (future for waiting in ends.values() for future in waiting if not future.done()):
+            future.set_exception(error)
+
+    # Internals --------------------------------------------------------------------------------------------------------
+
+    def _log_seal(self) -> None:
+        """A seal holds even before it can be logged. Its lifting counts only once it precedes the next events."""
+        engine = self.engine
+        seal = self._seal.merge(engine.state.seal)
+        if seal != engine.state.seal and self.is_leading:
+            with suppress(Overloaded, CommandRejected):
+                self.check_room()
+                engine.set_time(self._clock.read_ms())
+                engine.change_seal(seal, self.room.find_common_format())
+                self._wake.set()
+        self.is_sealed = self._is_halted or bool(seal.sealed_for or engine.state.seal.sealed_for)
+
+    def _admit(self, command: Callable[..., Any], size: int) -> None:
+        """Refuse a command that there is no room for."""
+        self.check_leading()
+        if getattr(command, "__self__", self.engine) is not self.engine:
+            raise RuntimeError(
+                "The command belongs to an engine that was replaced. Read `partition.engine` for each call."
+            )
+        is_full = (
+            len(self._callers) >= MAX_OPEN_CALLERS
+            or len(self.engine.events) >= MAX_OPEN_EVENTS
+            or self._open_bytes + size > MAX_OPEN_BYTES
+        )
+        if is_full:
+            self.counts.refusals += 1
+            raise Overloaded
+        self.check_room(is_growing=command.__name__ not in FINISHING_COMMANDS)
+
+    def _close_batch(self) -> Batch:
+        """Hand out jobs, and begin a new open batch."""
+        if self._failure is None and not self.is_sealed and self._capacity.shortage is not Shortage.DISK_FULL:
+            # The failure is recorded, and what was complete before it is still written.
+            with suppress(CommandFailed):
+                self.jobs.hand_out()
+        events, finished = self.engine.take_events(), self.engine.take_finished()
+        if self._failure is not None:
+            # Some of these instances did not really finish, so their waiting callers get an error instead.
+            events, finished = events[: self._failure.complete_events], []
+        # An answer without events, such as "not found", is only true if this node still leads.
+        needs_record = bool(events) or (self._is_replicated and bool(self._callers))
+        batch = Batch(
+            events, self._callers, self.jobs.take_activations(), finished, self.engine.state.now, needs_record
+        )
+        self._callers = []
+        self._open_bytes = 0
+        self._group.note_closed()
+        return batch
+
+    def _respond(self, batch: Batch) -> None:
+        """Deliver results to callers and workers once the batch is on disk."""
+        self.counts.batches += bool(batch.events)
+        self.counts.events += len(batch.events)
+        for caller in batch.callers:
+            if not caller.done():
+                caller.set_result(None)
+        self.jobs.deliver(batch.activations)
+        for instance in batch.finished:
+            for waiting in self._ends.pop(instance.key, ()):
+                if not waiting.done():
+                    waiting.set_result(instance)
+
+    def _process_due(self) -> None:
+        """Process the items that are due now."""
+        self._timer = None
+        if self.is_sealed:
+            return
+        shortage = self._capacity.shortage
+        if self.accepts_commands and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:
+            # The failure is recorded, and its item is set aside once memory is read again.
+            with suppress(CommandFailed):
+                self.execute(self.engine.process_due)
+        self._wake.set()
+
+    def _set_timer(self) -> None:
+        """Set the timer for the next due item, or to check whether a shortage is over."""
+        due = self.engine.next_due()
+        if (shortage := self._capacity.shortage) is not None:
+            # Round to a fixed time, or steady traffic would postpone the timer forever.
+            soon = (self._clock.read_ms() // SHORTAGE_PAUSE_MS + 1) * SHORTAGE_PAUSE_MS
+            is_paused = shortage in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
+            due = soon if is_paused or due is None else min(due, soon)
+        # After a clock jump the same item is due sooner than the timer was set for.
+        if self._timer is not None and due == self._timer_due > self.engine.state.now:
+            return
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        if due is not None:
+            delay = min(max(due - self._clock.read_ms(), 0) / 1000, MAX_TIMER_SECONDS)
+            self._timer_due = due
+            self._timer = asyncio.get_running_loop().call_later(delay, self._process_due)
+
+    def _stop_leading(self, batch: Batch) -> None:
+        """Fail all waiting callers and workers, because this node no longer leads."""
+        self._is_leading = self._is_writing = False
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        error = Unavailable("The node stopped leading before the result was on disk. The call may have taken effect.")
+        callers: list[asyncio.Future[Any]] = [*batch.callers, *self._callers]
+        callers += [future for waiting in self._ends.values() for future in waiting]
+        self._callers = []
+        self._ends = {}
+        for caller in callers:
+            if not caller.done():
+                caller.set_exception(error)
+        self.jobs.disconnect(error, batch.activations)

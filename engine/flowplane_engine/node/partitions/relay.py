@@ -1,0 +1,96 @@
+"""Carries requests between partitions.
+
+Every node follows every partition's log, so nothing is sent over the network: a leader reads its requests from this
+node's replicas of the other partitions, and learns there which of its own have arrived (`core.tables.outbox`).
+"""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.commands.recovery import repeat_requests
+from flowplane_engine.node.errors import CommandFailed, Overloaded
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.node.partitions.replica import Replica
+
+# A command's response waits this long for its effects on other partitions. They follow in any case.
+DELIVERY_SECONDS: Final = 2.0
+
+
+class Relay:
+    """Serves the partitions that this node leads."""
+
+    def __init__(self, replicas: Mapping[int, Replica]) -> None:
+        self._replicas = replicas
+        self._changed = asyncio.Event()
+        for replica in replicas.values():
+            replica.listeners.append(self._carry_around)
+            replica.partition.wait_for_delivery = partial(self.wait_for_delivery, replica.id, DELIVERY_SECONDS)
+
+    async def wait_for_delivery(self, sender_id: int, seconds: float) -> bool:
+        """Wait until the requests that a partition has on disk now have taken effect. Return whether they have."""
+        sent = self._replicas[sender_id].sent
+        with suppress(TimeoutError):
+            async with asyncio.timeout(seconds):
+                for receiver_id, number in sent.items():
+                    while self._replicas[receiver_id].received.get(sender_id, 0) < number:
+                        if self._replicas[receiver_id].seal.sealed_for:
+                            return False
+                        await self._changed.wait()
+                return True
+        return False
+
+    def count_pending(self) -> int:
+        """Count the requests that have not taken effect yet."""
+        return sum(
+            max(number - self._replicas[receiver_id].received.get(sender.id, 0), 0)
+            for sender in self._replicas.values()
+            for receiver_id, number in sender.sent.items()
+        )
+
+    def _carry_around(self, changed: Replica) -> None:
+        for other in self._replicas.values():
+            if other is not changed:
+                _carry(changed, other)
+                _carry(other, changed)
+        self._changed.set()
+        self._changed.clear()
+
+
+def _carry(source: Replica, target: Replica) -> None:
+    """Tell the target what the source has on disk. Anything newer might still be lost."""
+    partition = target.partition
+    # While a partition is added, and while a state is loaded, one of the two may not know the other.
+    if (
+        not partition.accepts_commands
+        or partition.is_sealed
+        or source.id not in target.state.outboxes
+        or target.id not in source.state.outboxes
+    ):
+        return
+    engine, sent, arrived = partition.engine, source.sent.get(target.id, 0), source.received.get(target.id, 0)
+    received, outbox = engine.state.received[source.id], source.state.outboxes[target.id]
+    # A full disk is checked again with every batch, and a failed request is set aside once the state is loaded again.
+    with suppress(Overloaded, CommandFailed):
+        if arrived > engine.state.outboxes[source.id].delivered:
+            partition.check_room()
+            partition.execute(engine.confirm_delivery, source.id, arrived)
+            # That only frees memory, so it waits for the next batch, unless a backlog's next portion follows from it.
+            if engine.state.backlogs:
+                partition.request_commit()
+        if sent > received:
+            partition.check_room()
+            if received >= outbox.delivered:
+                partition.execute(engine.receive, source.id, outbox.read(received, sent))
+            elif outbox.sent == sent:
+                # The target was salvaged. The source's state implies no request that is not on disk yet.
+                partition.execute(engine.recover, source.id, outbox.delivered, repeat_requests(source.state, target.id))
+            # The source has no requests in memory while it loads its state.
+            if engine.state.received[source.id] > received:
+                partition.request_commit()

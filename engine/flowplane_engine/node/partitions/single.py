@@ -1,0 +1,136 @@
+"""A single node leads all partitions, and replays their logs whenever a state in memory may differ from its log."""
+
+from __future__ import annotations
+
+import asyncio
+import errno
+import logging
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.paging.page_rows import PagesFailed
+from flowplane_engine.node.partitions.failed_commands import MemoryInvalid
+from flowplane_engine.node.partitions.node import Node
+from flowplane_engine.node.partitions.replica import Replica, loading
+from flowplane_engine.storage.log.client import RequestFailed
+from flowplane_engine.storage.log.errors import AnotherWriter, LogDamaged, LogUnavailable
+from flowplane_engine.storage.log.private import PrivateLogs
+from flowplane_engine.support.clock import EngineClock
+from flowplane_engine.support.exit_codes import Problem
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.partitions.capacity import Capacity
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.storage.log.client import LogAccess, LogClient
+    from flowplane_engine.storage.log.server import PrivateLogServer
+
+logger = logging.getLogger(__name__)
+
+_RETRY_SECONDS: Final = 1.0
+
+
+class SingleNode(Node):
+    """A node without peers, with its own log server."""
+
+    def __init__(self, folder: DataFolder, server: PrivateLogServer, capacity: Capacity, clock: EngineClock) -> None:
+        """Keep the partitions in a folder that this node has opened."""
+        self._logs = PrivateLogs(server, folder.last_positions)
+        replicas = {partition: Replica(log, folder, clock, capacity) for partition, log in self._logs.logs.items()}
+        super().__init__(folder, replicas, clock, capacity)
+        self._problem: Problem | None = None
+        self.growth.aim_for(len(replicas))
+
+    @property
+    def is_ready(self) -> bool:
+        """See `Node`."""
+        return all(replica.partition.is_leading for replica in self.replicas.values())
+
+    @property
+    def problem(self) -> str:
+        """See `Node`."""
+        return self._problem.code if self._problem else ""
+
+    @property
+    def log_access(self) -> LogAccess | None:
+        """See `Node`."""
+        return self._logs.access
+
+    async def connect_to_log(self) -> LogClient:
+        """See `Node`. The partitions deal with a server that is damaged or does not start, at their next append."""
+        try:
+            return await self._logs.connect()
+        except (LogDamaged, LogUnavailable, OSError) as error:
+            raise RequestFailed(type(error).__name__) from error
+
+    def find_leader(self, partition: int) -> int | None:
+        """See `Node`."""
+        return self.layout.node_id if self.replicas[partition].partition.is_leading else None
+
+    async def run(self) -> None:
+        """See `Node`."""
+        try:
+            with self._explaining_damage():
+                while not self._is_stopping:
+                    await self._lead_once()
+        finally:
+            await self._logs.close()
+
+    def stop(self) -> None:
+        """See `Node`."""
+        self._is_stopping = True
+        for replica in self.replicas.values():
+            replica.partition.stop()
+
+    def _pause_for_reload(self) -> None:
+        for replica in self.replicas.values():
+            if replica.partition.accepts_commands:
+                replica.partition.stop("The node is replaying its logs. Try again soon.")
+
+    async def _lead_once(self) -> None:
+        """Replay the logs, and lead until a state may differ from its log."""
+        try:
+            await self._load()
+            self._problem = None
+            if not self._is_stopping:
+                self._folder.mark_proven()
+                await self._lead_all()
+        except MemoryInvalid:
+            pass
+        except AnotherWriter:
+            logger.error("log_has_another_writer")
+        except (LogUnavailable, OSError) as error:
+            is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
+            problem = Problem.DISK_FULL if is_full else Problem.LOG_SERVER_FAILED
+            # A damaged page file is only made again.
+            if problem is not self._problem and (is_full or not isinstance(error, PagesFailed)):
+                self._problem = problem
+                logger.error("node_blocked problem=%s reason=%s", problem.code, error)
+            await asyncio.sleep(_RETRY_SECONDS)
+
+    async def _load(self) -> None:
+        for replica in self.replicas.values():
+            replica.forget()
+        with loading():
+            await self._logs.open()
+            replays = [replica.paging.start_replay() for replica in self.replicas.values()]
+            for replica, replay in zip(self.replicas.values(), replays, strict=True):
+                await replay.read(replica.log)
+        self._logs.confirm_intact()
+        for replica, replay in zip(self.replicas.values(), replays, strict=True):
+            replica.adopt(replay)
+
+    async def _lead_all(self) -> None:
+        """Lead all partitions until one of them ends. They share the log server, so they are loaded together."""
+        outcomes = await asyncio.gather(*map(self._lead, self.replicas.values()), return_exceptions=True)
+        errors = [outcome for outcome in outcomes if outcome is not None]
+        if errors:
+            raise min(errors, key=lambda error: isinstance(error, MemoryInvalid))
+
+    async def _lead(self, replica: Replica) -> None:
+        try:
+            if not self._is_stopping:
+                await replica.lead()
+                await replica.snapshotting.take_last(replica.partition.engine)
+        finally:
+            # Not at once: a partition that has not begun to lead yet would miss it.
+            asyncio.get_running_loop().call_soon(self._pause_for_reload)
+            await replica.snapshotting.cancel()

@@ -1,0 +1,91 @@
+"""Keeps a slow stream from taking the jobs that workers on other nodes would finish sooner.
+
+A stream on the leader's node sees each job first, and has no limit of its own. So it gets new jobs only while it holds
+less than about a second of its work. Beyond that, it gets those that other workers have left for a while.
+"""
+
+from __future__ import annotations
+
+import math
+import time
+from bisect import bisect_left
+from collections import deque
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.tables.instances import Job
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.state.state import State
+
+_MIN_ALLOWANCE: Final = 4
+# For each second of work that a stream holds. So a lone worker's jobs are delayed by a small share of their duration.
+_DELAY_SECONDS: Final = 0.05
+_MAX_DELAY_SECONDS: Final = 2.0
+_MAX_COUNTED: Final = 10_000
+# Counting takes about a hundredth of this.
+_PAUSE_FOR_EACH_JOB_SECONDS: Final = 0.00005
+_SAMPLE_SECONDS: Final = 0.02
+
+
+class StreamPace:
+    """How fast one stream's worker is.
+
+    Attributes:
+        unfinished: the deadlines of its jobs, by their keys.
+    """
+
+    def __init__(self, find_state: Callable[[int], State]) -> None:
+        """`find_state` returns this node's state of a key's partition."""
+        self.unfinished: dict[int, int] = {}
+        self._find_state = find_state
+        self._finished = self._counted_at = 0.0
+
+    def limit(self, room: int, waited_seconds: float) -> int:
+        """Return how much of its room it may fill from a queue whose first job has waited this long."""
+        now = time.monotonic()
+        if now - self._counted_at > len(self.unfinished) * _PAUSE_FOR_EACH_JOB_SECONDS:
+            finished = self._finished * math.exp(self._counted_at - now) + self._drop_finished()
+            # A worker has not become slower by having nothing to do.
+            self._finished = finished if self.unfinished else max(finished, self._finished)
+            self._counted_at = now
+        allowance, held = _MIN_ALLOWANCE + int(self._finished), len(self.unfinished)
+        if held < allowance:
+            return min(room, allowance - held)
+        return room if waited_seconds >= min(_DELAY_SECONDS * (1 + held / allowance), _MAX_DELAY_SECONDS) else 0
+
+    def _drop_finished(self) -> int:
+        """Return how many jobs it has answered in time since the last call."""
+        counted, self.unfinished, finished = list(self.unfinished.items())[-_MAX_COUNTED:], {}, 0
+        for key, deadline in counted:
+            if deadline > (state := self._find_state(key)).now:
+                # A follower may not show the activation yet.
+                job = state.waits.get(key)
+                if (job.is_active or job.is_ready) if isinstance(job, Job) else state.pages.has(key):
+                    self.unfinished[key] = deadline
+                else:
+                    finished += 1
+        return finished
+
+
+class KeyAges:
+    """Tells roughly how long ago this node saw a key of one partition on disk. Jobs store no time of their own."""
+
+    def __init__(self) -> None:
+        self._last_key = 0
+        # The keys after each one came at its time.
+        self._samples = deque([(0, -math.inf)], maxlen=int(_MAX_DELAY_SECONDS / _SAMPLE_SECONDS) + 2)
+
+    def note(self, last_key: int) -> None:
+        """Note the partition's newest key."""
+        if last_key > self._last_key:
+            if (now := time.monotonic()) - self._samples[-1][1] > _SAMPLE_SECONDS:
+                self._samples.append((self._last_key, now))
+            self._last_key = last_key
+
+    def find_age(self, key: int) -> float:
+        """Return the seconds."""
+        if key > self._last_key:
+            return 0.0
+        return time.monotonic() - self._samples[max(bisect_left(self._samples, (key,)) - 1, 0)][1]

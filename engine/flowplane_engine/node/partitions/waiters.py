@@ -1,0 +1,223 @@
+"""The workers that wait for jobs. One long-polls (`poll`), or receives jobs until it disconnects (`stream`)."""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from dataclasses import dataclass
+from functools import partial
+from typing import TYPE_CHECKING, Any, Generic, Protocol, TypeVar
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Awaitable, Callable
+
+    from flowplane_engine.core.engine import Engine
+    from flowplane_engine.core.tables.instances import Job
+    from flowplane_engine.node.partitions.stream_pace import StreamPace
+    from flowplane_engine.node.partitions.stream_watch import StreamWatch
+
+T = TypeVar("T")
+
+# Clients refuse a response above 4 MB. The rest is for what surrounds the jobs.
+MAX_RESPONSE_BYTES = 4 * 1024 * 1024 - 64 * 1024
+
+
+@dataclass(slots=True)
+class HandedJob:
+    """A job on its way to a worker. `release` gives it back."""
+
+    key: int
+    deadline: int
+    description: Any
+    size: int
+    release: Callable[[HandedJob], None]
+
+
+@dataclass(slots=True)
+class JobRequest(Generic[T]):
+    """A worker's request for jobs.
+
+    Attributes:
+        limit: the maximum number of jobs in the response (`poll`) or in flight (`stream`).
+        timeout_ms: how long the worker has each job.
+        wait_ms: how long `poll` waits for a first job; 0 does not wait.
+        describe: builds a job's description; called when the job is handed out.
+        size_of: the bytes that a description takes.
+        fetch: asks a partition that another node leads for a number of jobs.
+    """
+
+    type: str
+    limit: int
+    timeout_ms: int
+    worker: str
+    wait_ms: int
+    describe: Callable[[Engine, Job], T]
+    size_of: Callable[[T], int]
+    fetch: Callable[[int, int], Awaitable[list[HandedJob]]] | None = None
+
+
+class JobSource(Protocol):
+    """A partition."""
+
+    def can_serve(self, job_type: str) -> bool:
+        """Return whether this node leads it, and it has ready jobs of a type."""
+
+
+class Waiter:
+    """A worker that waits for jobs.
+
+    Attributes:
+        pending_jobs, pending_bytes: what is handed out or being fetched, and not yet with the worker.
+        promised: the partition of this node that serves it next.
+    """
+
+    def __init__(
+        self, request: JobRequest[Any], watch: StreamWatch | None = None, pace: StreamPace | None = None
+    ) -> None:
+        self.request = request
+        self.watch = watch
+        self.pace = pace
+        self.is_stream = watch is not None
+        self.is_closed = self.is_expired = False
+        self.promised: JobSource | None = None
+        self.error: Exception | None = None
+        self.pending_jobs = self.pending_bytes = 0
+        self.arrived: deque[HandedJob] = deque()
+        self.has_news = asyncio.Event()
+
+    @property
+    def is_promised(self) -> bool:
+        """Whether other partitions must leave it alone."""
+        return self.promised is not None and self.promised.can_serve(self.request.type)
+
+    def find_room(self, waited_seconds: float) -> int:
+        """Count the jobs that the worker can be given from a queue whose first job has waited this long."""
+        limit = self.request.limit if self.watch is None else self.watch.room
+        room = limit - self.pending_jobs if self.pending_bytes < MAX_RESPONSE_BYTES else 0
+        return room if self.pace is None else self.pace.limit(room, waited_seconds)
+
+    def has_room_for(self, size: int) -> bool:
+        """Return whether the response can take a job. Each job of a stream is a response of its own."""
+        return self.is_stream or self.pending_bytes + size <= MAX_RESPONSE_BYTES
+
+    def expect(self, job: HandedJob) -> None:
+        """Count a job that will be delivered."""
+        self.pending_jobs += 1
+        self.pending_bytes += job.size
+        if self.watch is not None:
+            self.watch.note_sent(job.key, job.deadline)
+        if self.pace is not None:
+            self.pace.unfinished[job.key] = job.deadline
+
+    def forget(self, job: HandedJob) -> None:
+        """Stop counting a job."""
+        self.pending_jobs -= 1
+        self.pending_bytes -= job.size
+
+    def deliver(self, jobs: list[HandedJob]) -> None:
+        """Pass on jobs whose activation is on disk, or release them if the worker has disconnected."""
+        self.arrived.extend(jobs)
+        self.has_news.set()
+        while self.is_closed and self.arrived:
+            job = self.arrived.popleft()
+            job.release(job)
+
+    def fail(self, error: Exception) -> None:
+        """End the wait, after the jobs that have arrived."""
+        self.error = error
+        self.has_news.set()
+
+
+class Waiters:
+    """The waiting workers of each job type, in the order in which they came."""
+
+    def __init__(self, offer: Callable[[str], None]) -> None:
+        """`offer` is called when a worker of a type has room for jobs."""
+        self.by_type: dict[str, dict[Waiter, None]] = {}
+        self._offer = offer
+
+    def list_all(self) -> list[Waiter]:
+        """Return the workers of all types."""
+        return [waiter for waiters in self.by_type.values() for waiter in waiters]
+
+    async def poll(self, waiter: Waiter) -> list[Any]:
+        """Return the jobs of the first partition that hands out any, or none when the time is over."""
+        timer = asyncio.get_running_loop().call_later(waiter.request.wait_ms / 1000, self.expire, waiter)
+        try:
+            if not waiter.pending_jobs:
+                self.add(waiter)
+            await waiter.has_news.wait()
+            if waiter.error is not None and not waiter.arrived:
+                raise waiter.error
+            jobs, waiter.arrived = waiter.arrived, deque()
+            return [job.description for job in jobs]
+        finally:
+            timer.cancel()
+            self._close(waiter)
+
+    async def stream(self, waiter: Waiter) -> AsyncGenerator[Any]:
+        """Yield jobs as they appear, until the iterator is closed. The job in hand and later ones are released."""
+        assert waiter.watch is not None
+        waiter.watch.on_room = partial(self._offer, waiter.request.type)
+        try:
+            self.add(waiter)
+            while True:
+                while waiter.arrived:
+                    waiter.forget(job := waiter.arrived[0])
+                    if len(waiter.arrived) == 1:
+                        waiter.watch.on_room()
+                    yield job.description
+                    waiter.arrived.popleft()
+                if waiter.error is not None:
+                    raise waiter.error
+                await waiter.has_news.wait()
+                waiter.has_news.clear()
+        finally:
+            waiter.watch.close()
+            self._close(waiter)
+
+    def add(self, waiter: Waiter) -> None:
+        """Let a worker wait, or wait again because its jobs have not come."""
+        if waiter.is_expired:
+            waiter.has_news.set()
+        elif not waiter.is_closed and waiter.error is None:
+            self.by_type.setdefault(waiter.request.type, {})[waiter] = None
+            self._offer(waiter.request.type)
+
+    def note_served(self, waiter: Waiter) -> None:
+        """Take a poll out of the queue, and move a stream to its end, so that all get their share."""
+        waiter.promised = None
+        self._remove(waiter)
+        if waiter.is_stream:
+            self.by_type.setdefault(waiter.request.type, {})[waiter] = None
+
+    def expire(self, waiter: Waiter) -> None:
+        """End a poll without jobs, unless some are on their way."""
+        waiter.is_expired = True
+        self._remove(waiter)
+        if not waiter.pending_jobs:
+            waiter.has_news.set()
+
+    def end_polls(self) -> None:
+        """End every poll that is still waiting for jobs."""
+        for waiter in self.list_all():
+            if not waiter.is_stream:
+                self.expire(waiter)
+
+    def fail_all(self, error: Exception) -> None:
+        """End every wait with an error."""
+        for waiter in self.list_all():
+            waiter.fail(error)
+        self.by_type.clear()
+
+    def _remove(self, waiter: Waiter) -> None:
+        waiters = self.by_type.get(waiter.request.type, {})
+        if waiter in waiters:
+            del waiters[waiter]
+            if not waiters:
+                del self.by_type[waiter.request.type]
+
+    def _close(self, waiter: Waiter) -> None:
+        self._remove(waiter)
+        waiter.is_closed = True
+        waiter.deliver([])

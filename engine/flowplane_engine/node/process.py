@@ -1,0 +1,242 @@
+"""The node process: its client and management servers, and its shutdown."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import signal
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.node.audit.access_routes import AccessRoutes
+from flowplane_engine.node.audit.access_sharing import AccessSharing
+from flowplane_engine.node.audit.change_journal import ChangeJournal
+from flowplane_engine.node.backup.archiving import Archiver
+from flowplane_engine.node.backup.erasures import ErasureCopy
+from flowplane_engine.node.backup.routes import BackupRoutes
+from flowplane_engine.node.backup.view_data import ViewData
+from flowplane_engine.node.backup.writer import BackupWriter
+from flowplane_engine.node.gateway import methods, node_handlers
+from flowplane_engine.node.gateway.access.revocations import Revocations
+from flowplane_engine.node.management_server import ManagementServer
+from flowplane_engine.node.monitoring.status import NodeStatus
+from flowplane_engine.node.moves.client_port import GRACE_SECONDS, ClientPort
+from flowplane_engine.node.moves.fence import Fence
+from flowplane_engine.node.moves.freeze_keeper import SealKeeper
+from flowplane_engine.node.partitions.capacity import Capacity
+from flowplane_engine.node.partitions.entries import DocumentStore
+from flowplane_engine.node.partitions.event_log import EventLog
+from flowplane_engine.node.partitions.single import SingleNode
+from flowplane_engine.node.rest import RestService
+from flowplane_engine.node.rest.history_deletions import serve_history_deletions
+from flowplane_engine.node.routes.control_routes import ControlRoutes
+from flowplane_engine.node.routes.inbound_routes import InboundRoutes
+from flowplane_engine.node.routes.view_routes import ViewRoutes
+from flowplane_engine.node.server import RpcServer
+from flowplane_engine.node.view_host.backup_source import BackupSource
+from flowplane_engine.node.view_host.connector_support import warn_while_off
+from flowplane_engine.node.view_host.host import ViewHost
+from flowplane_engine.node.view_host.manual_steps import serve_manual_steps
+from flowplane_engine.node.view_host.purges import Purges
+from flowplane_engine.node.view_host.resource_use import ResourceMeter
+from flowplane_engine.node.view_host.restored_attachments import hold_downloads
+from flowplane_engine.node.view_host.start_throttle import StartThrottle
+from flowplane_engine.node.view_host.task_work import serve_task_work
+from flowplane_engine.node.view_host.view_child import Services
+from flowplane_engine.node.view_host.view_keeper import ViewKeeper
+from flowplane_engine.storage.disk import DataDisk
+from flowplane_engine.storage.log.program import warn_if_outdated
+from flowplane_engine.storage.versions import DataVersions
+from flowplane_engine.support.clock import EngineClock
+from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.gateway.access.authentication import TokenVerifier
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.storage.log.server import PrivateLogServer
+
+logger = logging.getLogger(__name__)
+
+_CUT_OFF_CHECK_SECONDS: Final = 3.0
+
+
+class NodeParts(NamedTuple):
+    """What runs in a node's process."""
+
+    node: Node
+    server: RpcServer
+    management: ManagementServer
+    view: ViewHost
+    keeper: ViewKeeper
+    erasures: ErasureCopy
+    archiver: Archiver
+    backups: BackupRoutes
+    seal: SealKeeper
+    fence: Fence
+    sharing: AccessSharing
+
+
+async def serve(settings: Settings, folder: DataFolder, log_server: PrivateLogServer | None) -> None:
+    """Run the node until SIGTERM or SIGINT. A single node gets its log server, which is starting already.
+
+    Raises:
+        CannotRun: it cannot start, or its data cannot be read.
+    """
+    await run_parts(connect_parts(settings, folder, log_server, EngineClock()), settings, watch_signals)
+
+
+def connect_parts(
+    settings: Settings,
+    folder: DataFolder,
+    log_server: PrivateLogServer | None,
+    clock: EngineClock,
+    server_class: type[RpcServer] = RpcServer,
+) -> NodeParts:
+    """Build a node. Only a single one uses the clock: a cluster agrees on its time."""
+    versions = DataVersions(folder.path)
+    node = _make_node(settings, folder, versions, log_server, clock)
+    documents = DocumentStore(node, Sealer(settings.sealing_keys), folder.path)
+    interval = settings.archive_interval_seconds
+    revocations, journal = Revocations(folder.path), ChangeJournal(folder.path)
+    verifier, handlers = _make_verifier(settings, revocations), StartThrottle(node).wrap(node_handlers(node))
+    authorize = verifier.authorize if verifier else None
+    resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
+    purges = Purges(node, events, documents, handlers, RestService(handlers, node).route)
+    commands = serve_task_work(handlers, purges.route)
+    erasures = ErasureCopy(settings, versions)
+    keeper = ViewKeeper(
+        node,
+        settings,
+        versions,
+        Services(resources, serve_manual_steps(handlers, commands), documents, events, erasures),
+    )
+    view = ViewHost(node, keeper, events, has_view=settings.has_view, token_version=max(settings.token_versions))
+    view_data = ViewData(node, documents, events, BackupSource(node, keeper))
+    writer = BackupWriter(node, versions, settings, view_data, erasures)
+    archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
+    if settings.has_view:
+        handlers = serve_history_deletions(view.presence.watch(handlers), view.request)
+        handlers = hold_downloads(handlers, view.request, erasures.may_be_undone)
+    handlers = warn_while_off(handlers, view.runs_connectors)
+    rest = RestService(
+        handlers,
+        node,
+        authorize,
+        view.request if settings.has_view else None,
+        is_test=settings.is_test,
+        audiences=(settings.audience, *settings.earlier_audiences),
+    )
+    http = ViewRoutes(
+        view,
+        ControlRoutes(node, resources, handlers, view.runs_connectors, view.request if settings.has_view else None),
+        node,
+        verifier.read_scopes if verifier else None,
+        find_archived_ends=archiver.find_archived_ends,
+        otherwise=InboundRoutes(view.ask_webhook, rest.route).route,
+    )
+    service = journal.watch(http.route, verifier.read_scopes) if verifier else http.route
+    calls = methods(handlers, node, authorize)
+    server = server_class(journal.watch_calls(calls, verifier.read_scopes) if verifier else calls, service)
+    access = AccessRoutes(revocations, verifier, server, journal)
+    sharing = AccessSharing(node, revocations, journal, access)
+    fence = Fence(node, settings)
+    writer.on_replaced = fence.ask_now
+    seal = SealKeeper(node, ClientPort(server, node, settings), keeper, settings)
+    status = NodeStatus(node, versions, archiver, view, seal, access)
+    management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **access.routes, **node.routes})
+    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing)
+
+
+async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[], asyncio.Event]) -> None:
+    """Run a node until the event of `watch_stop` is set. Raises `CannotRun`."""
+    node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing = parts
+    await fence.start()
+    await management.start(settings.management)
+    await seal.start()
+    if settings.layout.has_log_server and not settings.is_test:
+        warn_if_outdated()
+    running = asyncio.create_task(node.run())
+    listening, fencing = asyncio.create_task(seal.run()), asyncio.create_task(fence.run())
+    stopped = watch_stop()
+    for task in (running, listening, fencing):
+        task.add_done_callback(lambda _: stopped.set())
+    archiver.start()
+    releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
+    viewing, telling = asyncio.create_task(view.run()), asyncio.create_task(sharing.run())
+    copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
+    try:
+        await stopped.wait()
+        for task in (fencing, listening):
+            if task.done():
+                task.result()
+    finally:
+        listening.cancel()
+        fencing.cancel()
+        if node.replaced_by:
+            viewing.cancel()
+        releasing.cancel()
+        node.end_job_waits()
+        await server.stop(GRACE_SECONDS)
+        viewing.cancel()
+        copying.cancel()
+        telling.cancel()
+        await asyncio.wait([viewing, copying])
+        backups.cancel()
+        await asyncio.gather(archiver.stop(), *([] if node.replaced_by else [erasures.finish()]))
+        node.stop()
+        # The other nodes are leaving too, so the last batch may find no log.
+        await (asyncio.wait([running], timeout=GRACE_SECONDS) if node.replaced_by else running)
+        management.stop()
+
+
+def _make_node(
+    settings: Settings,
+    folder: DataFolder,
+    versions: DataVersions,
+    log_server: PrivateLogServer | None,
+    clock: EngineClock,
+) -> Node:
+    capacity = Capacity(
+        DataDisk(folder.path, settings.disk_reserve_bytes), settings.memory_limit_bytes, settings.memory_size_bytes
+    )
+    if log_server is not None:
+        return SingleNode(folder, log_server, capacity, clock)
+    # Import lazily to save memory on single nodes.
+    from flowplane_engine.node.cluster.node import ClusterNode  # noqa: PLC0415
+
+    return ClusterNode(settings, folder, versions.current, capacity)
+
+
+async def _release_clients_when_cut_off(node: Node, server: RpcServer) -> None:
+    """Make clients reconnect. They retry on the connection that they have, and a load balancer moves only new ones."""
+    while node.layout.is_cluster:
+        await asyncio.sleep(_CUT_OFF_CHECK_SECONDS)
+        if node.is_cut_off:
+            server.drain_connections()
+            node.ready_jobs.end_current_waits()
+
+
+def watch_signals() -> asyncio.Event:
+    """Return an event that a stop signal sets."""
+    stopped = asyncio.Event()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        asyncio.get_running_loop().add_signal_handler(number, stopped.set)
+    return stopped
+
+
+def _make_verifier(settings: Settings, revocations: Revocations) -> TokenVerifier | None:
+    """Return the access token check, or None if authentication is off."""
+    if settings.token_keys is None:
+        return None
+    # Import lazily to save memory on nodes without authentication.
+    from flowplane_engine.node.gateway.access.authentication import TokenVerifier  # noqa: PLC0415
+    from flowplane_engine.node.gateway.access.token_keys import InvalidKeyFile  # noqa: PLC0415
+
+    try:
+        return TokenVerifier(settings.token_keys, settings.audience, settings.earlier_audiences, revocations)
+    except InvalidKeyFile as error:
+        raise CannotRun(Problem.INVALID_SETTING, str(error)) from error

@@ -1,0 +1,206 @@
+"""The routes of attachments, which clients know as documents."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+import re
+import secrets
+import uuid
+from contextlib import suppress
+from http import HTTPStatus
+from io import BytesIO
+from typing import TYPE_CHECKING, Annotated, Any, Final
+from urllib.parse import quote
+
+import msgspec
+
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.core.records.attachment_rows import PIECE_BYTES, REFERENCE_MARK, Attachment
+from flowplane_engine.node.gateway import own_protocol as own
+from flowplane_engine.node.gateway.arguments import invalid_argument
+from flowplane_engine.node.gateway.calls.attachments import invalid_link, no_attachment, sign_link
+from flowplane_engine.node.gateway.statuses import NODE_ERRORS
+from flowplane_engine.node.rest.attachment_forms import ANY_TYPE, UploadedFile, read_files
+from flowplane_engine.node.rest.bodies import Body
+from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.rest.request import WithParameters
+from flowplane_engine.node.server import RpcError
+from flowplane_engine.node.server.http import HttpError, HttpResponse
+from flowplane_engine.support.times import DAY, HOUR, to_datetime
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+
+MAX_ATTACHMENT_BYTES: Final = 10 * MEGABYTE
+MAX_UPLOAD_BYTES: Final = 2 * MAX_ATTACHMENT_BYTES + MEGABYTE
+TRANSFERS_AT_ONCE: Final = 2
+# What follows this is the proof of access.
+LINK_PATH: Final = "/document-links/"
+# There is one store, which answers to any name.
+_STORE_ID: Final = "flowplane"
+_MAX_ID_LENGTH: Final = 256
+_LINK: Final = re.compile(r"([0-9]{1,18})-([0-9]{1,18})-([0-9a-f]{64})")
+# A browser takes the last of several types, so none may have a comma.
+_MEDIA_TYPE: Final = re.compile(r"""([\w.+-]+/[\w.+-]+)( ?;[\w .+=;"/-]*[\w"])?""", re.ASCII)
+# Another page could embed these, whatever the headers below say.
+_ACTIVE_TYPE: Final = re.compile(r"html|[/+]xml$|xsl|(java|ecma|j|live|vb)script|wasm|css|^multipart/", re.IGNORECASE)
+_INERT: Final = (
+    ("x-content-type-options", "nosniff"),
+    ("content-security-policy", "sandbox; default-src 'none'"),
+    ("cache-control", "no-store"),
+    ("referrer-policy", "no-referrer"),
+)
+
+
+class _LinkBody(Body):
+    time_to_live: Annotated[int, msgspec.Meta(ge=1, le=30 * DAY)] = HOUR
+
+
+async def _upload(request: RestRequest) -> HttpResponse:
+    file, *others = read_files(request, "file", "metadata")
+    if others:
+        raise invalid_argument("This route takes one file. Send several to /v2/documents/batch.")
+    given = request.parameters.get("documentId", "")
+    # Clients and forms would change the others on their way into a path.
+    if len(given) > _MAX_ID_LENGTH or not given.isprintable() or given != given.strip() or given in (".", ".."):
+        raise invalid_argument(
+            f"A documentId has up to {_MAX_ID_LENGTH} printable characters, and no space around them."
+        )
+    return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode(await _store(request, file, given)))
+
+
+async def _upload_batch(request: RestRequest) -> HttpResponse:
+    created, failed = [], []
+    for file in read_files(request, "files", "metadataList"):
+        try:
+            created.append(await _store(request, file))
+        except (RpcError, HttpError, *NODE_ERRORS) as error:
+            problem = describe_error(error, request.route)
+            if problem.status is HTTPStatus.SERVICE_UNAVAILABLE and not created:
+                # Clients repeat this by themselves.
+                raise
+            failure = {"status": problem.status, "title": problem.title, "detail": str(problem)}
+            failed.append({"fileName": file.metadata.file_name, **failure})
+    result = msgspec.json.encode({"createdDocuments": created, "failedDocuments": failed})
+    return HttpResponse(HTTPStatus.MULTI_STATUS if failed else HTTPStatus.CREATED, result)
+
+
+async def _store(request: RestRequest, file: UploadedFile, given_id: str = "") -> dict[str, Any]:
+    return await store_file(request.handlers, file, given_id, request.parameters.get("storeId", ""))
+
+
+async def store_file(handlers: Handlers, file: UploadedFile, given_id: str, store_id: str = "") -> dict[str, Any]:
+    """Return the reference, once all pieces are on disk."""
+    content, metadata, attachment_id = file.content, file.metadata, given_id or str(uuid.uuid4())
+    if len(content) > MAX_ATTACHMENT_BYTES:
+        detail = f"The document has {len(content):,} bytes. The limit is {MAX_ATTACHMENT_BYTES // MEGABYTE} MB."
+        raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, detail)
+    pieces = [content[start : start + PIECE_BYTES] for start in range(0, len(content), PIECE_BYTES)]
+    checksum = hashlib.sha256()
+    for piece in pieces:
+        checksum.update(piece)
+        await asyncio.sleep(0)
+    new = Attachment(
+        attachment_id,
+        len(content),
+        checksum.hexdigest(),
+        secrets.token_bytes(32),
+        metadata.file_name or attachment_id,
+        metadata.content_type,
+        msgspec.json.encode(metadata.custom_properties).decode(),
+        file.expires_at,
+        metadata.process_definition_id,
+        metadata.process_instance_key,
+    )
+    begun: Attachment = (await handlers["BeginAttachment"](own.NewAttachment(new))).attachment
+    try:
+        for key, piece in zip(begun.piece_keys, pieces, strict=True):
+            await handlers["ContinueAttachment"](own.PieceTransfer(begun.key, key, bytes(piece)))
+    except BaseException:
+        # Each repetition would take more of the quota. If this fails too, the upload expires.
+        with suppress(RpcError, *NODE_ERRORS):
+            await handlers["DeleteAttachments"](own.AttachmentRemoval([begun.key]))
+        raise
+    return _describe(begun, store_id or _STORE_ID)
+
+
+def _describe(it: Attachment, store_id: str) -> dict[str, Any]:
+    return {
+        REFERENCE_MARK: "camunda",
+        "storeId": store_id,
+        "documentId": it.id,
+        "contentHash": it.content_hash,
+        "metadata": {
+            "contentType": it.content_type,
+            "fileName": it.file_name,
+            "expiresAt": to_datetime(it.expires_at) if it.expires_at else None,
+            "size": it.size,
+            "processDefinitionId": it.process_id or None,
+            "processInstanceKey": str(it.instance_key) if it.instance_key else None,
+            "customProperties": msgspec.Raw(it.properties),
+        },
+    }
+
+
+async def _find(request: RestRequest) -> own.AttachmentFound:
+    found: own.AttachmentFound = await request.call("FindAttachment", own.AttachmentLookup(request.names[0]))
+    if request.parameters.get("contentHash", "").lower() not in ("", found.attachment.content_hash):
+        raise invalid_argument("The document with this id has another contentHash. It may have been replaced.")
+    return found
+
+
+async def _download(request: RestRequest) -> HttpResponse:
+    return await _read(request, (await _find(request)).attachment)
+
+
+async def _read(request: RestRequest, it: Attachment) -> HttpResponse:
+    content = BytesIO()
+    for key in it.piece_keys:
+        content.write((await request.call("ReadAttachment", own.PieceTransfer(it.key, key))).content)
+        await asyncio.sleep(0)
+    is_inert = (media := _MEDIA_TYPE.fullmatch(it.content_type)) and not _ACTIVE_TYPE.search(media[1])
+    name = "".join(char if char.isprintable() and char not in "/\\" else "_" for char in it.file_name)
+    plain = re.sub(r"[^A-Za-z0-9 ._()-]", "_", name)
+    disposition = "content-disposition", f"attachment; filename=\"{plain}\"; filename*=UTF-8''{quote(name)}"
+    media_type = it.content_type if is_inert else ANY_TYPE
+    return HttpResponse(HTTPStatus.OK, content.getvalue(), media_type, (disposition, *_INERT))
+
+
+async def _delete(request: RestRequest) -> None:
+    if not (await request.call("DeleteAttachments", own.AttachmentRemoval([request.names[0]]))).count:
+        raise no_attachment(request.names[0])
+
+
+async def _create_link(request: RestRequest) -> HttpResponse:
+    """Links are signed and not stored, so their number needs no limit."""
+    duration, found = request.read(_LinkBody).time_to_live, await _find(request)
+    it = found.attachment
+    expires_at = min(filter(None, (found.now + duration, it.expires_at)))
+    signature = sign_link(it, expires_at, request.audiences[0])
+    url = f"{request.head.base_url}/v2{LINK_PATH}{it.key}-{expires_at}-{signature}"
+    return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode({"url": url, "expiresAt": to_datetime(expires_at)}))
+
+
+async def _follow_link(request: RestRequest) -> HttpResponse:
+    if (parts := _LINK.fullmatch(request.names[0])) is None:
+        raise invalid_link()
+    link = own.AttachmentLink(int(parts[1]), int(parts[2]), parts[3], request.audiences)
+    return await _read(request, (await request.call("FollowAttachmentLink", link)).attachment)
+
+
+# These hold whole files in memory.
+TRANSFERS: Final[RestRoutes] = {
+    "POST /documents": WithParameters(_upload, ("storeId", "documentId")),
+    "POST /documents/batch": WithParameters(_upload_batch, ("storeId",)),
+    "GET /documents/{name}": WithParameters(_download, ("storeId", "contentHash")),
+    f"GET {LINK_PATH}{{name}}": _follow_link,
+}
+ROUTES: Final[RestRoutes] = {
+    **TRANSFERS,
+    "DELETE /documents/{name}": WithParameters(_delete, ("storeId",)),
+    "POST /documents/{name}/links": WithParameters(_create_link, ("storeId", "contentHash")),
+    # The REST client of @camunda8/sdk uses this path.
+    "POST /documents/{name}/link": WithParameters(_create_link, ("storeId", "contentHash")),
+}

@@ -1,0 +1,87 @@
+"""Reads JSON bodies. A member that is null counts as missing, and one that is unknown is refused by name."""
+
+from __future__ import annotations
+
+import codecs
+from functools import cache
+from typing import Annotated, Final, TypeAlias, TypeVar
+
+import msgspec
+
+from flowplane_engine.languages.variable_json import split
+from flowplane_engine.node.gateway.arguments import check_tenant, invalid_argument, read_variables
+
+# Keys are sent as strings, and numbers work too.
+Int64: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)]
+Int32: TypeAlias = Annotated[int, msgspec.Meta(ge=-(2**31), le=2**31 - 1)]
+EMPTY: Final = msgspec.Raw(b"{}")
+# Clients expect a key for an evaluation of conditions, which this engine does not store.
+NO_KEY: Final = "0"
+
+# A later client sends its new members with these values as long as its user does not set them.
+_UNSET_VALUES: Final = (b"[]", b"{}", b"false", b'""')
+# For these members of Tasklist's v1 API, `false` is a demand. Ignoring it would do the opposite.
+_V1_FLAGS: Final = ("allowOverrideAssignment", "assigned")
+_Body = TypeVar("_Body", bound="Body")
+
+
+class Part(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    """An object within a body."""
+
+
+class Body(Part, kw_only=True):
+    """A whole body. The reference only marks a command for an audit log, which this engine does not keep."""
+
+    operation_reference: msgspec.Raw = EMPTY
+    tenant_id: str = ""
+
+
+class BodyWithVariables(Body, kw_only=True):
+    """A body with variables, which stay as they were written."""
+
+    variables: msgspec.Raw = EMPTY
+
+    @property
+    def text(self) -> str:
+        """The variables for a gRPC call, which checks them."""
+        return bytes(self.variables).decode()
+
+    @property
+    def document(self) -> bytes:
+        """The variables as they are stored. Raises `RpcError`."""
+        return to_document(self.variables)
+
+
+def to_document(variables: msgspec.Raw) -> bytes:
+    """Return variables as they are stored. Raises `RpcError`."""
+    return read_variables(bytes(variables).decode())
+
+
+@cache
+def _list_members(kind: type[Body]) -> tuple[str, ...]:
+    return tuple(field.encode_name for field in msgspec.structs.fields(kind))
+
+
+def read_body(content: bytes, kind: type[_Body]) -> _Body:
+    """Return a body of this kind; no content is an empty object. Raises `RpcError`."""
+    known = _list_members(kind)
+    try:
+        # Raw values are not checked for their encoding.
+        text = content.removeprefix(codecs.BOM_UTF8).decode().strip()
+        members = {name: value for name, value in split(text or "{}").items() if bytes(value) != b"null"}
+        for name in [name for name in members if name not in known]:
+            if bytes(members.pop(name)) not in _UNSET_VALUES or name in _V1_FLAGS:
+                raise invalid_argument(f"This engine knows no member {name[:100]!r} here, only: {', '.join(known)}.")
+        body = msgspec.json.decode(msgspec.json.encode(members), type=kind, strict=False)
+    except UnicodeError:
+        raise invalid_argument("The body is not in UTF-8.") from None
+    except RecursionError:
+        raise invalid_argument("The body is nested too deeply.") from None
+    except msgspec.ValidationError as error:
+        raise invalid_argument(f"The body is not valid: {error}.") from None
+    except msgspec.DecodeError as error:
+        raise invalid_argument(
+            f"The body is not valid JSON: {str(error).removeprefix('JSON is malformed: ')}."
+        ) from None
+    check_tenant(body.tenant_id)
+    return body

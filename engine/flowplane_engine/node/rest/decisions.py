@@ -1,0 +1,87 @@
+"""Evaluates decisions, and reads their definitions and past evaluations."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
+from flowplane_engine.node.rest.deployments import look_up
+from flowplane_engine.node.rest.reads import search_view
+from flowplane_engine.node.rest.request import RestRequest
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestRoutes
+
+
+class _DecisionBody(BodyWithVariables):
+    decision_definition_id: str = ""
+    decision_definition_key: Int64 = 0
+
+
+async def _evaluate(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_DecisionBody)
+    evaluation = gateway.EvaluateDecisionRequest(
+        decisionId=body.decision_definition_id, decisionKey=body.decision_definition_key, variables=body.text
+    )
+    result: gateway.EvaluateDecisionResponse = await request.call("EvaluateDecision", evaluation)
+    key = str(result.decisionInstanceKey)
+    return {
+        **_describe_decision(result),
+        "decisionRequirementsId": result.decisionRequirementsId,
+        "decisionRequirementsKey": str(result.decisionRequirementsKey),
+        "failedDecisionDefinitionId": result.failedDecisionId or None,
+        "failureMessage": result.failureMessage or None,
+        "decisionEvaluationKey": key,
+        "decisionInstanceKey": key,
+        "evaluatedDecisions": [
+            _describe_step(step, f"{key}-{number}") for number, step in enumerate(result.evaluatedDecisions, 1)
+        ],
+    }
+
+
+def _describe_decision(decision: gateway.EvaluateDecisionResponse | gateway.EvaluatedDecision) -> dict[str, Any]:
+    return {
+        "decisionDefinitionId": decision.decisionId,
+        "decisionDefinitionKey": str(decision.decisionKey),
+        "decisionDefinitionName": decision.decisionName,
+        "decisionDefinitionVersion": decision.decisionVersion,
+        "output": decision.decisionOutput,
+        "tenantId": DEFAULT_TENANT,
+    }
+
+
+def _describe_step(step: gateway.EvaluatedDecision, key: str) -> dict[str, Any]:
+    return {
+        **_describe_decision(step),
+        "decisionDefinitionType": step.decisionType,
+        "decisionEvaluationInstanceKey": key,
+        "evaluatedInputs": [
+            {"inputId": it.inputId, "inputName": it.inputName, "inputValue": it.inputValue}
+            for it in step.evaluatedInputs
+        ],
+        "matchedRules": list(map(_describe_rule, step.matchedRules)),
+    }
+
+
+def _describe_rule(rule: gateway.MatchedDecisionRule) -> dict[str, Any]:
+    identity = {"ruleId": rule.ruleId, "ruleIndex": rule.ruleIndex}
+    outputs = [
+        {"outputId": it.outputId, "outputName": it.outputName, "outputValue": it.outputValue, **identity}
+        for it in rule.evaluatedOutputs
+    ]
+    return {**identity, "evaluatedOutputs": outputs}
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /decision-definitions/evaluation": _evaluate,
+    "POST /decision-definitions/search": search_view,
+    "GET /decision-definitions/{key}": RestRequest.ask_view,
+    "GET /decision-definitions/{key}/xml": look_up("GetDecisionXml", "text/xml"),
+    "POST /decision-requirements/search": search_view,
+    "GET /decision-requirements/{key}": RestRequest.ask_view,
+    "GET /decision-requirements/{key}/xml": look_up("GetDecisionFileXml", "text/xml"),
+    "POST /decision-instances/search": search_view,
+    "GET /decision-instances/{name}": RestRequest.ask_view,
+}

@@ -1,0 +1,125 @@
+"""Deploys and deletes files, and reads deployed processes and forms."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD, read_deletion_batch
+from flowplane_engine.node.gateway.later_fields import encode_field
+from flowplane_engine.node.gateway.own_protocol import Found, Lookup
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.scopes import require_any
+from flowplane_engine.node.gateway.warnings import take_warnings
+from flowplane_engine.node.rest.bodies import Body
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.support.form_data import read_parts
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestHandler, RestRequest, RestRoutes
+
+_HOW_TO_SEND: Final = "Send each file as multipart/form-data named resources, as `curl -F resources=@order.bpmn` does."
+_NO_MODELS: Final = dict.fromkeys(
+    ("processDefinition", "decisionDefinition", "decisionRequirements", "form", "resource")
+)
+
+
+async def _deploy(request: RestRequest) -> dict[str, Any]:
+    deployment = gateway.DeployResourceRequest()
+    for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND, invalid_argument):
+        if part.name == "tenantId":
+            deployment.tenantId = str(content, errors="replace")
+        elif part.name in ("resources", "resources[]"):
+            deployment.resources.add(name=part.filename or "resource", content=bytes(content))
+        else:
+            raise invalid_argument(f"The part {part.name!r} is unknown. {_HOW_TO_SEND}")
+    response: gateway.DeployResourceResponse = await request.call("DeployResource", deployment)
+    warnings = take_warnings(response)
+    return {
+        "deploymentKey": str(response.key),
+        "tenantId": DEFAULT_TENANT,
+        "deployments": [_NO_MODELS | _describe(item) for item in response.deployments],
+        **({"warnings": warnings} if warnings else {}),
+    }
+
+
+def _describe(item: gateway.Deployment) -> dict[str, Any]:
+    if item.HasField("process"):
+        kind, members = (
+            "processDefinition",
+            {
+                "processDefinitionId": item.process.bpmnProcessId,
+                "processDefinitionVersion": item.process.version,
+                "processDefinitionKey": str(item.process.processDefinitionKey),
+                "resourceName": item.process.resourceName,
+            },
+        )
+    elif item.HasField("decision"):
+        kind, members = (
+            "decisionDefinition",
+            {
+                "decisionDefinitionId": item.decision.dmnDecisionId,
+                "name": item.decision.dmnDecisionName,
+                "version": item.decision.version,
+                "decisionDefinitionKey": str(item.decision.decisionKey),
+                "decisionRequirementsId": item.decision.dmnDecisionRequirementsId,
+                "decisionRequirementsKey": str(item.decision.decisionRequirementsKey),
+            },
+        )
+    elif item.HasField("form"):
+        kind, members = (
+            "form",
+            {
+                "formId": item.form.formId,
+                "version": item.form.version,
+                "formKey": str(item.form.formKey),
+                "resourceName": item.form.resourceName,
+            },
+        )
+    else:
+        file = item.decisionRequirements
+        kind, members = (
+            "decisionRequirements",
+            {
+                "decisionRequirementsId": file.dmnDecisionRequirementsId,
+                "decisionRequirementsName": file.dmnDecisionRequirementsName,
+                "version": file.version,
+                "decisionRequirementsKey": str(file.decisionRequirementsKey),
+                "resourceName": file.resourceName,
+            },
+        )
+    return {kind: {**members, "tenantId": DEFAULT_TENANT}}
+
+
+def look_up(name: str, content_type: str = "application/json") -> RestHandler:
+    """Return a handler that responds with what a call finds by the path's key."""
+
+    async def handle(request: RestRequest) -> HttpResponse | None:
+        found: Found = await request.call(name, Lookup(request.key))
+        return HttpResponse(HTTPStatus.OK, found.content, content_type) if found.content else None
+
+    return handle
+
+
+class _DeletionBody(Body):
+    delete_history: bool = False
+
+
+async def _delete(request: RestRequest) -> dict[str, Any]:
+    deletion = gateway.DeleteResourceRequest(resourceKey=request.key)
+    if deletes_history := request.read(_DeletionBody).delete_history:
+        require_any(request.scopes, (Scope.ERASE,))
+    deletion.MergeFromString(encode_field(DELETE_HISTORY_FIELD, deletes_history))
+    response = await request.call("DeleteResource", deletion)
+    return {"resourceKey": str(request.key), "batchOperation": read_deletion_batch(response)}
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /deployments": _deploy,
+    "POST /resources/{key}/deletion": _delete,
+    "GET /process-definitions/{key}/xml": look_up("GetProcessXml", "text/xml"),
+    "GET /process-definitions/{key}/form": look_up("GetStartForm"),
+    "GET /forms/{key}": look_up("GetForm"),
+}

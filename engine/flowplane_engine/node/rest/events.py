@@ -1,0 +1,101 @@
+"""Messages, signals and conditions."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
+from flowplane_engine.node.gateway.own_protocol import (
+    ConditionEvaluation,
+    MessageCorrelation,
+    MessageDelivery,
+    Receivers,
+    StartedInstances,
+)
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.rest.bodies import NO_KEY, BodyWithVariables, Int64
+from flowplane_engine.node.server import RpcError, RpcStatus
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+
+
+class _MessageBody(BodyWithVariables):
+    name: str
+    correlation_key: str | int = ""
+
+
+class _PublicationBody(_MessageBody):
+    time_to_live: Int64 = 0
+    message_id: str = ""
+
+
+class _SignalBody(BodyWithVariables):
+    signal_name: str
+
+
+class _ConditionsBody(BodyWithVariables):
+    process_definition_key: Int64 = 0
+
+
+async def _publish(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_PublicationBody)
+    message = gateway.PublishMessageRequest(
+        name=body.name,
+        correlationKey=str(body.correlation_key),
+        timeToLive=body.time_to_live,
+        messageId=body.message_id,
+        variables=body.text,
+    )
+    return {"messageKey": str((await request.call("PublishMessage", message)).key), "tenantId": DEFAULT_TENANT}
+
+
+async def _correlate(request: RestRequest) -> dict[str, Any]:
+    """Give a message to an instance of each process that waits for it now, and name the first of them.
+
+    The message's partition only knows who has subscribed. An instance on another one may have moved on, so it is
+    asked directly.
+    """
+    body = request.read(_MessageBody)
+    message = MessageCorrelation(body.name, str(body.correlation_key), body.document)
+    receivers: Receivers = await request.call("CorrelateMessage", message)
+    for subscriptions in receivers.remote_subscriptions:
+        for key in subscriptions:
+            remote: Receivers = await request.call(
+                "DeliverMessage", MessageDelivery(key, message.variables, receivers.message_key)
+            )
+            if remote.instance_keys:
+                receivers.instance_keys += remote.instance_keys
+                break
+    if not receivers.instance_keys:
+        reason = f"No instance takes the message {message.name!r} with the correlation key {message.correlation_key!r}"
+        raise RpcError(RpcStatus.NOT_FOUND, f"{reason} now. A published message can wait for one.")
+    return {
+        "messageKey": str(receivers.message_key),
+        "processInstanceKey": str(receivers.instance_keys[0]),
+        "tenantId": DEFAULT_TENANT,
+    }
+
+
+async def _broadcast(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_SignalBody)
+    signal = gateway.BroadcastSignalRequest(signalName=body.signal_name, variables=body.text)
+    return {"signalKey": str((await request.call("BroadcastSignal", signal)).key), "tenantId": DEFAULT_TENANT}
+
+
+async def _evaluate_conditions(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_ConditionsBody)
+    evaluation = ConditionEvaluation(max(body.process_definition_key, 0), body.document)
+    started: StartedInstances = await request.call("EvaluateConditions", evaluation)
+    instances = [
+        {"processDefinitionKey": str(process), "processInstanceKey": str(key)} for process, key in started.keys
+    ]
+    return {"conditionalEvaluationKey": NO_KEY, "processInstances": instances, "tenantId": DEFAULT_TENANT}
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /messages/publication": _publish,
+    "POST /messages/correlation": _correlate,
+    "POST /signals/broadcast": _broadcast,
+    "POST /conditionals/evaluation": _evaluate_conditions,
+}

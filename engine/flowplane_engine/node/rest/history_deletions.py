@@ -1,0 +1,53 @@
+"""Deletes a resource together with its history, which the view has."""
+
+from __future__ import annotations
+
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD, describe_deletion
+from flowplane_engine.node.gateway.later_fields import read_number
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.rest.request import read_view_response
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.node.server.http import HttpError
+from flowplane_engine.protocol.messages import REST_TARGET, ClientRequest
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.rest.request import AskView
+
+_ROUTE: Final = "POST /resources/{key}/deletion"
+HALF_DONE: Final = "The resource is deleted. Repeat this request to delete its history: "
+
+
+def serve_history_deletions(handlers: Handlers, view: AskView) -> Handlers:
+    """Return handlers that follow `deleteHistory`."""
+    return {**handlers, "DeleteResource": partial(_delete, handlers["DeleteResource"], view)}
+
+
+async def _delete(delete: Callable[[Any], Any], view: AskView, request: gateway.DeleteResourceRequest) -> Any:
+    """Ask the view first, so that its refusal changes nothing, and a repeat finishes what a crash has interrupted."""
+    if not read_number(request, DELETE_HISTORY_FIELD):
+        return await delete(request)
+    key = max(request.resourceKey, 0)
+    if (batch := await _start_batch(view, key)) is None:
+        await delete(gateway.DeleteResourceRequest(resourceKey=key))
+        batch = await _start_batch(view, key, HALF_DONE)
+    return describe_deletion(key, batch)
+
+
+async def _start_batch(view: AskView, key: int, preface: str = "") -> dict[str, str] | None:
+    call = ClientRequest("POST", f"{REST_TARGET}{key}?", b"", None, rest_route=_ROUTE)
+    try:
+        response = await read_view_response(await view(call))
+    except HttpError as error:
+        is_passing = error.status == HTTPStatus.SERVICE_UNAVAILABLE
+        status = RpcStatus.UNAVAILABLE if is_passing else RpcStatus.FAILED_PRECONDITION
+        raise RpcError(status, f"{preface}{error}") from None
+    return msgspec.json.decode(response.body, type=dict[str, str]) if response.status == HTTPStatus.OK else None

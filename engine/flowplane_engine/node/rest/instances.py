@@ -1,0 +1,119 @@
+"""Starts, steers and cancels process instances."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final, Literal
+
+import msgspec
+
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.node.gateway.labels import add_ends, add_labels, read_labels
+from flowplane_engine.node.gateway.own_protocol import AdHocActivation
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_document
+from flowplane_engine.protocol.business_ids import write_business_id
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+
+
+class _StartInstruction(Part):
+    element_id: str
+
+
+class _RuntimeInstruction(Part):
+    after_element_id: str
+    type: Literal["TERMINATE_PROCESS_INSTANCE"] | None = None
+
+
+class _CreationBody(BodyWithVariables):
+    process_definition_id: str = ""
+    process_definition_key: Int64 = 0
+    process_definition_version: Int32 = -1
+    start_instructions: list[_StartInstruction] = []
+    runtime_instructions: list[_RuntimeInstruction] = []
+    await_completion: bool = False
+    fetch_variables: list[str] = []
+    request_timeout: Int64 = 0
+    business_id: str = ""
+    tags: list[str] = []
+
+
+class _VariablesBody(BodyWithVariables):
+    local: bool = False
+
+
+class _AdHocElement(Part):
+    element_id: str
+    variables: msgspec.Raw = EMPTY
+
+
+class _AdHocBody(Body):
+    elements: list[_AdHocElement]
+    cancel_remaining_instances: bool = False
+
+
+async def _create(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_CreationBody)
+    if not body.process_definition_id and body.process_definition_key < 1:
+        raise invalid_argument("Name the process, by processDefinitionId or processDefinitionKey.")
+    creation = gateway.CreateProcessInstanceRequest(
+        bpmnProcessId=body.process_definition_id,
+        processDefinitionKey=max(body.process_definition_key, 0),
+        version=body.process_definition_version,
+        variables=body.text,
+        startInstructions=[
+            gateway.ProcessInstanceCreationStartInstruction(elementId=it.element_id) for it in body.start_instructions
+        ],
+    )
+    add_labels(creation, body.tags, body.business_id)
+    add_ends(creation, (it.after_element_id for it in body.runtime_instructions))
+    if body.await_completion:
+        waiting = gateway.CreateProcessInstanceWithResultRequest(
+            request=creation, requestTimeout=body.request_timeout, fetchVariables=body.fetch_variables
+        )
+        response = await request.call("CreateProcessInstanceWithResult", waiting)
+    else:
+        response = await request.call("CreateProcessInstance", creation)
+    tags, business_id = read_labels(response)
+    return {
+        "processInstanceKey": str(response.processInstanceKey),
+        "processDefinitionId": response.bpmnProcessId,
+        "processDefinitionVersion": response.version,
+        "processDefinitionKey": str(response.processDefinitionKey),
+        "variables": msgspec.Raw(response.variables) if body.await_completion else EMPTY,
+        "tenantId": DEFAULT_TENANT,
+        "tags": tags,
+        "businessId": write_business_id(business_id),
+    }
+
+
+async def _cancel(request: RestRequest) -> None:
+    request.read(Body)
+    await request.call("CancelProcessInstance", gateway.CancelProcessInstanceRequest(processInstanceKey=request.key))
+
+
+async def _set_variables(request: RestRequest) -> None:
+    body = request.read(_VariablesBody)
+    change = gateway.SetVariablesRequest(elementInstanceKey=request.key, variables=body.text, local=body.local)
+    await request.call("SetVariables", change)
+
+
+async def _resolve_incident(request: RestRequest) -> None:
+    request.read(Body)
+    await request.call("ResolveIncident", gateway.ResolveIncidentRequest(incidentKey=request.key))
+
+
+async def _activate_ad_hoc_elements(request: RestRequest) -> None:
+    body = request.read(_AdHocBody)
+    elements = [(element.element_id, to_document(element.variables)) for element in body.elements]
+    await request.call("ActivateAdHocElements", AdHocActivation(request.key, elements, body.cancel_remaining_instances))
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /process-instances": _create,
+    "POST /process-instances/{key}/cancellation": _cancel,
+    "PUT /element-instances/{key}/variables": _set_variables,
+    "POST /element-instances/ad-hoc-activities/{key}/activation": _activate_ad_hoc_elements,
+    "POST /incidents/{key}/resolution": _resolve_incident,
+}

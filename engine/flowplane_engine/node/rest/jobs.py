@@ -1,0 +1,196 @@
+"""The routes of workers."""
+
+from __future__ import annotations
+
+from contextlib import aclosing
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
+from flowplane_engine.node.gateway.job_fields import (
+    describe_kind,
+    encode_subprocess_result,
+    encode_task_result,
+    encode_unreadable_result,
+)
+from flowplane_engine.node.gateway.labels import read_labels, read_root_key
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
+from flowplane_engine.protocol.business_ids import write_business_id
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+
+# Clients require these members, which describe what this engine does not have.
+_CONSTANT_MEMBERS: Final = {
+    "tenantId": DEFAULT_TENANT,
+    "physicalTenantId": "default",
+    "priority": 0,
+    "jobLeaseToken": None,
+}
+
+
+class _PollBody(Body):
+    type: str
+    timeout: Int64
+    max_jobs_to_activate: Int32
+    worker: str = ""
+    fetch_variable: list[str] = []
+    request_timeout: Int64 = 0
+    tenant_ids: list[str] = []
+    tenant_filter: str = ""
+
+
+# Unknown members of a result are ignored, as they always were.
+class _Corrections(Part, forbid_unknown_fields=False):
+    assignee: str | None = None
+    due_date: str | None = None
+    follow_up_date: str | None = None
+    candidate_users: list[str] | None = None
+    candidate_groups: list[str] | None = None
+    priority: Int32 | None = None
+
+
+class _ChosenElement(Part, forbid_unknown_fields=False):
+    element_id: str = ""
+    variables: msgspec.Raw = EMPTY
+
+
+class _Result(Part, forbid_unknown_fields=False):
+    denied: bool | None = None
+    denied_reason: str | None = None
+    corrections: _Corrections | None = None
+    activate_elements: list[_ChosenElement] | None = None
+    is_completion_condition_fulfilled: bool | None = None
+    is_cancel_remaining_instances: bool | None = None
+
+    def encode(self) -> bytes:
+        corrections = msgspec.to_builtins(self.corrections) or {}
+        return encode_task_result(corrections, self.denied_reason, is_denied=self.denied) + encode_subprocess_result(
+            [(it.element_id, bytes(it.variables)) for it in self.activate_elements or ()],
+            is_fulfilled=self.is_completion_condition_fulfilled,
+            cancels_remaining=self.is_cancel_remaining_instances,
+        )
+
+
+class _JobResultBody(BodyWithVariables):
+    result: msgspec.Raw = EMPTY
+
+
+class _FailureBody(BodyWithVariables):
+    retries: Int32 = 0
+    error_message: str = ""
+    retry_back_off: Int64 = 0
+
+
+class _ErrorBody(BodyWithVariables):
+    error_code: str
+    error_message: str = ""
+
+
+class _JobChanges(Part):
+    retries: Int32 | None = None
+    timeout: Int64 | None = None
+    priority: None = None
+
+
+class _JobChangeBody(Body):
+    changeset: _JobChanges
+
+
+async def _activate(request: RestRequest) -> dict[str, Any]:
+    body = request.read(_PollBody)
+    poll = gateway.ActivateJobsRequest(
+        type=body.type,
+        worker=body.worker or "unnamed",
+        timeout=body.timeout,
+        maxJobsToActivate=body.max_jobs_to_activate,
+        fetchVariable=body.fetch_variable,
+        requestTimeout=body.request_timeout,
+        tenantIds=body.tenant_ids,
+    )
+    async with aclosing(request.call("ActivateJobs", poll)) as responses:
+        return {"jobs": [_describe(job) async for response in responses for job in response.jobs]}
+
+
+def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
+    tags, business_id = read_labels(job)
+    return {
+        "jobKey": str(job.key),
+        "type": job.type,
+        "processInstanceKey": str(job.processInstanceKey),
+        "rootProcessInstanceKey": str(read_root_key(job) or job.processInstanceKey),
+        "tags": tags,
+        "businessId": write_business_id(business_id),
+        "processDefinitionId": job.bpmnProcessId,
+        "processDefinitionVersion": job.processDefinitionVersion,
+        "processDefinitionKey": str(job.processDefinitionKey),
+        "elementId": job.elementId,
+        "elementInstanceKey": str(job.elementInstanceKey),
+        "customHeaders": msgspec.Raw(job.customHeaders),
+        "worker": job.worker,
+        "retries": job.retries,
+        "deadline": job.deadline,
+        "variables": msgspec.Raw(job.variables),
+        **describe_kind(job),
+        **_CONSTANT_MEMBERS,
+    }
+
+
+async def _complete(request: RestRequest) -> None:
+    body = request.read(_JobResultBody)
+    completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text)
+    if body.result != EMPTY:
+        try:
+            result = msgspec.json.decode(body.result, type=_Result, strict=False).encode()
+        except msgspec.DecodeError as error:
+            result = encode_unreadable_result(f"The job's result is not valid: {error}.")
+        completion.MergeFromString(result)
+    await request.call("CompleteJob", completion)
+
+
+async def _fail(request: RestRequest) -> None:
+    body = request.read(_FailureBody)
+    failure = gateway.FailJobRequest(
+        jobKey=request.key,
+        retries=body.retries,
+        errorMessage=body.error_message,
+        retryBackOff=body.retry_back_off,
+        variables=body.text,
+    )
+    await request.call("FailJob", failure)
+
+
+async def _throw_error(request: RestRequest) -> None:
+    body = request.read(_ErrorBody)
+    error = gateway.ThrowErrorRequest(
+        jobKey=request.key, errorCode=body.error_code, errorMessage=body.error_message, variables=body.text
+    )
+    await request.call("ThrowError", error)
+
+
+async def _change(request: RestRequest) -> None:
+    changes = request.read(_JobChangeBody).changeset
+    if changes.retries is None and changes.timeout is None:
+        raise invalid_argument("The changeset needs retries or a timeout.")
+    # These are two commands, so nothing must be left that refuses only the second.
+    if changes.retries is not None and changes.retries < 1:
+        raise invalid_argument(f"Retries must be above 0, not {changes.retries}.")
+    if changes.timeout is not None:
+        await request.call(
+            "UpdateJobTimeout", gateway.UpdateJobTimeoutRequest(jobKey=request.key, timeout=changes.timeout)
+        )
+    if changes.retries is not None:
+        await request.call(
+            "UpdateJobRetries", gateway.UpdateJobRetriesRequest(jobKey=request.key, retries=changes.retries)
+        )
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /jobs/activation": _activate,
+    "POST /jobs/{key}/completion": _complete,
+    "POST /jobs/{key}/failure": _fail,
+    "POST /jobs/{key}/error": _throw_error,
+    "PATCH /jobs/{key}": _change,
+}

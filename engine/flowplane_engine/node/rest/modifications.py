@@ -1,0 +1,119 @@
+"""Modifies and migrates running process instances."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, Literal
+
+import msgspec
+
+from flowplane_engine.core.commands.modification import Activation, Modification, Move
+from flowplane_engine.node.gateway.arguments import invalid_argument
+from flowplane_engine.node.gateway.own_protocol import InstanceModification
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.rest.bodies import Body, Int64, Part, to_document
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+
+
+class _VariableInstruction(Part):
+    variables: msgspec.Raw
+    scope_id: str | None = None
+
+
+class _ActivateInstruction(Part):
+    element_id: str
+    variable_instructions: list[_VariableInstruction] | None = None
+    ancestor_element_instance_key: Int64 | None = None
+
+
+class _TerminateInstruction(Part):
+    element_id: str | None = None
+    element_instance_key: Int64 | None = None
+
+
+class _SourceInstruction(Part):
+    source_type: Literal["byId", "byKey"] | None = None
+    source_element_id: str | None = None
+    source_element_instance_key: Int64 | None = None
+
+
+class _AncestorInstruction(Part):
+    """Without a key, the engine infers the ancestor. For a target beside its source, that is the source's parent."""
+
+    ancestor_scope_type: Literal["direct", "inferred", "sourceParent"] | None = None
+    ancestor_element_instance_key: Int64 | None = None
+
+
+class _MoveInstruction(Part):
+    source_element_instruction: _SourceInstruction
+    target_element_id: str
+    ancestor_scope_instruction: _AncestorInstruction | None = None
+    variable_instructions: list[_VariableInstruction] | None = None
+
+
+class _ModificationBody(Body):
+    activate_instructions: list[_ActivateInstruction] = []
+    terminate_instructions: list[_TerminateInstruction] = []
+    move_instructions: list[_MoveInstruction] = []
+
+
+class _MappingInstruction(Part):
+    source_element_id: str
+    target_element_id: str
+
+
+class _MigrationBody(Body):
+    target_process_definition_key: Int64
+    mapping_instructions: list[_MappingInstruction] = []
+
+
+async def _modify(request: RestRequest) -> None:
+    body = request.read(_ModificationBody)
+    modification = Modification(
+        [
+            _read_activation(it.element_id, it.variable_instructions, it.ancestor_element_instance_key)
+            for it in body.activate_instructions
+        ],
+        [_choose_name(it.element_id, it.element_instance_key) for it in body.terminate_instructions],
+        list(map(_read_move, body.move_instructions)),
+    )
+    await request.call("ApplyModification", InstanceModification(request.key, modification))
+
+
+def _read_move(move: _MoveInstruction) -> Move:
+    source, ancestor = move.source_element_instruction, move.ancestor_scope_instruction or _AncestorInstruction()
+    return Move(
+        _choose_name(source.source_element_id, source.source_element_instance_key),
+        _read_activation(move.target_element_id, move.variable_instructions, ancestor.ancestor_element_instance_key),
+    )
+
+
+def _read_activation(element_id: str, variables: list[_VariableInstruction] | None, key: int | None) -> Activation:
+    documents = [(it.scope_id or "", to_document(it.variables)) for it in variables or ()]
+    # Clients send -1 for no key.
+    return Activation(element_id, documents, max(key or 0, 0))
+
+
+def _choose_name(element_id: str | None, key: int | None) -> int | str:
+    names: list[int | str] = [name for name in (element_id, max(key or 0, 0)) if name]
+    if len(names) != 1:
+        raise invalid_argument("Name what is to end either by its element's id or by its element instance's key.")
+    return names[0]
+
+
+async def _migrate(request: RestRequest) -> None:
+    body = request.read(_MigrationBody)
+    migration = gateway.MigrateProcessInstanceRequest(processInstanceKey=request.key)
+    migration.migrationPlan.targetProcessDefinitionKey = body.target_process_definition_key
+    for mapping in body.mapping_instructions:
+        migration.migrationPlan.mappingInstructions.add(
+            sourceElementId=mapping.source_element_id, targetElementId=mapping.target_element_id
+        )
+    await request.call("MigrateProcessInstance", migration)
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /process-instances/{key}/modification": _modify,
+    "POST /process-instances/{key}/migration": _migrate,
+}

@@ -1,0 +1,111 @@
+"""What the handler of a route works with."""
+
+from __future__ import annotations
+
+import asyncio
+import zlib
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from urllib.parse import quote, urlencode
+
+from flowplane_engine.node.rest.bodies import Body, read_body
+from flowplane_engine.node.server.http import HttpError, HttpHead, HttpResponse
+from flowplane_engine.protocol.messages import NO_VIEW, REST_TARGET, ClientRequest, Response
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.calls.cluster import Topology
+    from flowplane_engine.node.gateway.handlers import Handlers
+
+_Body = TypeVar("_Body", bound=Body)
+AskView: TypeAlias = Callable[[ClientRequest], Awaitable[Response]]
+_EARLIER_VIEW: Final = (
+    "The history still runs an earlier release, which cannot answer this. Try again after the upgrade."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class RestRequest:
+    """A request, and the node that answers it.
+
+    Attributes:
+        keys, names: the path's `{key}` and `{name}` segments.
+        parameters: those of the query (`WithParameters`).
+        scopes: the token's, which have admitted it to the route. None allows everything.
+        audiences: those that the node accepts, the current one first.
+    """
+
+    route: str
+    keys: tuple[int, ...]
+    names: tuple[str, ...]
+    parameters: dict[str, str]
+    head: HttpHead
+    content: bytes
+    handlers: Handlers
+    topology: Topology
+    view: AskView | None
+    is_test: bool = False
+    scopes: frozenset[str] | None = None
+    audiences: tuple[str, ...] = ("",)
+
+    @property
+    def key(self) -> int:
+        """The first key in the path."""
+        return self.keys[0]
+
+    @property
+    def content_type(self) -> str:
+        """The body's media type."""
+        return self.head.content_type
+
+    def read(self, kind: type[_Body]) -> _Body:
+        """Return the JSON body. Raises `RpcError`."""
+        return read_body(self.content, kind)
+
+    def call(self, name: str, message: Any) -> Any:
+        """Make a call of the gateway, and return its awaitable response or its stream."""
+        return self.handlers[name](message)
+
+    async def ask_view(self, *, changes: bool = False) -> HttpResponse:
+        """Return what this route's handler in `view.rest_routes` says, once the view has all acknowledged commands.
+
+        A request that `changes` something is never repeated, and is replicated before its response.
+        Raises `HttpError`.
+        """
+        if self.view is None:
+            raise HttpError(HTTPStatus.NOT_IMPLEMENTED, NO_VIEW)
+        name = quote(str((*self.keys, *self.names, "")[0]), safe="")
+        target = f"{REST_TARGET}{name}?{urlencode(self.parameters)}"
+        response = await self.view(
+            ClientRequest("POST" if changes else "GET", target, self.content, None, rest_route=self.route)
+        )
+        return await read_view_response(response)
+
+
+async def read_view_response(response: Response) -> HttpResponse:
+    """Return what a handler in `view.rest_routes` has said. Raises `HttpError`."""
+    if response.detail.startswith(f"The view has no '{REST_TARGET}"):
+        raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, _EARLIER_VIEW, title="UNAVAILABLE")
+    if response.detail:
+        raise HttpError(HTTPStatus(response.status), response.detail, title=response.title)
+    body = await asyncio.to_thread(zlib.decompress, response.body) if response.is_packed else response.body
+    return HttpResponse(HTTPStatus(response.status), body)
+
+
+# A handler returns a response, or what is to be sent as JSON, or None for no content. It may raise `HttpError`.
+RestHandler: TypeAlias = Callable[[RestRequest], Awaitable[Any]]
+# By method and path below /v2, as in "POST /jobs/{key}/failure".
+RestRoutes: TypeAlias = dict[str, RestHandler]
+
+
+@dataclass(frozen=True, slots=True)
+class WithParameters:
+    """A handler that takes these query parameters. Others are refused."""
+
+    handler: RestHandler
+    names: tuple[str, ...]
+
+    def __call__(self, request: RestRequest) -> Awaitable[Any]:
+        """Run the handler."""
+        return self.handler(request)

@@ -1,0 +1,87 @@
+"""Reads user tasks. The view has all of them with indexes, and the partitions have the open ones in any case."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.node.gateway.arguments import invalid_argument
+from flowplane_engine.node.gateway.calls.user_task_rows import (
+    TASK_COLUMNS,
+    TASK_FILTERS,
+    VARIABLE_COLUMNS,
+    VARIABLE_FILTERS,
+)
+from flowplane_engine.node.gateway.own_protocol import PartitionSearch, VariableSearch
+from flowplane_engine.node.gateway.statuses import to_rpc_error
+from flowplane_engine.node.rest.deployments import look_up
+from flowplane_engine.node.rest.reads import search_view
+from flowplane_engine.node.rest.request import RestRequest
+from flowplane_engine.node.rest.searches import describe_page, read_search
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.node.server.http import HttpError
+from flowplane_engine.view.queries.searches.task_states import ENDED_STATES, OPEN_STATES, choose_states
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestHandler, RestRoutes
+    from flowplane_engine.node.server.http import HttpResponse
+
+# A view that is down, rebuilding or behind keeps a task list waiting this long.
+_VIEW_SECONDS: Final = 2.0
+
+
+async def _search(request: RestRequest) -> HttpResponse | dict[str, Any]:
+    search = read_search(request, TASK_FILTERS, TASK_COLUMNS)
+    try:
+        states = choose_states(msgspec.json.decode(search.filter), is_test=request.is_test)
+    except ValueError as expected:
+        raise invalid_argument(f"The filter of states needs {expected}.") from None
+    if states & ENDED_STATES and (request.view or not states & OPEN_STATES):
+        return await request.ask_view()
+    with suppress(HttpError, TimeoutError):
+        async with asyncio.timeout(_VIEW_SECONDS):
+            return await request.ask_view()
+    partitions = request.topology.layout.partition_ids
+    calls = [request.call("SearchUserTasks", PartitionSearch(partition, search)) for partition in partitions]
+    return describe_page(await asyncio.gather(*calls), search)
+
+
+def _by_state(if_open: RestHandler, if_ended: RestHandler) -> RestHandler:
+    """Return a handler that asks the task's partition first, which finds it by its key and never lags."""
+
+    async def handle(request: RestRequest) -> Any:
+        try:
+            return await if_open(request)
+        except (CommandRejected, RpcError) as error:
+            status = (error if isinstance(error, RpcError) else to_rpc_error(error)).status
+            if status is not RpcStatus.NOT_FOUND or request.view is None:
+                raise
+        return await if_ended(request)
+
+    return handle
+
+
+async def _search_open_variables(request: RestRequest) -> dict[str, Any]:
+    # The cursor may be the view's, so whether the task is open comes before whether the search is valid.
+    await look_up("GetUserTask")(request)
+    search = read_search(request, VARIABLE_FILTERS, VARIABLE_COLUMNS)
+    return describe_page([await request.call("SearchUserTaskVariables", VariableSearch(request.key, search))], search)
+
+
+async def _get_ended_form(request: RestRequest) -> Any:
+    form_key = int((await request.ask_view()).body)
+    return await look_up("GetForm")(replace(request, keys=(form_key,))) if form_key else None
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /user-tasks/search": _search,
+    "GET /user-tasks/{key}": _by_state(look_up("GetUserTask"), RestRequest.ask_view),
+    "GET /user-tasks/{key}/form": _by_state(look_up("GetUserTaskForm"), _get_ended_form),
+    "POST /user-tasks/{key}/variables/search": _by_state(_search_open_variables, search_view),
+    "POST /user-tasks/{key}/effective-variables/search": _by_state(_search_open_variables, search_view),
+}

@@ -1,0 +1,78 @@
+"""The commands of a task list."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.languages.bpmn.assignments import write_attributes
+from flowplane_engine.node.gateway.arguments import invalid_argument
+from flowplane_engine.node.gateway.own_protocol import UserTaskChange, VariablesFor
+from flowplane_engine.node.rest.bodies import Body, BodyWithVariables, Int32, Part
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+
+
+# An `action` is a word for task listeners.
+class _AssignmentBody(Body):
+    assignee: str
+    allow_override: bool = True
+    action: str = ""
+
+
+class _TaskResultBody(BodyWithVariables):
+    action: str = ""
+
+
+class _TaskChanges(Part, forbid_unknown_fields=False):
+    """What is null stays as it is. An empty string or list removes a value."""
+
+    due_date: str | None = None
+    follow_up_date: str | None = None
+    candidate_users: list[str] | None = None
+    candidate_groups: list[str] | None = None
+    priority: Int32 | None = None
+    # This one is refused, because ignoring it would look like a successful assignment.
+    assignee: str | None = None
+
+
+class _TaskChangeBody(Body):
+    changeset: _TaskChanges = msgspec.field(default_factory=_TaskChanges)
+    action: str = ""
+
+
+async def _assign(request: RestRequest) -> None:
+    body = request.read(_AssignmentBody)
+    if not body.assignee.strip():
+        raise invalid_argument("The assignee is empty. To unassign a task, delete its assignee.")
+    change = UserTaskChange(request.key, {"assignee": body.assignee}, not body.allow_override, body.action)
+    await request.call("ChangeUserTask", change)
+
+
+async def _unassign(request: RestRequest) -> None:
+    await request.call("ChangeUserTask", UserTaskChange(request.key, {"assignee": ""}))
+
+
+async def _change(request: RestRequest) -> None:
+    body = request.read(_TaskChangeBody)
+    if body.changeset.assignee is not None:
+        raise invalid_argument("A changeset cannot change the assignee. Use the task's assignment route for that.")
+    changes = write_attributes(msgspec.to_builtins(body.changeset))
+    await request.call("ChangeUserTask", UserTaskChange(request.key, changes, action=body.action))
+
+
+async def _complete(request: RestRequest) -> None:
+    body = request.read(_TaskResultBody)
+    await request.call("CompleteUserTask", VariablesFor(request.key, body.document, body.action))
+
+
+ROUTES: Final[RestRoutes] = {
+    "POST /user-tasks/{key}/assignment": _assign,
+    "DELETE /user-tasks/{key}/assignee": _unassign,
+    "PATCH /user-tasks/{key}": _change,
+    # The REST client of @camunda8/sdk uses this path.
+    "PATCH /user-tasks/{key}/update": _change,
+    "POST /user-tasks/{key}/completion": _complete,
+}

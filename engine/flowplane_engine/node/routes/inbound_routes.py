@@ -1,0 +1,72 @@
+"""Passes the requests below /inbound/ on to the view. They have no token, so they get a small share of the node."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.node.server.http import INBOUND_PREFIX, FileResponder, HttpError, HttpResponse
+from flowplane_engine.node.server.limits import ByteBudget
+from flowplane_engine.protocol.messages import InboundRequest
+from flowplane_engine.support.tasks import BackgroundTasks
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.node.server.http import HttpHead, HttpService, Responder
+    from flowplane_engine.protocol.connectors import InboundResponse
+
+MAX_BODY_BYTES: Final = 1024 * 1024
+MAX_PLACES: Final = 128
+# A large request takes several places, which keeps the view's channel open for others.
+_PLACE_BYTES: Final = 20 * 1024
+# For short bodies, and again for the others, so that slow uploads keep out neither those nor clients with a token.
+BUFFERED_BYTES: Final = 8 * MAX_BODY_BYTES
+_SHORT_BODY: Final = re.compile("[0-9]{1,4}")
+# A model may respond with a page, and its host may share a domain with the console.
+_SANDBOX: Final = {"content-security-policy": "sandbox allow-forms allow-scripts"}
+_HEADERS: Final = {"cache-control": "no-store", "x-content-type-options": "nosniff"}
+_BUSY: Final = "Too many requests to webhooks are in progress. Nothing was done. Try again soon."
+
+
+class InboundRoutes:
+    """Serves the webhooks beside another service."""
+
+    def __init__(self, ask: Callable[[InboundRequest], Awaitable[InboundResponse]], otherwise: HttpService) -> None:
+        self._ask = ask
+        self._otherwise = otherwise
+        self._asking = BackgroundTasks()
+        self._places = 0
+        self._short_bodies, self._long_bodies = ByteBudget(BUFFERED_BYTES), ByteBudget(BUFFERED_BYTES)
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a request by its head, or raise `HttpError`."""
+        if not head.target.startswith(INBOUND_PREFIX):
+            return self._otherwise(head)
+        respond, length = partial(self._respond, head), dict(head.all_headers).get("content-length", "")
+        if _SHORT_BODY.fullmatch(length):
+            return FileResponder(respond, int(length), self._short_bodies)
+        return FileResponder(respond, MAX_BODY_BYTES, self._long_bodies)
+
+    async def _respond(self, head: HttpHead, body: bytes) -> HttpResponse:
+        if self._places + (places := 1 + len(body) // _PLACE_BYTES) > MAX_PLACES:
+            return HttpError(HTTPStatus.TOO_MANY_REQUESTS, _BUSY, headers=(("retry-after", "1"),)).describe(head.target)
+        self._places += places
+        # The view works on when a caller leaves, so its places stay taken.
+        request = InboundRequest(head.method, head.target, dict(head.all_headers), body)
+        response = await asyncio.shield(self._asking.start(self._pass_on(request, places)))
+        status, headers = HTTPStatus(response.status), _HEADERS | response.headers | _SANDBOX
+        headers.pop("set-cookie", None)
+        if response.detail:
+            return HttpError(status, response.detail, headers=tuple(headers.items())).describe(head.target)
+        content_type = headers.pop("content-type", "application/json")
+        return HttpResponse(status, response.body, content_type, tuple(headers.items()))
+
+    async def _pass_on(self, request: InboundRequest, places: int) -> InboundResponse:
+        try:
+            return await self._ask(request)
+        finally:
+            self._places -= places

@@ -1,0 +1,174 @@
+"""The routes that deploy, read and delete models. A node answers them, because they need its state."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from base64 import b64decode, b64encode
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final, cast
+
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.core.records.requests import AddDecisions
+from flowplane_engine.languages.bpmn.graph import ResourceKind
+from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
+from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.gateway.statuses import with_statuses
+from flowplane_engine.node.routes.node_requests import GatewayRequest
+from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.node.view_host.connector_support import SWITCHED_OFF, uses_connectors
+from flowplane_engine.previews import schemas
+from flowplane_engine.previews.changes import show_text
+from flowplane_engine.previews.instances import MigrationCheck
+from flowplane_engine.previews.preview import Previewer
+from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Router
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.partitions.partition import Partition
+
+# Flowplane waits 12 s for a response.
+_MIGRATION_SECONDS: Final = 4.0
+_CATCH_UP_SECONDS: Final = 5.0
+_SLICE_SECONDS: Final = 0.002
+# One thread, so that previews never take more from commands than one does.
+_READER: Final = ThreadPoolExecutor(1, "preview")
+# The settings of all connectors have this, in UTF-16 between zero bytes.
+_CONNECTOR: Final = b"io.camunda:"
+
+route = Router[GatewayRequest](FIRST_RESOURCES)
+
+
+@route("POST", "deployments", needs=Scope.READ, max_body_bytes=schemas.MAX_BYTES * 3 // 2)
+async def deploy_models(
+    request: GatewayRequest, body: schemas.NewDeployment
+) -> schemas.Deployment | schemas.DeploymentPreview:
+    """Deploy BPMN, DMN and form files.
+
+    A dry run lists errors, warnings and changes, and counts the instances that could migrate.
+    """
+    files = _decode(body.files)
+    if body.dry_run:
+        return await _preview(request, files)
+    call = PreviewedDeployment(list(files.items()), body.preview_id)
+    try:
+        deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
+    except RpcError as error:
+        # A 503 would leave open whether anything was deployed.
+        if error.status is RpcStatus.RESOURCE_EXHAUSTED:
+            raise Refused(error.message, HTTPStatus.CONFLICT, error.status.name) from None
+        raise
+    items: list[schemas.DeployedModel] = [
+        {
+            "kind": schemas.KINDS[it.kind],
+            "id": it.id,
+            "name": show_text(it.name or it.id),
+            "version": it.version,
+            "resource_key": str(it.key),
+            "file_name": it.file_name,
+            "is_new": it.is_new,
+        }
+        for it in deployed.items
+    ]
+    return schemas.Deployment(items=items)
+
+
+@route("GET", "resources/{resource_key}")
+async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
+    """Read the file of a deployed version.
+
+    A process with connectors also needs `workflows:write`, because a webhook's path is a credential.
+    """
+    key, state = request.key, (await _catch_up(request.node)).engine.state
+    if key not in state.catalogue.deployed:
+        detail = f"No process, DMN file or form with the key {key} is deployed."
+        raise Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
+    kind, model_id, version = state.catalogue.deployed[key][0]
+    if kind is ResourceKind.PROCESS:
+        row = state.processes.read_row(key)
+        name, content = row.resource_name or f"{model_id}.bpmn", row.xml
+        if _CONNECTOR in content.replace(b"\0", b""):
+            request.require(Scope.WRITE)
+    elif isinstance(resource := state.resources.by_key[key], AddDecisions):
+        name, content = resource.resource_name or f"{model_id}.dmn", resource.content
+    else:
+        name, content = f"{model_id}.form", resource.content
+    other = state.catalogue.find_latest(kind, model_id, without=key)
+    return {
+        "kind": schemas.KINDS[kind],
+        "id": model_id,
+        "version": version,
+        "resource_key": str(key),
+        "is_latest": key > other,
+        "latest_other_version": state.catalogue.identify(other)[1] if other else None,
+        "file_name": name,
+        "content_base64": b64encode(content).decode(),
+    }
+
+
+@route("DELETE", "resources/{resource_key}")
+async def delete_resource(request: GatewayRequest) -> schemas.DeletedResource:
+    """Delete a deployed version.
+
+    Its history stays. Returns 409 while it has running instances.
+    """
+    await request.handlers["DeleteResource"](gateway.DeleteResourceRequest(resourceKey=request.key))
+    return {"resource_key": str(request.key)}
+
+
+def _decode(files: list[schemas.DeploymentFile]) -> dict[str, bytes]:
+    decoded = {}
+    for file in files:
+        if file.name in decoded:
+            raise Refused(f"Two files are named {file.name}. Rename or remove one.")
+        try:
+            # The command `base64` breaks its lines.
+            decoded[file.name] = b64decode("".join(file.content_base64.split()), validate=True)
+        except ValueError:
+            raise Refused(f"The content of {file.name} is not in Base64.") from None
+    if (size := sum(map(len, decoded.values()))) > schemas.MAX_BYTES:
+        raise Refused(f"The files have {size:,} bytes, and a deployment can have at most {schemas.MAX_BYTES:,}.")
+    return decoded
+
+
+async def _catch_up(node: Node) -> Partition:
+    """Return the first partition, once this node has all that was acknowledged."""
+    replica = node.replicas[FIRST_PARTITION]
+    with suppress(TimeoutError):
+        await asyncio.wait_for(replica.log.wait_for_acknowledged(), _CATCH_UP_SECONDS)
+        if node.is_ready:
+            return replica.partition
+    raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
+
+
+async def _preview(request: GatewayRequest, files: dict[str, bytes]) -> schemas.DeploymentPreview:
+    node, previewer, loop = request.node, Previewer(files), asyncio.get_running_loop()
+    forms = [it.content for it in node.replicas[FIRST_PARTITION].state.resources.forms.values()]
+    await loop.run_in_executor(_READER, previewer.read, forms)
+    for name, content in files.items():
+        if uses_connectors(content) and not request.runs_connectors():
+            previewer.warn(name, [SWITCHED_OFF])
+    first = await _catch_up(node)
+    previewer.plan(first.engine, first.room.find_common_format())
+    is_complete = await _check_instances(node, previewer)
+    for _, result in previewer.targets.values():
+        result["is_complete"] = is_complete
+    await loop.run_in_executor(_READER, previewer.compare)
+    return previewer.result
+
+
+async def _check_instances(node: Node, previewer: Previewer) -> bool:
+    """Return whether all were checked. A node has every partition's state, so it asks no other."""
+    resumed_at = started_at = time.monotonic()
+    for replica in list(node.replicas.values()):
+        engine = replica.partition.engine
+        for _ in MigrationCheck(engine, previewer.targets).run():
+            if time.monotonic() > resumed_at + _SLICE_SECONDS:
+                await asyncio.sleep(0)
+                resumed_at = time.monotonic()
+                if resumed_at > started_at + _MIGRATION_SECONDS or replica.partition.engine is not engine:
+                    return False
+    return node.is_ready

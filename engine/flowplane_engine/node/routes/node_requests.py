@@ -1,0 +1,25 @@
+"""What the handler of a route that a node answers works with."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+
+from flowplane_engine.protocol.requests import Request
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.view_host.resource_use import ResourceMeter
+
+
+@dataclass(frozen=True, slots=True)
+class GatewayRequest(Request):
+    """A request below /view/v1 that needs no view."""
+
+    handlers: Handlers
+    node: Node
+    resources: ResourceMeter
+    runs_connectors: Callable[[], bool]

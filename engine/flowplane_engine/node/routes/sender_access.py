@@ -1,0 +1,144 @@
+"""Admits the senders of events by their keys, and answers their handshake (CloudEvents' "HTTP 1.1 Web Hooks")."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import math
+import re
+import time
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+from urllib.parse import parse_qsl, urlencode
+
+from flowplane_engine.node.rest.service import check_access, check_scopes
+from flowplane_engine.node.routes.control_routes import NO_STORE, PREFIX
+from flowplane_engine.node.server.http import FileResponder, HttpError, HttpResponse
+from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.sender_keys import KEY_PREFIX, KeyDigests, digest_key
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.node.server.http import HttpHead, Responder
+
+# How long a node may still take a revoked key.
+FRESH_SECONDS: Final = 1.0
+# However many wrong keys arrive, the view is asked only this often.
+_READ_INTERVAL_SECONDS: Final = 0.1
+_BUFFERED_BYTES: Final = 8 * MEGABYTE
+_LIMITS: Final = Limits()
+_SCOPES: Final = frozenset({Scope.CREDENTIAL.value, Scope.PUBLISH.value})
+_PARAMETER: Final = "access_token"
+_UNKNOWN: Final = "This cluster has no such sender key. It may have been revoked."
+_UNEXPECTED: Final = "This cluster expects no sender. Create a sender key first."
+_PAUSED: Final = "This sender key is paused. Nothing was stored. Resume the key, and send the events again."
+_UNCHECKED: Final = "The sender key cannot be checked now. Nothing was stored. Try again soon."
+
+
+class SenderAccess:
+    """Only the active view knows the keys for certain. While none answers, senders are told to retry."""
+
+    def __init__(
+        self,
+        read_keys: Callable[[], Awaitable[KeyDigests | None]],
+        read_scopes: Callable[[str], frozenset[str] | None] | None,
+        receive: Callable[[HttpHead, frozenset[str], bytes], Awaitable[HttpResponse]],
+    ) -> None:
+        self._read_keys = read_keys
+        self._read_scopes = read_scopes
+        self._receive = receive
+        self._keys, self._read_at = KeyDigests(), -math.inf
+        self._reading: asyncio.Task[bool] | None = None
+        # Strangers get their own share of the memory, so that they keep out nobody else.
+        self._unknown_uploads = ByteBudget(_BUFFERED_BYTES)
+        self._waiting = {is_known: ByteBudget(_BUFFERED_BYTES) for is_known in (False, True)}
+
+    def find(self, head: HttpHead) -> Responder | None:
+        """Accept a handshake, or events with a sender key. Raises `HttpError`."""
+        if head.target.partition("?")[0].removeprefix(PREFIX).strip("/") != "events":
+            return None
+        key, head = _take_key(head)
+        respond: Responder
+        if head.method == "OPTIONS" and (origin := dict(head.all_headers).get("webhook-request-origin")):
+            respond = partial(_consent, origin)
+            if not key and (head.authorization or self._read_scopes is None):
+                check_scopes(check_access(head, self._read_scopes), (Scope.PUBLISH, Scope.WRITE))
+                return respond
+        elif head.method == "POST" and key:
+            respond = partial(self._receive, head, _SCOPES)
+        else:
+            return None
+        digest = key and digest_key(key)
+        checked = partial(self._respond, head.target, digest, respond)
+        if digest in self._keys.active:
+            return checked
+        # If strangers leave no room for this body, the sender's next attempt finds its key known.
+        self._start_reading()
+        return FileResponder(checked, _LIMITS.message_bytes, self._unknown_uploads)
+
+    async def _respond(self, target: str, digest: str, respond: Responder, body: bytes) -> HttpResponse:
+        if not await self._refresh(digest, len(body) + _LIMITS.header_bytes):
+            return _ask_to_retry(_UNCHECKED, seconds=1).describe(target)
+        if digest in self._keys.paused:
+            return _ask_to_retry(_PAUSED, seconds=60).describe(target)
+        # A handshake grants nothing, and may lack the headers that its sender adds to events.
+        if digest in self._keys.active or (not digest and self._keys.active):
+            return await respond(body)
+        detail, headers = _UNKNOWN if digest else _UNEXPECTED, (("www-authenticate", "Bearer"),)
+        return HttpError(HTTPStatus.UNAUTHORIZED, detail, title="UNAUTHENTICATED", headers=headers).describe(target)
+
+    async def _refresh(self, digest: str, size: int) -> bool:
+        """Return whether the keys are new enough. A refusal is final for a sender, so it needs the very latest."""
+        arrived_at, budget = time.monotonic(), self._waiting[digest in self._keys.active]
+        while self._read_at < arrived_at - (FRESH_SECONDS if digest in self._keys.active else 0):
+            if not budget.reserve(size):
+                return False
+            try:
+                if not await asyncio.shield(self._start_reading()):
+                    return False
+            finally:
+                budget.release(size)
+        return True
+
+    def _start_reading(self) -> asyncio.Task[bool]:
+        if self._reading is None or self._reading.done():
+            self._reading = asyncio.create_task(self._read())
+        return self._reading
+
+    async def _read(self) -> bool:
+        await asyncio.sleep(max(self._read_at + _READ_INTERVAL_SECONDS - time.monotonic(), 0))
+        asked_at = time.monotonic()
+        if (keys := await self._read_keys()) is not None:
+            self._keys, self._read_at = keys, asked_at
+        return keys is not None
+
+
+def _take_key(head: HttpHead) -> tuple[str, HttpHead]:
+    """Return a request's sender key or "", and the request without a key in its address."""
+    path, _, query = head.target.partition("?")
+    parameters = parse_qsl(query, keep_blank_values=True)
+    given = [*(value for name, value in parameters if name == _PARAMETER), *head.authorization.split()[-1:]]
+    if head.authorization.lower().startswith("basic "):
+        with suppress(ValueError):
+            given += base64.b64decode(given[-1]).decode().split(":", 1)[::-1]
+    key = next((it for it in map(str.strip, given) if it.startswith(KEY_PREFIX)), "")
+    if key and query:
+        head = replace(head, target=f"{path}?{urlencode([it for it in parameters if it[0] != _PARAMETER])}")
+    return key, head
+
+
+async def _consent(origin: str, _body: bytes) -> HttpResponse:
+    """The headers suffice, so a `WebHook-Request-Callback` is never called. Too fast a sender gets 429 later."""
+    allowed = origin if re.fullmatch("[A-Za-z0-9._-]{1,253}", origin) else "*"
+    headers = ("allow", "GET, POST, OPTIONS"), ("webhook-allowed-origin", allowed), ("webhook-allowed-rate", "*")
+    return HttpResponse(HTTPStatus.OK, b"{}", headers=(*NO_STORE, *headers))
+
+
+def _ask_to_retry(detail: str, *, seconds: int) -> HttpError:
+    headers = (("retry-after", str(seconds)),)
+    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE", headers=headers)

@@ -1,0 +1,101 @@
+"""Passes the requests below /view/v1 on to the view, with the scopes of their tokens, and lists the nodes."""
+
+from __future__ import annotations
+
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.node.rest.service import check_access, check_scopes
+from flowplane_engine.node.routes.control_routes import NO_STORE, PREFIX, ControlRoutes
+from flowplane_engine.node.routes.sender_access import SenderAccess
+from flowplane_engine.node.server.http import HttpError, HttpResponse
+from flowplane_engine.protocol.messages import ClientRequest
+from flowplane_engine.protocol.requests import Scope
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.node.gateway.calls.cluster import Topology
+    from flowplane_engine.node.server.http import HttpHead, HttpService, Responder
+    from flowplane_engine.node.view_host.host import ViewHost
+
+_RETRY_SOON: Final = (("retry-after", "1"),)
+_EARLIER_VIEW: Final = (
+    "The history runs an earlier release, which cannot check If-Match. "
+    "Nothing was changed. Try again after the upgrade."
+)
+
+
+class ViewRoutes:
+    """Serves the view beside another service."""
+
+    def __init__(
+        self,
+        view: ViewHost,
+        controls: ControlRoutes,
+        topology: Topology,
+        read_scopes: Callable[[str], frozenset[str] | None] | None,
+        *,
+        find_archived_ends: Callable[[], Awaitable[list[int] | None]],
+        otherwise: HttpService,
+    ) -> None:
+        """`read_scopes` checks the authorization header; None allows all."""
+        self._view = view
+        self._controls = controls
+        self._topology = topology
+        self._read_scopes = read_scopes
+        self._find_archived_ends = find_archived_ends
+        self._otherwise = otherwise
+        self._senders = SenderAccess(view.read_sender_keys, read_scopes, self._respond)
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a request by its head, or raise `HttpError`."""
+        if not head.target.startswith(PREFIX):
+            return self._otherwise(head)
+        if for_sender := self._senders.find(head):
+            return for_sender
+        scopes = check_access(head, self._read_scopes)
+        own = {f"{PREFIX}nodes": self._list_nodes, f"{PREFIX}archive": self._describe_archive}
+        if head.method == "GET" and head.target in own:
+            if scopes and Scope.CREDENTIAL in scopes:
+                check_scopes(scopes, (Scope.READ,))
+            return own[head.target]
+        return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
+
+    async def _list_nodes(self, _body: bytes) -> HttpResponse:
+        """Each node answers this itself, because it matters most while no view does."""
+        topology = self._topology
+        partitions = topology.layout.partition_ids
+        nodes = [
+            {"id": member.node_id, "leads": [it for it in partitions if topology.find_leader(it) == member.node_id]}
+            for member in topology.members
+        ]
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=NO_STORE)
+
+    async def _describe_archive(self, _body: bytes) -> HttpResponse:
+        response = {"archived_ends": await self._find_archived_ends()}
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(response), headers=NO_STORE)
+
+    async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
+        method = "GET" if head.method == "HEAD" else head.method
+        call = ClientRequest(method, head.target.removeprefix(PREFIX), body, scopes)
+        call.content_type, call.event_headers = head.content_type, head.event_headers
+        call.idempotency_key = head.idempotency_key
+        call.set_precondition(head.if_match)
+        try:
+            response = await self._view.request(call)
+        except HttpError as error:
+            return error.describe(head.target)
+        # Only an earlier view refuses a method that it lists as allowed.
+        if call.if_match and response.status == HTTPStatus.METHOD_NOT_ALLOWED and method in response.detail:
+            return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, _EARLIER_VIEW, title="NOT_CURRENT").describe(head.target)
+        if response.detail:
+            status = HTTPStatus(response.status)
+            headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
+            return HttpError(status, response.detail, title=response.title, headers=headers).describe(head.target)
+        etag = (("etag", response.etag),) if response.etag else ()
+        replay = (("idempotent-replay", "true"),) if response.is_replay else ()
+        return HttpResponse(HTTPStatus(response.status), response.body, headers=(*NO_STORE, *etag, *replay))

@@ -1,0 +1,172 @@
+"""HTTP requests that are not gRPC calls, as their service sees them over HTTP/1.1 and HTTP/2 alike."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+
+from flowplane_engine.node.server.limits import BUFFERED_FILES_BYTES, MEGABYTE
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.node.server.limits import ByteBudget
+
+INBOUND_PREFIX = "/inbound/"
+
+
+@dataclass(frozen=True, slots=True)
+class HttpHead:
+    """The request line and the headers that matter. `target` is the path with its query.
+
+    Attributes:
+        event_headers: the attributes of a CloudEvent, without their prefix `ce-`.
+        base_url: the scheme and host by which the client has reached the server.
+        all_headers: only of a request to a webhook, and of a sender's handshake.
+    """
+
+    method: str
+    target: str
+    authorization: str = ""
+    content_type: str = ""
+    origin: str = ""
+    traceparent: str = ""
+    event_headers: tuple[tuple[str, str], ...] = ()
+    if_match: str | None = None
+    idempotency_key: str = ""
+    base_url: str = ""
+    all_headers: tuple[tuple[str, str], ...] = ()
+
+    @classmethod
+    def read(cls, method: bytes, target: bytes, fields: Mapping[bytes, bytes]) -> HttpHead:
+        """Return the head of a request whose header names are in lower case."""
+        names = b"authorization", b"content-type", b"origin", b"traceparent"
+        authorization, content_type, origin, traceparent = (fields.get(name, b"").decode("latin-1") for name in names)
+        request = method.decode("latin-1"), target.decode("latin-1")
+        if_match = fields[b"if-match"].decode("latin-1") if b"if-match" in fields else None
+        key = fields.get(b"idempotency-key", b"").decode("latin-1")
+        host = fields.get(b":authority") or fields.get(b"host")
+        base_url = (b"%s://%s" % (fields.get(b":scheme", b"http"), host)).decode("latin-1") if host else ""
+        return cls(
+            *request,
+            authorization,
+            content_type,
+            origin,
+            traceparent,
+            _find_event(fields),
+            if_match,
+            key,
+            base_url,
+            _list_headers(fields) if request[1].startswith(INBOUND_PREFIX) or method == b"OPTIONS" else (),
+        )
+
+
+def _list_headers(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:
+    named = {b"host": fields.get(b":authority", b""), **fields}
+    return tuple((name.decode(), value.decode("latin-1")) for name, value in named.items() if name[:1] != b":")
+
+
+def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:
+    return tuple((name[3:].decode(), value.decode("latin-1")) for name, value in fields.items() if name[:3] == b"ce-")
+
+
+class HttpResponse(NamedTuple):
+    """An HTTP response."""
+
+    status: HTTPStatus
+    body: bytes = b""
+    content_type: str = "application/json"
+    headers: tuple[tuple[str, str], ...] = ()
+
+    def list_headers(self) -> list[tuple[str, str]]:
+        """Return all headers, including those that describe the body."""
+        if self.status is HTTPStatus.NO_CONTENT:
+            return list(self.headers)
+        return [("content-type", self.content_type), ("content-length", str(len(self.body))), *self.headers]
+
+
+class HttpError(Exception):
+    """A request is refused or has failed. `title` is a word that programs can match."""
+
+    def __init__(
+        self, status: HTTPStatus, detail: str, *, title: str = "", headers: tuple[tuple[str, str], ...] = ()
+    ) -> None:
+        super().__init__(detail)
+        self.status = status
+        self.title = title or status.phrase
+        self.headers = headers
+
+    def describe(self, target: str) -> HttpResponse:
+        """Return the response, as problem details (RFC 9457)."""
+        problem = {
+            "type": "about:blank",
+            "title": self.title,
+            "status": self.status.value,
+            "detail": str(self),
+            "instance": target.partition("?")[0],
+        }
+        return HttpResponse(self.status, json.dumps(problem).encode(), "application/problem+json", self.headers)
+
+
+# Gets a request's body, and raises nothing. Its task is cancelled when the client leaves.
+Responder: TypeAlias = Callable[[bytes], Awaitable[HttpResponse]]
+# Accepts a request before its body is read, or raises `HttpError`.
+HttpService: TypeAlias = Callable[[HttpHead], Responder]
+
+
+@dataclass(frozen=True, slots=True)
+class FileResponder:
+    """A responder whose requests and responses are longer than others, and may have less of the server's memory.
+
+    With a `budget`, its requests count against that instead of the server's.
+    """
+
+    respond: Responder
+    max_body_bytes: int
+    budget: ByteBudget | None = None
+
+    def __call__(self, body: bytes) -> Awaitable[HttpResponse]:
+        """Respond."""
+        return self.respond(body)
+
+
+def serve_nothing(_: HttpHead) -> Responder:
+    """Refuse every request, for a server that has only gRPC methods."""
+    raise HttpError(HTTPStatus.NOT_FOUND, "This address speaks gRPC.")
+
+
+def check_body_length(responder: Responder | None, length: int, usual_bytes: int) -> None:
+    """Raise `HttpError` for a body that is too long."""
+    if length > (limit_bytes := responder.max_body_bytes if type(responder) is FileResponder else usual_bytes):
+        detail = f"The request is too long. The limit is {limit_bytes} bytes."
+        raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, detail)
+
+
+def choose_budget(responder: Responder | None, usual: ByteBudget) -> ByteBudget:
+    """Return what a request counts against."""
+    return (responder.budget if type(responder) is FileResponder else None) or usual
+
+
+def reserve_body(responder: Responder | None, budget: ByteBudget, size: int) -> None:
+    """Count a part of a body against the server's memory, or raise `HttpError`."""
+    if _lacks_room_for_file(responder, budget, size) or not budget.reserve(size):
+        raise _no_room()
+
+
+def fit_response(responder: Responder, budget: ByteBudget, head: HttpHead, response: HttpResponse) -> HttpResponse:
+    """Return the response, or a refusal of a large download while too much waits for slow clients."""
+    size = len(response.body)
+    is_refused = size > MEGABYTE and head.method == "GET" and _lacks_room_for_file(responder, budget, size)
+    return _no_room().describe(head.target) if is_refused else response
+
+
+def _lacks_room_for_file(responder: Responder | None, budget: ByteBudget, size: int) -> bool:
+    return type(responder) is FileResponder and budget.used_by_all + size > BUFFERED_FILES_BYTES
+
+
+def _no_room() -> HttpError:
+    detail = "The server has no room for another long request now. Try again later."
+    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="RESOURCE_EXHAUSTED")

@@ -1,0 +1,81 @@
+"""Prepares a surviving node's data for new logs, before that node starts (ADR 41)."""
+
+from __future__ import annotations
+
+import logging
+from typing import TYPE_CHECKING
+
+import uvloop
+from msgspec.structs import replace
+
+from flowplane_engine.core.paging.page_rows import PagesFailed
+from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
+from flowplane_engine.node.backup.restoring import restore_erasures
+from flowplane_engine.protocol.roles import Generation
+from flowplane_engine.storage.continuation import SKIPPED_POSITIONS, Continuation
+from flowplane_engine.storage.paging import Paging
+from flowplane_engine.storage.records import UnknownRecord
+from flowplane_engine.storage.replay import RecordNotApplied
+from flowplane_engine.storage.salvage import apply_stored_records, count_keys_since, count_lost_keys
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.files import sync
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.continuation import Decision
+    from flowplane_engine.storage.folder import DataFolder
+    from flowplane_engine.storage.versions import DataVersions
+
+logger = logging.getLogger(__name__)
+
+
+def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: Settings, decision: Decision) -> None:
+    """Move all that is left of the logs into snapshots, and set the log server's files aside. Safe to repeat.
+
+    Raises:
+        CannotRun, OSError: the next start tries again.
+    """
+    uvloop.run(restore_erasures(versions, settings))
+    try:
+        for partition in folder.layout.partition_ids:
+            _save_what_is_left(folder, partition, settings, decision)
+    except (RecordNotApplied, UnknownRecord, PagesFailed) as error:
+        message = f"The cluster cannot continue from the data in {folder.path}: {error}. Restore a backup."
+        raise CannotRun(Problem.DATA_DAMAGED, message) from error
+    sync(folder.path / "position")
+    if (generation := Generation.read(folder.path)).number:
+        # The new logs cannot rebuild the history and the settings, so a survivor must begin a generation with its
+        # files. The highest term does that, and an empty node's is 0.
+        replace(generation, number=0, term=max(generation.term, 1)).write(folder.path)
+    kept_states = [folder.kept_states_of(partition).path for partition in folder.layout.partition_ids]
+    for path in (folder.log, *kept_states):
+        versions.set_aside(path, f"{path.name}-{decision.id}")
+    if decision.is_last:
+        entry = Entry(decision.id, decision.at, "", "continue_after_loss", is_confirmed=True)
+        ChangeJournal(folder.path).write(entry)
+    Continuation(folder.path).mark_prepared()
+
+
+def _save_what_is_left(folder: DataFolder, partition: int, settings: Settings, decision: Decision) -> None:
+    snapshots = folder.snapshots_of(partition)
+    paging = Paging(snapshots, partition, folder.layout, settings.memory_limit_bytes)
+    replay = paging.start_replay()
+    # An interrupted start may have saved this partition already.
+    if replay.position < decision.positions.get(partition, 0) + SKIPPED_POSITIONS // 2:
+        known = apply_stored_records(replay, folder, partition)
+        kept = folder.kept_states_of(partition).load_newest()
+        if kept is not None and kept.position > replay.position:
+            replay = paging.start_from(kept)
+        state = replay.engine.state
+        logger.warning("continuing_after_loss partition=%d position=%d known=%d", partition, replay.position, known)
+        # Without any record, the keys may have been given out at any time since this folder was created.
+        known_until = state.now or int((folder.path / "node.lock").stat().st_mtime * 1000)
+        state.last_key += count_keys_since(known_until) + count_lost_keys(0)
+        # The gap in the history ends at the snapshot's time, and must cover all that may be lost.
+        state.now = max(state.now, decision.at)
+        replay.skip_to(replay.position + SKIPPED_POSITIONS)
+        folder.raise_format(state.format)
+        snapshots.set_damaged_aside()
+        snapshots.save(replay.position, replay.engine.list_tables)
+    folder.last_records[partition].advance(replay.position)
+    paging.close()

@@ -1,0 +1,146 @@
+"""Locks the data folder at startup and prepares its data for a restore, upgrade, conversion or rollback."""
+
+from __future__ import annotations
+
+import logging
+from contextlib import nullcontext
+from dataclasses import replace
+from typing import TYPE_CHECKING
+
+from flowplane_engine import __version__
+from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
+from flowplane_engine.protocol.entries import Mark
+from flowplane_engine.protocol.roles import EARLIER_VIEW_NODE, Generation
+from flowplane_engine.storage.continuation import Continuation
+from flowplane_engine.storage.conversion import Conversion
+from flowplane_engine.storage.folder import explaining_errors
+from flowplane_engine.storage.layout import Layout
+from flowplane_engine.storage.replacement import check_not_replaced
+from flowplane_engine.storage.versions import DataVersions, Origin
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.exit_codes import CannotRun, Problem
+from flowplane_engine.support.files import write_durably
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.storage.folder import DataFolder
+
+logger = logging.getLogger(__name__)
+
+
+def open_data(folder: DataFolder, settings: Settings) -> None:
+    """Prepare the folder for the node. If this is killed at any point, the next run reaches the same result.
+
+    Raises:
+        CannotRun: it cannot be done. No data was lost.
+    """
+    versions = DataVersions(folder.path)
+    with explaining_errors(folder.path):
+        folder.lock()
+        check_not_replaced(folder.path, settings.placement)
+        versions.recover()
+        # In a cluster the other nodes have the data, and this node copies it.
+        if settings.requires_data and not settings.layout.is_cluster and not versions.was_opened:
+            message = f"The folder {folder.path} is empty. Reattach its volume, or restore without --require-data."
+            raise CannotRun(Problem.DATA_DAMAGED, message)
+        if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
+            _forget_unreadable_origin(folder, versions)
+        # The option may be lost later, as when a cluster is adopted.
+        begins_off = not settings.runs_connectors and not settings.is_test
+        if begins_off if versions.is_empty else versions.current.is_before("1.7.0"):
+            write_durably(folder.path / OFF_BY_DEFAULT, b"")
+        if settings.origin is not None and not versions.current.is_same_data(settings.origin):
+            _change_data(versions, settings, settings.origin)
+        _undo_unwanted_conversion(folder)
+        if versions.current.release != __version__:
+            _change_release(folder, versions, settings)
+        if settings.is_from_single_node:
+            _convert(folder, versions, settings)
+        folder.open()
+        if (decision := Continuation(folder.path).read_decision()) is not None:
+            from flowplane_engine.node.startup.continuation import prepare_continuation  # noqa: PLC0415
+
+            prepare_continuation(folder, versions, settings, decision)
+
+
+def _undo_unwanted_conversion(folder: DataFolder) -> None:
+    """One that was interrupted is undone too, and then begins again."""
+    if (conversion := Conversion(folder.path)).step == "waiting":
+        found = Layout.read(folder.path)
+        if not found.is_cluster or found.original != folder.layout.original:
+            conversion.undo()
+            logger.info("conversion_undone")
+
+
+def _convert(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
+    """Only the number of log servers may differ. `DataFolder.open` refuses anything else."""
+    folder.check_format()
+    found = Layout.read(folder.path)
+    converted = replace(found, replicas=folder.layout.replicas)
+    if not found.is_cluster and converted.original == folder.layout.original:
+        import uvloop  # noqa: PLC0415
+
+        from flowplane_engine.node.startup.conversion import convert  # noqa: PLC0415
+
+        uvloop.run(convert(versions, settings, found, converted))
+
+
+def _forget_unreadable_origin(folder: DataFolder, versions: DataVersions) -> None:
+    """Treat data without a readable origin and format as timeline 0, so that a restore moves it to `previous/`.
+
+    With only one of them damaged the rest may be fine, and restore options that were left set must not replace it.
+    """
+    try:
+        _ = versions.current
+    except CannotRun:
+        if folder.has_damaged_format:
+            Origin().write(folder.path)
+
+
+def _change_data(versions: DataVersions, settings: Settings, requested: Origin) -> None:
+    if kept := versions.find_previous(requested):
+        versions.switch_to(kept[0])
+        logger.info("previous_data_taken epoch=%d", requested.timeline)
+    elif versions.is_past(requested):
+        current = versions.current
+        raise CannotRun(
+            Problem.DATA_NOT_KEPT,
+            f"The data in {settings.data} is on timeline {current.timeline}, from the backup {current.backup}. The "
+            "requested data is not kept there, and a restore needs a higher --data-epoch.",
+        )
+    else:
+        # An ordinary start loads these while the log server starts.
+        import uvloop  # noqa: PLC0415
+
+        from flowplane_engine.node.backup.restoring import restore  # noqa: PLC0415
+        from flowplane_engine.node.startup.arrival import arriving  # noqa: PLC0415
+
+        is_move = settings.prefetch is not None and versions.is_empty
+        with arriving(settings) if is_move else nullcontext() as on_prefetched:
+            uvloop.run(restore(versions, settings, requested, on_prefetched))
+
+
+def _change_release(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
+    current = versions.current
+    if current.is_of_later_release:
+        # Once the later release has served, only its data has all acknowledged commands. The copy is the last resort.
+        copies = [copy for copy in versions.find_previous(current) if not Origin.read(copy).is_of_later_release]
+        if copies and (folder.is_unproven or folder.has_later_format):
+            versions.switch_to(copies[0])
+            logger.info("copy_from_before_taken release=%s", current.release)
+        folder.check_format()
+    elif not versions.is_empty and not folder.layout.is_cluster:
+        # A cluster keeps no copy: a log server that went back to one would forget its votes and acknowledgements.
+        folder.check_layout()
+        versions.keep_copy(settings.disk_reserve_bytes)
+        folder.mark_unproven()
+        logger.info("copy_kept release=%s", current.release)
+    if current.is_before("1.7.0") and Mark.read(folder.path) is not None:
+        # Such a release changes settings only in this folder, so the log servers' may be outdated.
+        Mark().write(folder.path)
+    if current.is_before("1.7.0") and settings.has_view and not versions.is_empty:
+        Generation.delete(folder.path)
+        if folder.layout.node_id == EARLIER_VIEW_NODE:
+            name = str(folder.path.resolve()) if folder.layout.is_cluster else ""
+            Generation(current.name, read_wall_ms(), read_wall_ms(), name).write(folder.path)
+    replace(current, release=__version__).write(folder.path)

@@ -1,0 +1,97 @@
+"""A node's part in the connectors: their default, the models for the view, and a warning while they are off."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYPE
+from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
+from flowplane_engine.node.gateway.warnings import add_warnings
+from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT, Models
+from flowplane_engine.support.files import write_durably
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.protocol.connectors import ReadModels
+
+_PAGE_BYTES: Final = 512 * 1024
+SWITCHED_OFF: Final = ModelWarning(
+    "",
+    WarningCode.CONNECTORS_OFF,
+    "The cluster's connectors are switched off, so REST connectors wait for a worker, and no webhook is open. "
+    "Switch them on at the page Connectors, or with PATCH /view/v1/connectors.",
+)
+
+
+class ConnectorDefault:
+    """Whether the connectors run until a person chooses (ADR 34)."""
+
+    def __init__(self, node: Node, settings: Settings) -> None:
+        self._node = node
+        self._file = settings.data / OFF_BY_DEFAULT
+        self._is_wanted = settings.runs_connectors
+        self._is_marked = self._file.exists()
+
+    @property
+    def is_marked(self) -> bool:
+        """Whether the cluster is an earlier one or a copy. A node with a new folder learns that from the others."""
+        return self._is_marked or any(it and it.keeps_connector_jobs for it in self._node.list_peer_views().values())
+
+    @property
+    def is_on(self) -> bool:
+        """The default."""
+        return self._is_wanted and not self.is_marked
+
+    def remember(self) -> None:
+        """Store what the other nodes have said."""
+        if not self._is_marked and self.is_marked:
+            with suppress(OSError):
+                write_durably(self._file, b"")
+                self._is_marked = True
+
+
+def stamp_models(node: Node) -> tuple[int, int]:
+    """Return numbers that change with each deployment and deletion."""
+    states = node.list_states()
+    return sum(len(it.processes) for it in states), len(states[0].catalogue.deleted)
+
+
+def read_models(node: Node, request: ReadModels) -> Models:
+    """Answer the view. A deleted version stays on each partition that has instances of it."""
+    states = node.list_states()
+    versions = {it.key: it for state in states for it in state.processes.list_packed()}
+    deleted = [key for key in versions if key in states[0].catalogue.deleted]
+    models, size = Models(stamp_models(node), list(versions), deleted, []), 0
+    for key in versions.keys() - request.known:
+        models.files.append((key, versions[key].process_id, versions[key].xml))
+        if (size := size + len(versions[key].xml)) > _PAGE_BYTES:
+            break
+    return models
+
+
+def uses_connectors(file: bytes) -> bool:
+    """Return whether a file names one of the cluster's own connectors."""
+    return REST_TYPE.encode() in file or WEBHOOK_TYPE.encode() in file
+
+
+def warn_while_off(handlers: Handlers, is_on: Callable[[], bool]) -> Handlers:
+    """Return handlers whose deployments say so. The core does not know the switch."""
+
+    def warn(response: Any, files: list[tuple[str, bytes]]) -> Any:
+        names = [name for name, file in files if uses_connectors(file)]
+        if names and not is_on():
+            add_warnings(response, ((name, SWITCHED_OFF) for name in names))
+        return response
+
+    async def deploy_resources(request: Any) -> Any:
+        return warn(await handlers["DeployResource"](request), [(it.name, it.content) for it in request.resources])
+
+    async def deploy_processes(request: Any) -> Any:
+        return warn(await handlers["DeployProcess"](request), [(it.name, it.definition) for it in request.processes])
+
+    return {**handlers, "DeployResource": deploy_resources, "DeployProcess": deploy_processes}

@@ -1,0 +1,206 @@
+"""Passes requests on to the active view, on this node or another, and outside events to the event log."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from contextlib import suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.core.partitioning import FIRST_PARTITION
+from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.server.http import HttpError
+from flowplane_engine.node.view_host.event_intake import SEND_AGAIN, EventIntake
+from flowplane_engine.node.view_host.view_child import RESPONSE_SECONDS
+from flowplane_engine.node.view_host.view_keeper import TICK_SECONDS, ViewKeeper
+from flowplane_engine.node.view_host.worker_presence import WorkerPresence
+from flowplane_engine.protocol import messages
+from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
+from flowplane_engine.protocol.events.event_log import Appended, Counted
+from flowplane_engine.protocol.history import ReadCheckpoint
+from flowplane_engine.protocol.messages import ClientRequest, InboundRequest, Presence, Response
+from flowplane_engine.protocol.roles import Fitness
+from flowplane_engine.protocol.sender_keys import KeyDigests, ReadSenderKeys
+from flowplane_engine.support.channel import ChannelClosed
+from flowplane_engine.support.tasks import BackgroundTasks
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.partitions.event_log import EventLog
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.view_host.view_election import Election
+
+_MAX_REQUESTS: Final = 32
+# A timeout is an OSError.
+_NO_RESPONSE: Final = (NotLeader, Unavailable, ChannelClosed, OSError)
+_read_counted = msgspec.msgpack.Decoder(Counted).decode
+
+
+class ViewHost:
+    """The cluster's view, as this node's clients see it."""
+
+    def __init__(self, node: Node, keeper: ViewKeeper, events: EventLog, *, has_view: bool, token_version: int) -> None:
+        self.presence = WorkerPresence()
+        self._node = node
+        self._keeper = keeper
+        self._has_view = has_view
+        self._token_version = token_version
+        self._requests = 0
+        self._searches = asyncio.Semaphore(_MAX_REQUESTS)
+        self._intake = EventIntake(events.append, self._count_events)
+        if not has_view:
+            node.tracing.follow(None)
+        if keeper.is_here:
+            node.serve_view = self._serve_peer
+
+    def describe(self) -> dict[str, Any]:
+        """Return the view's part of the node's status."""
+        election, child = self._keeper.look_around(), self._keeper.child
+        active = election.active if self._has_view else None
+        return {
+            "view": self._keeper.state,
+            "view_node": active,
+            "unviewed_records": child.unviewed_records if child.is_running else 0,
+            "attention": election.views[active].attention if active in election.views else None,
+            # Only the active view counts, because clients read its history.
+            "history_losses": msgspec.to_builtins(child.stored.losses) if child.is_active else None,
+        }
+
+    async def request(self, call: ClientRequest) -> Response:
+        """Return the view's answer. Raises `HttpError`."""
+        if not self._has_view:
+            raise HttpError(HTTPStatus.NOT_IMPLEMENTED, messages.NO_VIEW)
+        call.token_version = self._token_version
+        try:
+            return await self._answer(call)
+        except _NO_RESPONSE:
+            advice = (
+                "Try again soon." if call.method == "GET" else "Check later whether the history received this request."
+            )
+            advice = SEND_AGAIN if call.brings_events else advice
+            detail = f"The history is starting or temporarily unavailable. The engine is not affected. {advice}"
+            raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
+
+    def runs_connectors(self) -> bool:
+        """Return whether the cluster does, as far as this node has heard."""
+        election = self._keeper.look_around()
+        if not self._has_view or election.has_earlier_view:
+            return False
+        choice = election.views[election.active].runs_connectors if election.active is not None else None
+        return self._keeper.child.connector_default.is_on if choice is None else choice
+
+    async def ask_webhook(self, request: InboundRequest) -> InboundResponse:
+        """Return the answer for a webhook's caller, who must not start the view of an unused cluster."""
+        first = self._node.replicas[FIRST_PARTITION]
+        try:
+            if not first.state.processes:
+                await asyncio.wait_for(first.log.wait_for_acknowledged(), RESPONSE_SECONDS)
+            is_unused = self._node.is_ready and not any(it.processes for it in self._node.list_states())
+            if is_unused or not self._has_view or self._keeper.look_around().has_earlier_view:
+                return InboundResponse(HTTPStatus.NOT_FOUND, detail=NO_WEBHOOK)
+            return msgspec.msgpack.decode(await self._ask_active(request), type=InboundResponse)
+        except _NO_RESPONSE:
+            detail = "The cluster has not confirmed this request, which may have taken effect."
+            return InboundResponse(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail)
+
+    async def read_sender_keys(self) -> KeyDigests | None:
+        """Return None if no view can tell. A stranger must not start the view of an unused cluster."""
+        election = self._keeper.look_around()
+        is_idle = [not it.is_needed and it.fitness == Fitness.CURRENT for it in election.views.values()]
+        if not self._has_view or (election.active in election.views and all(is_idle)):
+            return KeyDigests()
+        with suppress(*_NO_RESPONSE):
+            if not election.has_earlier_view and any(it.is_needed for it in election.views.values()):
+                return msgspec.msgpack.decode(await self._ask_active(ReadSenderKeys()), type=KeyDigests)
+        return None
+
+    async def run(self) -> None:
+        """Keep the view running and informed, until this is cancelled."""
+        if self._has_view:
+            await asyncio.gather(self._report_presence(), self._keeper.run())
+
+    async def _answer(self, call: ClientRequest) -> Response:
+        if call.rest_route:
+            # An application's bursts wait in a queue of their own, and leave room for the console.
+            async with asyncio.timeout(2 * RESPONSE_SECONDS), self._searches:
+                return messages.read_response(await self._ask_active(call))
+        if call.brings_events:
+            election = await self._wait_for_generation() if self._node.layout.is_cluster else None
+            # Without a generation, the view is that of an earlier release, which does not read the event log.
+            if election is None or election.generation:
+                # A rollback would lose what only the event log has.
+                needs_view = election is not None and election.is_mixed
+                return await self._intake.receive(call, self._node.clock.read_ms(), needs_view=needs_view)
+        if self._requests >= _MAX_REQUESTS and not call.brings_events:
+            raise Unavailable("The history is busy.")
+        self._requests += 1
+        try:
+            return messages.read_response(await self._ask_active(call))
+        finally:
+            self._requests -= 1
+
+    async def _wait_for_generation(self) -> Election:
+        async with asyncio.timeout(RESPONSE_SECONDS):
+            while not (election := self._keeper.look_around()).generation and not election.has_earlier_view:
+                await asyncio.sleep(TICK_SECONDS)
+        return election
+
+    async def _count_events(self, appended: Appended) -> Counted | None:
+        with suppress(*_NO_RESPONSE):
+            return _read_counted(await self._ask_active(appended))
+        return None
+
+    async def _ask_active(self, request: ClientRequest | InboundRequest | Appended | ReadSenderKeys) -> bytes:
+        """Wait for an election. A read is repeated if its view fails meanwhile."""
+        deadline = time.monotonic() + RESPONSE_SECONDS
+        while time.monotonic() < deadline:
+            is_own = self._keeper.child.is_active
+            if (active := self._node.layout.node_id if is_own else self._keeper.look_around().active) is not None:
+                try:
+                    return await self._ask(active, request)
+                except NotLeader:
+                    pass
+                except _NO_RESPONSE:
+                    is_read = isinstance(request, ClientRequest) and request.method == "GET"
+                    is_read |= isinstance(request, ReadSenderKeys)
+                    if not is_read or self._keeper.look_around().active == active:
+                        raise
+            await asyncio.sleep(TICK_SECONDS)
+        raise Unavailable("No history is active.")
+
+    async def _ask(
+        self, node_id: int, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys
+    ) -> bytes:
+        if node_id == self._node.layout.node_id:
+            self._keeper.wake()
+            async with asyncio.timeout(RESPONSE_SECONDS):
+                return await self._keeper.child.call(request, time.monotonic() + RESPONSE_SECONDS - 1)
+        if content := await self._node.call_view(node_id, messages.encode(request), RESPONSE_SECONDS + 1):
+            return content
+        raise Unavailable("The history has not answered its own node.")
+
+    async def _serve_peer(self, content: bytes) -> bytes:
+        with suppress(*_NO_RESPONSE):
+            match request := messages.read_request(content):
+                case ClientRequest():
+                    return messages.encode(await self._answer(request))
+                case ReadCheckpoint():
+                    return await self._keeper.checkpoints.serve(request)
+                case Presence() | Appended() | InboundRequest() | ReadSenderKeys():
+                    return await self._ask(self._node.layout.node_id, request)
+        return b""
+
+    async def _report_presence(self) -> None:
+        """Tell every view, so that a standby knows the workers when it takes over."""
+        telling = BackgroundTasks()
+        while True:
+            await asyncio.sleep(messages.PRESENCE_SECONDS)
+            if workers := self.presence.take():
+                for node_id in range(self._node.layout.replicas):
+                    telling.start(self._tell(node_id, Presence(workers)))
+
+    async def _tell(self, node_id: int, presence: Presence) -> None:
+        with suppress(*_NO_RESPONSE):
+            await self._ask(node_id, presence)

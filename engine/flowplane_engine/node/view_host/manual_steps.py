@@ -1,0 +1,35 @@
+"""Serves the view's commands that the public protocol lacks."""
+
+from __future__ import annotations
+
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.node.gateway.arguments import read_variables
+from flowplane_engine.node.gateway.own_protocol import OWN_CALLS, MessageDelivery
+from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.manual_actions import MANUAL_PATH
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.server.http import HttpService
+
+
+def serve_manual_steps(handlers: Handlers, otherwise: HttpService) -> HttpService:
+    """Return a service that stands before the view's other commands."""
+
+    async def respond(path: str, body: bytes) -> HttpResponse:
+        name = path.removeprefix(MANUAL_PATH)
+        try:
+            message = msgspec.json.decode(body, type=OWN_CALLS[name][0])
+            if isinstance(message, MessageDelivery):
+                message.variables = read_variables(message.variables.decode())
+            return HttpResponse(HTTPStatus.OK, msgspec.json.encode(await handlers[name](message)))
+        except Exception as error:  # noqa: BLE001 - the view always gets a response
+            return describe_error(error, path).describe(path)
+
+    return lambda head: partial(respond, head.target) if head.target.startswith(MANUAL_PATH) else otherwise(head)

@@ -1,0 +1,67 @@
+"""Does for the view what an erasure needs of the engine."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING
+
+import msgspec
+
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, PartitionPurge
+from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.erasures import EVENT_LOG, PURGE_PATH, Purge
+from flowplane_engine.protocol.events.records import Batch, encode_record
+from flowplane_engine.storage.log.stream import PADDING_BYTES, PADDING_RECORDS
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.partitions.entries import DocumentStore
+    from flowplane_engine.node.partitions.event_log import EventLog
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.server.http import HttpHead, HttpService, Responder
+
+
+class Purges:
+    """Stands before the REST interface that the view's commands go to."""
+
+    def __init__(
+        self, node: Node, events: EventLog, documents: DocumentStore, handlers: Handlers, otherwise: HttpService
+    ) -> None:
+        self._node = node
+        self._events = events
+        self._documents = documents
+        self._handlers = handlers
+        self._otherwise = otherwise
+
+    def route(self, head: HttpHead) -> Responder:
+        """Accept a command of the view."""
+        return self._respond if head.target == PURGE_PATH else self._otherwise(head)
+
+    async def _respond(self, body: bytes) -> HttpResponse:
+        """The response has the position at which each log now ends."""
+        purge = msgspec.json.decode(body, type=Purge)
+        # Partitions that are not added yet have no data, and their logs may not be truncated.
+        spare = {it.id: -1 for it in self._node.replicas.values() if it.id > self._node.growth.recorded}
+        try:
+            if purge.attachments:
+                await self._handlers["DeleteAttachments"](AttachmentRemoval([*purge.attachments]))
+                return HttpResponse(HTTPStatus.OK, b"{}")
+            for partition in set(map(partition_of_key, purge.messages)) or self._node.replicas.keys() - spare:
+                messages = [key for key in purge.messages if partition_of_key(key) == partition]
+                await self._handlers["Purge"](PartitionPurge(partition, messages, purge.pads))
+            if purge.pads:
+                await self._documents.purge()
+            ends = await self._node.find_each_end() | {EVENT_LOG: await self._pad_events() if purge.pads else 0}
+        except Exception as error:  # noqa: BLE001 - the view always gets a response
+            return describe_error(error, PURGE_PATH).describe(PURGE_PATH)
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(ends | spare))
+
+    async def _pad_events(self) -> int:
+        events = self._events
+        if (await events.refresh()).last > events.purged_position:
+            record = encode_record([Batch(self._node.clock.read_ms(), [], padding=bytes(PADDING_BYTES))])
+            positions = [(await events.append(record)).position for _ in range(PADDING_RECORDS)]
+            events.purged_position = positions[-1]
+        return events.purged_position

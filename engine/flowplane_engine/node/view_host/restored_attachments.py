@@ -1,0 +1,29 @@
+"""Holds downloads back until the view has erased again what a restore has brought back."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from flowplane_engine.node.rest.request import read_view_response
+from flowplane_engine.protocol.messages import ClientRequest
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.rest.request import AskView
+
+
+def hold_downloads(handlers: Handlers, view: AskView, may_have_erased_data: Callable[[], bool]) -> Handlers:
+    """Return handlers that wait for one answer of the view, which applies the erasures before it gives any."""
+    is_open = False
+
+    async def find(name: str, request: Any) -> Any:
+        nonlocal is_open
+        if not is_open and may_have_erased_data():
+            await read_view_response(await view(ClientRequest("GET", "retention", b"", None)))
+        is_open = True
+        return await handlers[name](request)
+
+    return {**handlers, **{name: partial(find, name) for name in ("FindAttachment", "FollowAttachmentLink")}}

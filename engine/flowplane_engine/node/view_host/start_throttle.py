@@ -1,0 +1,90 @@
+"""Slows down the calls that start instances while the view lags, so that the log need not be truncated without it."""
+
+from __future__ import annotations
+
+import asyncio
+import time
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.node.errors import Overloaded
+from flowplane_engine.node.partitions.view_lag import HARMLESS_LAG
+from flowplane_engine.protocol.roles import Fitness
+
+if TYPE_CHECKING:
+    from collections.abc import Awaitable, Callable
+
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.partitions.node import Node
+
+_CHECK_SECONDS: Final = 0.1
+# The time between two starts grows tenfold with each further tenth of lag, until it matches any view's speed.
+_MIN_INTERVAL_SECONDS: Final = 0.0002
+_TENFOLD_LAG: Final = 0.1
+# The rest of the room is for the instances that run.
+_REFUSING_LAG: Final = 0.9
+_MAX_WAIT_SECONDS: Final = 5.0
+# Half of a connection's calls, so that it can still complete jobs. A large request takes several places.
+_MAX_WAITING: Final = 500
+_PLACE_BYTES: Final = 32 * 1024
+_REFUSAL: Final = "The history is far behind, so fewer instances can start. Nothing was done. Try again later."
+
+
+def find_deciding_lag(node: Node) -> float:
+    """Return the lag that endangers the history. The active view gives way only to a standby that is current."""
+    lags = {it.node_id: it.view_lag for it in node.members if it.view_lag is not None}
+    reports = {**node.list_peer_views(), node.layout.node_id: node.view_report}
+    keepers = [key for key, it in reports.items() if it and (it.is_active or it.fitness == Fitness.CURRENT)]
+    return min([lags[key] for key in keepers if key in lags] or lags.values(), default=0.0)
+
+
+class StartThrottle:
+    """Spaces out the starts of this node's clients. A fixed delay would not limit clients that call concurrently."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+        self._lag = self._next_check_at = self._next_start_at = 0.0
+        self._waiting = 0
+
+    def wrap(self, handlers: Handlers) -> Handlers:
+        """Return handlers whose starts wait for their turn, or raise `Overloaded` if that is too far away."""
+        rules: dict[str, Callable[[Any], bool]] = {
+            "CreateProcessInstance": lambda _: True,
+            "CreateProcessInstanceWithResult": lambda _: True,
+            "EvaluateConditions": lambda _: True,
+            "PublishMessage": self._is_start_message,
+            "CorrelateMessage": self._is_start_message,
+            "BroadcastSignal": self._is_start_signal,
+        }
+        return {**handlers, **{name: partial(self._call, handlers[name], rule) for name, rule in rules.items()}}
+
+    def _is_start_message(self, request: Any) -> bool:
+        return any(state.message_starts.get(request.name) for state in self._node.list_states())
+
+    def _is_start_signal(self, request: Any) -> bool:
+        return any(
+            subscription.owner.key in state.processes
+            for state in self._node.list_states()
+            for subscription in state.signal_subscriptions.get(request.signalName, {}).values()
+        )
+
+    def _call(
+        self, handler: Callable[[Any], Awaitable[Any]], starts: Callable[[Any], bool], request: Any
+    ) -> Awaitable[Any]:
+        if (now := time.monotonic()) >= self._next_check_at:
+            self._lag, self._next_check_at = find_deciding_lag(self._node), now + _CHECK_SECONDS
+        return self._call_later(handler, request) if self._lag > HARMLESS_LAG and starts(request) else handler(request)
+
+    async def _call_later(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
+        now = time.monotonic()
+        seconds = max(self._next_start_at - now, 0)
+        if self._lag >= _REFUSING_LAG or seconds > _MAX_WAIT_SECONDS or self._waiting >= _MAX_WAITING:
+            raise Overloaded(_REFUSAL)
+        self._next_start_at = now + seconds + _MIN_INTERVAL_SECONDS * 10 ** ((self._lag - HARMLESS_LAG) / _TENFOLD_LAG)
+        places = 1 + len(getattr(request, "request", request).variables) // _PLACE_BYTES
+        self._waiting += places
+        try:
+            await asyncio.sleep(seconds)
+        finally:
+            self._waiting -= places
+        return await handler(request)

@@ -1,0 +1,36 @@
+"""Passes the view's commands for members on to their tasks' partitions. Clients cannot reach these paths."""
+
+from __future__ import annotations
+
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.node.gateway.arguments import read_variables
+from flowplane_engine.node.gateway.own_protocol import WorkFor
+from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.task_callers import READ_PATH, WORK_PATH
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.handlers import Handlers
+    from flowplane_engine.node.server.http import HttpService
+
+_CALLS: Final = {READ_PATH: "ReadTask", WORK_PATH: "WorkOnTask"}
+
+
+def serve_task_work(handlers: Handlers, otherwise: HttpService) -> HttpService:
+    """Return a service that stands before the one that the view's other commands go to."""
+
+    async def respond(path: str, body: bytes) -> HttpResponse:
+        try:
+            call = WorkFor.FromString(body)
+            call.work = msgspec.structs.replace(call.work, variables=read_variables(call.work.variables.decode()))
+            result = await handlers[_CALLS[path]](call)
+        except Exception as error:  # noqa: BLE001 - the view always gets a response
+            return describe_error(error, path).describe(path)
+        return HttpResponse(HTTPStatus.OK, result.content if path == READ_PATH else b"{}")
+
+    return lambda head: partial(respond, head.target) if head.target in _CALLS else otherwise(head)

@@ -1,0 +1,305 @@
+"""Runs this node's view as a child process, tells it how far the logs go, and serves what it asks for."""
+
+from __future__ import annotations
+
+import asyncio
+import re
+import signal
+import socket
+import subprocess
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final, NamedTuple, Protocol
+
+import msgspec
+
+from flowplane_engine.node.errors import Unavailable
+from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
+from flowplane_engine.node.server.http import HttpError, HttpHead
+from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
+from flowplane_engine.protocol import messages
+from flowplane_engine.protocol.connectors import ReadModels
+from flowplane_engine.protocol.events.event_log import Appended, AppendEvents
+from flowplane_engine.protocol.messages import (
+    ClientRequest,
+    InboundRequest,
+    LogRange,
+    Presence,
+    Progress,
+    Response,
+    Stored,
+)
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.roles import Generation
+from flowplane_engine.protocol.sender_keys import ReadSenderKeys
+from flowplane_engine.storage.backup_location import Source
+from flowplane_engine.support.channel import Channel, ChannelClosed
+from flowplane_engine.support.children import exit_with_parent, python_command
+from flowplane_engine.support.process_use import count_child
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.node.backup.erasures import ErasureCopy
+    from flowplane_engine.node.partitions.entries import DocumentStore
+    from flowplane_engine.node.partitions.event_log import EventLog
+    from flowplane_engine.node.partitions.node import Node
+    from flowplane_engine.node.server.http import HttpService
+    from flowplane_engine.node.settings import Settings
+    from flowplane_engine.node.view_host.resource_use import ResourceMeter
+    from flowplane_engine.storage.versions import Origin
+
+# Under load the view stores this much of the log in one transaction.
+_REPORT_SECONDS: Final = 0.25
+_IDLE_REPORT_SECONDS: Final = 5.0
+RESPONSE_SECONDS: Final = 10.0
+_SILENCE_SECONDS: Final = 120.0
+_MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
+
+
+class Services(NamedTuple):
+    """What the view gets from its node. `commands` runs those of repairs and sources."""
+
+    resources: ResourceMeter
+    commands: HttpService
+    documents: DocumentStore
+    events: EventLog
+    erasures: ErasureCopy
+
+
+class ChildProcess(Protocol):
+    """What is needed of `subprocess.Popen`."""
+
+    pid: int
+
+    def kill(self) -> None: ...
+    def wait(self) -> object: ...
+
+
+def _start_process(settings: str, connection: socket.socket) -> ChildProcess:
+    return subprocess.Popen(
+        [*python_command(messages.MODULE), settings],
+        stdin=connection.fileno(),
+        # Ctrl-C is for the node.
+        process_group=0,
+        preexec_fn=exit_with_parent(signal.SIGKILL),  # noqa: PLW1509 - it only makes two system calls
+    )
+
+
+class ViewChild:
+    """Only starts ever wait for the view (`node.view_host.start_throttle`).
+
+    Attributes:
+        stored: its last report.
+        is_active: it is no standby. Only the end of its process takes that back.
+        borrowed_bytes: disk space that a checkpoint takes for a moment. The view must not delete history for it.
+    """
+
+    def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
+        self.stored = Stored()
+        self.is_active = not node.layout.is_cluster
+        self.has_current_standby = self.has_peer_with_room = self.keeps_old_data = False
+        self.borrowed_bytes = 0
+        self.connector_default = ConnectorDefault(node, settings)
+        self.has_news = asyncio.Event()
+        self.start_process: Callable[[str, socket.socket], ChildProcess] = _start_process
+        self._node = node
+        self._settings = settings
+        self._origin = origin
+        self._services = services
+        self._process: ChildProcess | None = None
+        self._channel: Channel | None = None
+        self._is_connected = asyncio.Event()
+        self._asked_at: float | None = None
+        self._timeline = node.seal.timeline
+        node.seal.listeners.append(self._follow_seal)
+
+    @property
+    def is_running(self) -> bool:
+        """Whether the process has answered once."""
+        return self._channel is not None
+
+    @property
+    def is_silent(self) -> bool:
+        """Whether it has stopped answering."""
+        return self.is_running and self._asked_at is not None and time.monotonic() - self._asked_at > RESPONSE_SECONDS
+
+    @property
+    def unviewed_records(self) -> int:
+        """How many records of the partitions it has not stored yet."""
+        positions = self.stored.positions
+        return sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
+
+    async def call(
+        self, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys, deadline: float
+    ) -> bytes:
+        """Return the view's reply, once it runs. Raises `Unavailable` and `ChannelClosed`."""
+        if isinstance(request, InboundRequest) or (isinstance(request, ClientRequest) and request.rest_route):
+            await self._wait_for_acknowledged()
+        while (channel := self._channel) is None:
+            await self._is_connected.wait()
+        if channel.unsent_bytes > _MAX_UNSENT_BYTES:
+            raise Unavailable("The view takes nothing.")
+        if not isinstance(request, Appended | ReadSenderKeys):
+            request.progress = self._describe_progress()
+        if not isinstance(request, ClientRequest | InboundRequest):
+            return await channel.request(messages.encode(request))
+        if not self.is_active:
+            raise Unavailable("The view has restarted as a standby.")
+        request.deadline = deadline
+        reply = await channel.request(messages.encode(request))
+        if request.method != "GET" and request.target.startswith(("exports", "rebuild", "connectors")):
+            # The client's next instance must find tracing on or off, and the standbys must hear of a rebuild.
+            await self._report_once(channel)
+            self.has_news.set()
+        return reply
+
+    def stop(self) -> None:
+        """Make `run` return. The view's transactions are safe against this."""
+        self.is_active = not self._node.layout.is_cluster
+        process, self._process = self._process, None
+        if process is not None:
+            process.kill()
+
+    async def run(self, generation: int) -> None:
+        """Run the process until `stop`. Raises `ChannelClosed` if it dies, and `TimeoutError` if it hangs."""
+        ours, theirs = socket.socketpair()
+        with ours, theirs:
+            process = self._process = self._launch(theirs, generation)
+            theirs.close()
+            try:
+                async with await Channel.open(ours, self._serve) as channel:
+                    channel.receiving.add_done_callback(lambda _: self.has_news.set())
+                    await self._report_progress(channel)
+            except ChannelClosed:
+                if self._process is not None:
+                    raise
+            finally:
+                self._channel, self.stored = None, Stored()
+                self._is_connected.clear()
+                self.stop()
+                await asyncio.to_thread(process.wait)
+
+    def _follow_seal(self) -> None:
+        self.has_news.set()
+        # A node without its copy of the seal learns only from the log that the cluster has moved.
+        if self._timeline != self._node.seal.timeline:
+            self._timeline = self._node.seal.timeline
+            self.stop()
+
+    def _launch(self, connection: socket.socket, generation: int) -> ChildProcess:
+        settings = self._settings
+        backup, prefix = self._origin.backup, settings.store.prefix if settings.store else ""
+        own = messages.ViewSettings(
+            data=str(settings.data),
+            max_bytes=settings.view_disk_bytes,
+            alert_delay_seconds=settings.alert_delay_seconds,
+            console_url=settings.console_url,
+            networks=settings.webhook_networks,
+            timeline=self._node.seal.timeline,
+            origin=self._origin.name,
+            # An audience may end with /VERSION, which changes when its tokens are revoked.
+            cluster=re.sub("/[0-9]+$", "", settings.audience)
+            or self._node.seal.current.folder
+            or Generation.read(settings.data).folder
+            or str(settings.data.resolve()),
+            generation=generation if self._node.layout.is_cluster else 0,
+            key_sources=frozenset({backup, Source.parse(backup).prefix} if backup else {prefix}),
+            own_sources=(backup or prefix, prefix),
+            is_test=settings.is_test,
+            oldest_token_version=min(settings.token_versions),
+        )
+        process = self.start_process(msgspec.json.encode(own).decode(), connection)
+        count_child("view", process.pid)
+        return process
+
+    async def _serve(self, content: bytes) -> bytes:
+        match request := messages.read_view_request(content):
+            case messages.Command():
+                head = HttpHead(
+                    request.method,
+                    request.path,
+                    content_type=request.content_type,
+                    idempotency_key=request.idempotency_key,
+                )
+                try:
+                    response = await self._services.commands(head)(request.body)
+                except HttpError as error:
+                    response = error.describe(request.path)
+                return messages.encode(Response(response.status, response.body))
+            case messages.ReadProgress():
+                await self._wait_for_acknowledged()
+                return messages.encode(self._describe_progress())
+            case ReadModels():
+                return messages.encode(read_models(self._node, request))
+            case AppendEvents():
+                try:
+                    appended = await self._services.events.append(request.record)
+                except Refused as refusal:
+                    return messages.encode(str(refusal))
+                return messages.encode(Appended(appended.stream, appended.position))
+            case _:
+                return await self._services.documents.serve(request)
+
+    async def _wait_for_acknowledged(self) -> None:
+        await asyncio.gather(*(it.log.wait_for_acknowledged() for it in self._node.replicas.values()))
+
+    def _describe_progress(self) -> Progress:
+        node, resources = self._node, self._services.resources
+        logs = {
+            it.id: LogRange(it.log.first_position, it.log.last_position, str(it.snapshots.path))
+            for it in node.replicas.values()
+        }
+        is_current, spare_bytes = node.is_ready and not node.problem, node.capacity.disk.spare_bytes
+        progress = Progress(node.clock.read_ms(), is_current, logs, node.log_access, spare_bytes + self.borrowed_bytes)
+        progress.shortages, states = resources.list_shortages(), node.list_states()
+        progress.use = resources.measure(_IDLE_REPORT_SECONDS) if progress.shortages else None
+        progress.paused = states[0].controls.paused
+        progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
+        progress.events, progress.is_active = self._services.events.head, self.is_active
+        progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
+        progress.has_peer_with_room, progress.sealed_for = self.has_peer_with_room, node.seal.sealed_for
+        progress.models, progress.runs_connectors_by_default = stamp_models(node), self.connector_default.is_on
+        progress.uploaded_erasures = self._services.erasures.uploaded_ids
+        peers = {node_id: it for node_id, it in node.list_peer_views().items() if it}
+        progress.rewritten_erasures = {
+            node_id: it.rewritten_erasures for node_id, it in peers.items() if node_id < node.layout.replicas
+        }
+        own = [node.layout.node_id] if self.keeps_old_data else []
+        progress.nodes_with_old_data = sorted(own + [node_id for node_id, it in peers.items() if it.keeps_old_data])
+        return progress
+
+    async def _report_once(self, channel: Channel) -> Progress:
+        progress = self._describe_progress()
+        self.stored = messages.read_stored(await channel.request(messages.encode(progress)))
+        if self.is_active and self.stored != Stored():
+            self._node.tracing.follow(self.stored.tracing)
+        return progress
+
+    async def _report_progress(self, channel: Channel) -> None:
+        while True:
+            self.has_news.clear()
+            self._asked_at = time.monotonic()
+            async with asyncio.timeout(_SILENCE_SECONDS):
+                progress = await self._report_once(channel)
+            self._channel, self._asked_at = channel, None
+            self._is_connected.set()
+            for replica in self._node.replicas.values() if self.stored != Stored() else ():
+                replica.snapshotting.viewed_position = self.stored.positions.get(replica.id)
+            if self.stored.needs_snapshot:
+                with suppress(Unavailable, SnapshotFailed):
+                    await self._node.take_snapshots()
+            await asyncio.sleep(_REPORT_SECONDS)
+            if progress.is_current and self._is_at_rest:
+                with suppress(TimeoutError):
+                    async with asyncio.timeout(_IDLE_REPORT_SECONDS):
+                        await self.has_news.wait()
+
+    @property
+    def _is_at_rest(self) -> bool:
+        stored = self.stored
+        if self.is_active and stored.quiet_for != self._node.seal.sealed_for:
+            return False
+        has_all = not self.unviewed_records and stored.event_position >= self._services.events.last_position
+        is_settled = stored.state == "current" and stored.is_replicated
+        return stored.state == "no_space" or (has_all and is_settled)

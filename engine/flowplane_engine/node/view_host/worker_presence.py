@@ -1,0 +1,51 @@
+"""Notes which workers ask this node for jobs. The log shows a worker only when it gets one."""
+
+from __future__ import annotations
+
+from collections import Counter
+from contextlib import aclosing
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.core.commands.jobs import MAX_WORKER_NAME_LENGTH
+
+if TYPE_CHECKING:
+    from collections.abc import AsyncGenerator, Callable
+
+    from flowplane_engine.node.gateway.handlers import Handlers
+
+# Pairs of job type and worker in one report, and the characters of a type. Clients choose both freely.
+_MAX_WORKERS: Final = 2000
+_MAX_TYPE_LENGTH: Final = 1000
+
+
+class WorkerPresence:
+    """The workers that wait for jobs now, or have done so since the last report."""
+
+    def __init__(self) -> None:
+        self._waiting: Counter[tuple[str, str]] = Counter()
+        self._seen: set[tuple[str, str]] = set()
+
+    def watch(self, handlers: Handlers) -> Handlers:
+        """Return handlers that note the workers."""
+        names = ("ActivateJobs", "StreamActivatedJobs")
+        return {**handlers, **{name: partial(self._follow, handlers[name]) for name in names}}
+
+    def take(self) -> list[tuple[str, str]]:
+        """Return the pairs of job type and worker for a report."""
+        seen, self._seen = self._seen, set()
+        return list(seen.union(self._waiting))[:_MAX_WORKERS]
+
+    async def _follow(self, handler: Callable[[Any], AsyncGenerator[Any]], request: Any) -> AsyncGenerator[Any]:
+        worker = request.type[:_MAX_TYPE_LENGTH], request.worker[:MAX_WORKER_NAME_LENGTH]
+        if len(self._seen) < _MAX_WORKERS and all(worker):
+            self._seen.add(worker)
+        self._waiting[worker] += 1
+        try:
+            async with aclosing(handler(request)) as responses:
+                async for response in responses:
+                    yield response
+        finally:
+            self._waiting[worker] -= 1
+            if not self._waiting[worker]:
+                del self._waiting[worker]

@@ -1,0 +1,131 @@
+"""The requests and responses of deployments."""
+
+from typing import Annotated, Final, TypeAlias, TypedDict
+
+import msgspec
+
+from flowplane_engine.languages.bpmn.graph import ResourceKind
+from flowplane_engine.previews.drawing import Diagram
+from flowplane_engine.protocol.migrations import MigrationPreview
+from flowplane_engine.protocol.types import Input, about
+
+# A deployment by gRPC or REST can have as much.
+MAX_BYTES: Final = 4 * 1024 * 1024
+KINDS: Final = {ResourceKind.PROCESS: "process", ResourceKind.DMN_FILE: "dmn", ResourceKind.FORM: "form"}
+_Kind: TypeAlias = Annotated[str, about("`process`, `dmn` or `form`.")]
+
+
+class DeploymentFile(Input, kw_only=True):
+    """A BPMN, DMN or form file."""
+
+    name: Annotated[str, msgspec.Meta(min_length=1, max_length=255), about("A form's ends in `.form`.")]
+    content_base64: Annotated[str, about("The file's bytes, which are stored unchanged.", blank=True)]
+
+
+class NewDeployment(Input, kw_only=True):
+    """Files that are deployed together, or not at all."""
+
+    files: Annotated[
+        list[DeploymentFile],
+        msgspec.Meta(min_length=1, max_length=100),
+        about("At most 4 MiB in all.", max_bytes=MAX_BYTES),
+    ]
+    preview_id: Annotated[
+        str, msgspec.Meta(max_length=100), about("From a dry run. Returns 409 if a latest version has changed since.")
+    ] = ""
+    dry_run: Annotated[bool, about("Only show what would change.", in_query=True)] = False
+
+
+class DeployedModel(TypedDict):
+    """The latest version of a model. One whose file has not changed is not new."""
+
+    kind: _Kind
+    id: str
+    name: str
+    version: int
+    resource_key: str
+    file_name: str
+    is_new: bool
+
+
+class Deployment(TypedDict):
+    """The models of a deployment."""
+
+    items: list[DeployedModel]
+
+
+class ResourceFile(TypedDict):
+    """A version with its file, as it was deployed."""
+
+    kind: _Kind
+    id: str
+    version: int
+    resource_key: str
+    is_latest: bool
+    latest_other_version: Annotated[int | None, about("The latest version if this one were deleted.")]
+    file_name: str
+    content_base64: str
+
+
+class DeletedResource(TypedDict):
+    """A version that is no longer deployed."""
+
+    resource_key: str
+
+
+class ModelProblem(TypedDict):
+    """An error or a warning. `element_id` may be empty."""
+
+    element_id: str
+    code: str
+    message: str
+
+
+class PropertyChange(TypedDict):
+    """A property's values, which are null where it is not set. Long ones are shortened."""
+
+    name: str
+    before: str | None
+    after: str | None
+
+
+class ElementChange(TypedDict):
+    """An element, rule, column or field that differs from the latest version."""
+
+    change: Annotated[str, about("`added`, `removed` or `changed`.")]
+    kind: str
+    element_id: str
+    name: str
+    properties: list[PropertyChange]
+
+
+class ModelPreview(TypedDict):
+    """A process, DMN file or form."""
+
+    kind: _Kind
+    id: str
+    name: str
+    version: Annotated[int | None, about("After the deployment. Null if its file is not valid.")]
+    latest_version: int | None
+    changes: list[ElementChange]
+    has_more_changes: bool
+    diagram: Diagram | None
+    migration: MigrationPreview | None
+
+
+class FilePreview(TypedDict):
+    """One file of a deployment."""
+
+    name: str
+    errors: list[ModelProblem]
+    warnings: list[ModelProblem]
+    models: list[ModelPreview]
+
+
+class DeploymentPreview(TypedDict):
+    """What a deployment would do. `errors` are those of no single file."""
+
+    is_valid: bool
+    preview_id: str
+    errors: list[str]
+    files: list[FilePreview]

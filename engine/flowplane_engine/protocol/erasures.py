@@ -1,0 +1,64 @@
+"""An erasure as it is stored, and what the view asks of its node for one."""
+
+from __future__ import annotations
+
+import hmac
+from typing import Final
+
+import msgspec
+
+# The path of a `Command` with a `Purge`. No client reaches it.
+PURGE_PATH: Final = "/purge"
+# Stands among the partitions in its response.
+EVENT_LOG: Final = 0
+
+
+class Erasure(msgspec.Struct, frozen=True, kw_only=True):
+    """Everything that a view needs to apply an erasure, even if the monitors have changed since.
+
+    Attributes:
+        created_at: only data up to this time of the engine is erased.
+        secret: the key of the digests. All erasures of a cluster have the same.
+        business_key: its digest.
+        roots: the start of each top-level instance, or 0, by the digest of its key. Another cluster's backup has the
+            same keys for other instances.
+        attachments: the digests of their ids, each in a list of its own.
+        shared_attachments: the same for those that stay. An older backup may lack the instances that share them.
+        key_sources: `ViewSettings.own_sources`, when it was requested.
+        has_key_conflict: restored data had one of those keys for what may be another instance. This cluster's later
+            backups have that instance too.
+        event_keys, variable_keys: where monitors found business keys. The latter are a process id and a path.
+        is_deletion: its `roots` are single instances and evaluations that clients have deleted
+            (`view.actions.erasure.deletions`). erased_at, clean_at: when the active view and the logs no longer had the
+            data, by the machine's clock, or 0.
+    """
+
+    id: str
+    created_at: int
+    secret: bytes
+    requested_by: str = ""
+    business_key: str = ""
+    roots: dict[str, int] = {}
+    attachments: tuple[str, ...] = ()
+    shared_attachments: tuple[str, ...] = ()
+    key_sources: tuple[str, ...] = ("",)
+    has_key_conflict: bool = False
+    event_keys: tuple[str, ...] = ()
+    variable_keys: tuple[tuple[str, str], ...] = ()
+    counts: dict[str, int] = {}
+    erased_at: int = 0
+    clean_at: int = 0
+    is_deletion: bool = False
+
+
+def make_digest(secret: bytes, value: str | int | list[str]) -> str:
+    """Return the digest of a business key, an instance's key or an attachment's id. No two kinds have the same."""
+    return hmac.digest(secret, msgspec.json.encode(value), "sha256")[:12].hex()
+
+
+class Purge(msgspec.Struct):
+    """Deletes kept messages, or attachments. Without any, it has all nodes take snapshots, perhaps after padding."""
+
+    messages: list[int] = []
+    pads: bool = False
+    attachments: list[int] = []

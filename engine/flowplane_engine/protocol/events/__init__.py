@@ -1,0 +1,1 @@
+"""The formats of outside events, which nodes receive and views read."""

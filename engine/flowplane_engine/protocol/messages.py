@@ -1,0 +1,321 @@
+"""What a node and its view tell each other. Other releases pass these on: tags stay, and new fields have a default."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+from pathlib import Path
+from typing import Final, TypeAlias
+
+import msgspec
+
+from flowplane_engine.protocol.connectors import ReadModels
+from flowplane_engine.protocol.entries import Mark, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.protocol.events.event_log import Appended, AppendEvents
+from flowplane_engine.protocol.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
+from flowplane_engine.protocol.losses import Loss
+from flowplane_engine.protocol.sender_keys import ReadSenderKeys
+from flowplane_engine.storage.log.client import LogAccess
+from flowplane_engine.storage.log.heads import Head
+
+MODULE: Final = "flowplane_engine.view"
+# In the node's data folder.
+FOLDER: Final = "view"
+EVENTS_FILE: Final = ORIGINALS[EVENTS_COPY]
+MODELS_FOLDER: Final = "monitor-models"
+DRAFTS_FOLDER: Final = "drafts"
+# Each of their files is one large setting.
+SETTINGS_FOLDERS: Final = (MODELS_FOLDER, DRAFTS_FOLDER)
+DAMAGED_FILES: Final = "*.json.damaged-*"
+EVENTS_ROUTE: Final = "POST events"
+REST_TARGET: Final = "v2/"
+NO_VIEW: Final = "This engine runs without a history (--view no)."
+MESSAGE_QUOTA: Final = "message_quota"
+ATTACHMENT_QUOTA: Final = "document_quota"
+PRESENCE_SECONDS: Final = 5.0
+
+
+class Section(StrEnum):
+    """A list of settings. Its files in the node's data folder are SECTION.json and SECTION-KIND.json."""
+
+    WEBHOOKS = "webhooks"
+    EXPORTS = "exports"
+    SOURCES = "sources"
+    MONITORS = "monitors"
+    RETENTION = "retention"
+    ERASURES = "erasures"
+    CONNECTORS = "connectors"
+    SECRETS = "secrets"
+    BUSINESS_KEYS = "business_keys"
+    SENDER_KEYS = "sender_keys"
+    RETIRED_CHANNELS = "retired_channels"
+
+
+def has_settings(data: Path) -> bool:
+    """Return whether a data folder has settings, or knows that all were deleted."""
+    starts = (*Section, f"{DRAFTS_FOLDER}/")
+    return Mark.read(data) is not None or any(any(data.glob(f"{it}*.json")) for it in starts)
+
+
+class ViewSettings(msgspec.Struct, frozen=True):
+    """What the view is started with.
+
+    Attributes:
+        data: the node's data folder.
+        max_bytes: history is deleted early to keep the view's file and that of events below this together.
+        alert_delay_seconds: how long a stall lasts before its alert opens.
+        networks: those that webhooks and exports may reach besides public ones.
+        timeline, origin: where the node's data comes from. A move changes only the latter.
+        cluster: tells this cluster from others at the destination of an export.
+        generation: that of the node's files (`protocol.roles`); 0 on a single node.
+    """
+
+    data: str
+    max_bytes: int = 2**30
+    alert_delay_seconds: int = 60
+    networks: tuple[str, ...] = ()
+    timeline: int = 0
+    cluster: str = ""
+    generation: int = 0
+    # Where the data's keys come from: the restored backup and its prefix, or else this cluster's prefix.
+    key_sources: frozenset[str] = frozenset({""})
+    # Where they mean the same instances: in that backup, and under this cluster's prefix.
+    own_sources: tuple[str, ...] = ("",)
+    origin: str = ""
+    is_test: bool = False
+    console_url: str = ""
+    # Sender keys of an earlier one are revoked.
+    oldest_token_version: int = 0
+
+    @property
+    def max_lag_ms(self) -> int:
+        """The lag at which an export or a source is a stall: five minutes by default."""
+        return 5 * self.alert_delay_seconds * 1000
+
+
+class LogRange(msgspec.Struct, frozen=True):
+    """The records that a partition's log has, and the folder of the snapshots that cover the earlier ones."""
+
+    first: int
+    last: int
+    snapshots: str
+
+
+class ProcessUse(msgspec.Struct):
+    """A process's top-level instances, with all that they have called. `paged_size` is the part on disk."""
+
+    process_id: str
+    count: int = 0
+    size: int = 0
+    largest_key: str | None = None
+    largest_size: int = 0
+    is_paused: bool = False
+    stopped_count: int = 0
+    paged_size: int = 0
+
+
+class MessageUse(msgspec.Struct):
+    """The kept messages with one name. `paged_size` is the part on disk."""
+
+    name: str
+    count: int = 0
+    size: int = 0
+    paged_size: int = 0
+
+
+class ResourceUse(msgspec.Struct):
+    """What takes a node's memory and disk, in bytes. The lists have the largest first."""
+
+    memory_size: int
+    memory_limit: int | None
+    processes: list[ProcessUse]
+    messages: list[MessageUse]
+    unreceived_size: int
+    version_count: int
+    models_size: int
+    disk_free_size: int
+    disk_sizes: dict[str, int]
+    document_count: int = 0
+    documents_size: int = 0
+
+
+class Progress(msgspec.Struct, tag="Progress"):
+    """The state of the view's node.
+
+    Attributes:
+        now: the engine's time.
+        is_current: the node has read the logs to their ends.
+        spare_bytes: the disk space that the engine does not need.
+        shortages: the nodes that have each shortage now. `use` is there with any.
+        paused: the ids of the processes that a person has paused.
+        stopped: the process id of each instance that is stopped at a budget, by its key.
+        events: the event log; None until the node has asked for it.
+        is_active: the view is no standby.
+        has_current_standby: another view could take over at once.
+        has_peer_with_room: another view's disk has room for all history.
+        missing_nodes: since when each node that should run has been silent.
+        uploaded_erasures: the ids of the unfinished ones that the backup store has; None without a store.
+        rewritten_erasures: as in `Stored`, of each other running node that has a view.
+        nodes_with_old_data: those that keep files which no erasure can rewrite.
+        sealed_for: the seal under which the view must change and send nothing, or 0.
+        models: changes whenever a process is deployed or deleted.
+    """
+
+    now: int
+    is_current: bool
+    logs: dict[int, LogRange]
+    access: LogAccess | None
+    spare_bytes: int
+    shortages: dict[str, list[int]] = {}
+    use: ResourceUse | None = None
+    paused: tuple[str, ...] = ()
+    stopped: dict[int, str] = {}
+    events: Head | None = Head()
+    is_active: bool = True
+    has_current_standby: bool = False
+    has_peer_with_room: bool = False
+    missing_nodes: dict[int, int] = {}
+    uploaded_erasures: tuple[str, ...] | None = None
+    rewritten_erasures: dict[int, tuple[str, ...]] = {}
+    nodes_with_old_data: list[int] = []
+    sealed_for: int = 0
+    models: tuple[int, int] = (0, 0)
+    runs_connectors_by_default: bool = False
+
+
+class Tracing(msgspec.Struct, frozen=True):
+    """What nodes need to know of an export of traces. `cluster` is that of the view's settings."""
+
+    cluster: str
+    sampling: float
+
+
+class Stored(msgspec.Struct):
+    """The reply to `Progress`: the last record of each partition that is in the file. Without any, it needs no log.
+
+    Attributes:
+        attention: the id of the newest open alert, 0 if all is well, or None if the view cannot tell yet.
+        tracing: None without an export of traces.
+        is_replicated: the log servers have all settings of this generation.
+        event_position: the last record of the event log that is on this view's disk.
+        needs_copy: it lacks records that the logs no longer have.
+        last_gap: the end of the newest gap in its history or events.
+        losses: what it has lost early in the last week; None until it has opened its file.
+        needs_snapshot: it cannot store a record, and can continue only from a later snapshot.
+        lacks_events: its file cannot take those that wait in the event log.
+        rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
+        quiet_for: the seal for which it has stopped, and given the log servers its last positions.
+        runs_connectors: None until a person has chosen.
+    """
+
+    state: str = "starting"
+    positions: dict[int, int] = {}
+    attention: int | None = None
+    tracing: Tracing | None = None
+    is_replicated: bool = False
+    event_position: int = 0
+    needs_copy: bool = False
+    last_gap: int = 0
+    rebuilt_at: int = 0
+    lacks_events: bool = False
+    rewritten_erasures: tuple[str, ...] = ()
+    quiet_for: int = 0
+    runs_connectors: bool | None = None
+    losses: tuple[Loss, ...] | None = None
+    needs_snapshot: bool = False
+
+
+class Presence(msgspec.Struct, tag="Sightings"):
+    """The job types and names of the workers that have just asked a node for jobs."""
+
+    workers: list[tuple[str, str]]
+    progress: Progress | None = None
+
+
+class ClientRequest(msgspec.Struct, tag="Question"):
+    """A client's request. `target` is relative to /view/v1/. Without `scopes`, it may do everything.
+
+    After the `deadline` on the machine's monotonic clock, the client has been told that the view does not answer.
+    `event_headers` and `if_match` are None if the request came through a release that drops them.
+    A request below /v2 has a `rest_route`. Its target is `REST_TARGET`, the path's variable part, and the query.
+    """
+
+    method: str
+    target: str
+    body: bytes
+    scopes: frozenset[str] | None
+    deadline: float = 0
+    progress: Progress | None = None
+    content_type: str = ""
+    event_headers: tuple[tuple[str, str], ...] | None = None
+    if_match: tuple[str, ...] | None = None
+    rest_route: str = ""
+    # That of the node that has checked the token. During a revocation, the view's node may have another.
+    token_version: int = 0
+    idempotency_key: str = ""
+
+    def set_precondition(self, header: str | None) -> None:
+        """Add `If-Match`. A view before 1.7.0 would ignore it, so the method gets a suffix that such a view refuses."""
+        self.if_match = () if header is None else tuple(header.split(","))
+        if self.if_match and self.method in ("PUT", "DELETE"):
+            self.method += "-IF"
+
+    @property
+    def http_method(self) -> str:
+        """The method as the client has sent it."""
+        return self.method.removesuffix("-IF")
+
+    @property
+    def brings_events(self) -> bool:
+        """Whether it delivers outside events."""
+        return f"{self.method} {self.target.partition('?')[0].strip('/')}" == EVENTS_ROUTE
+
+
+class InboundRequest(msgspec.Struct, tag="InboundRequest"):
+    """A request to a model's webhook. `deadline` is as in `ClientRequest`."""
+
+    method: str
+    target: str
+    headers: dict[str, str]
+    body: bytes
+    deadline: float = 0
+    progress: Progress | None = None
+
+
+class Command(msgspec.Struct, tag="Command"):
+    """A request to the engine's REST interface, which the view makes for a route, a repair, a source or a connector."""
+
+    method: str
+    path: str
+    body: bytes
+    content_type: str = ""
+    idempotency_key: str = ""
+
+
+class ReadProgress(msgspec.Struct, tag="ReadProgress"):
+    """Asks the node for a `Progress` that covers all acknowledged commands."""
+
+
+class Response(msgspec.Struct):
+    """An HTTP status with a JSON body, or with the `detail` and `title` of a problem. `is_packed`: by zlib."""
+
+    status: int
+    body: bytes = b""
+    detail: str = ""
+    title: str = ""
+    etag: str = ""
+    is_packed: bool = False
+    is_replay: bool = False
+
+
+encode = msgspec.msgpack.Encoder().encode
+NodeRequest: TypeAlias = (
+    Progress | Presence | ClientRequest | InboundRequest | Appended | ReadCheckpoint | ReadSenderKeys
+)
+_requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
+read_request = _requests.decode
+read_stored = msgspec.msgpack.Decoder(Stored).decode
+ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments | AppendEvents | ReadModels | ReadProgress
+_view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
+read_view_request = _view_requests.decode
+read_replica = msgspec.msgpack.Decoder(Replica).decode
+read_response = msgspec.msgpack.Decoder(Response).decode

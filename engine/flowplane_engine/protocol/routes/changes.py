@@ -1,0 +1,92 @@
+"""Changes settings in place. A change names only the members that differ, so no secret has to be sent again."""
+
+from __future__ import annotations
+
+import hashlib
+import secrets
+from typing import Annotated, Any, Final, Self, TypeVar, get_args
+
+import msgspec
+
+from flowplane_engine.protocol.routes.declaration import Since
+from flowplane_engine.protocol.types import Input, Json, about, list_public_fields
+
+_Struct = TypeVar("_Struct", bound=msgspec.Struct)
+
+FIRST_CHANGES: Final = Since("1.7.0", "cannot read, change or pause a single setting")
+# The descriptions for a creation name defaults, which a change does not have.
+_UNDESCRIBED: Final = msgspec.Meta(extra_json_schema={"description": None})
+
+
+class OutboundSetting(msgspec.Struct, frozen=True, kw_only=True):
+    """A webhook, an export, a source or a sender key.
+
+    Attributes:
+        revision: random, and new with each change. A digest of the content would let a reader guess its secrets.
+    """
+
+    id: Annotated[str, about(internal=True)]
+    is_paused: Annotated[bool, about(internal=True)] = False
+    revision: Annotated[str, about(internal=True)] = ""
+    changed_by: Annotated[str | None, about(internal=True)] = None
+
+    @property
+    def etag(self) -> str:
+        """What `If-Match` must name."""
+        return make_etag((self.id, self.revision))
+
+    def revise(self, **members: Any) -> Self:
+        """Return the next revision, with these members."""
+        return msgspec.structs.replace(self, **members, revision=secrets.token_hex(8))
+
+
+def make_etag(content: object) -> str:
+    """Return the ETag of something that has no secret."""
+    return f'"{hashlib.sha256(msgspec.json.encode(content)).hexdigest()[:20]}"'
+
+
+def make_change(name: str, *kinds: type[msgspec.Struct], **others: Any) -> Any:
+    """Return the type of a body with the public members of all these kinds, which are optional at every level."""
+    members: dict[str, list[Any]] = {}
+    for kind in kinds:
+        public = list_public_fields(kind)
+        for field in msgspec.structs.fields(kind):
+            if field.name in public:
+                members.setdefault(field.name, []).append(field.type)
+    types = {}
+    for member, found in members.items():
+        inner = [struct for it in found for struct in _find_structs(it)]
+        types[member] = make_change(f"{member.title()}Change", *inner) if inner else Annotated[found[0], _UNDESCRIBED]
+    fields = [(member, it, msgspec.UNSET) for member, it in (types | others).items()]
+    description = "The members mean the same as in a creation. Omitted ones stay. A list or a map is replaced whole."
+    return msgspec.defstruct(name, fields, bases=(Input,), namespace={"__doc__": description})
+
+
+def merge(setting: _Struct, given: Json) -> _Struct:
+    """Return a setting with the given members. Raises `ValueError`."""
+    members = msgspec.structs.asdict(setting)
+    for name, value in given.items():
+        if members.get(name) is None:
+            raise ValueError(f"This kind of setting has no field `{name}`. For another kind, create a new setting.")
+        members[name] = merge(members[name], value) if isinstance(members[name], msgspec.Struct) else value
+    return msgspec.convert(members, type(setting))
+
+
+def refuse_changes(given: Json, noun: str, **fixed: object) -> None:
+    """Take the members that cannot change out of a change, which may repeat their values. Raises `ValueError`."""
+    for name, value in fixed.items():
+        if given.pop(name, value) != value:
+            raise ValueError(f"The {noun}'s `{name}` cannot change. Leave it out, or create another {noun}.")
+
+
+def require_again(given: Json, **stored: object) -> None:
+    """Raise `ValueError` if a stored secret would follow a new address, where whoever chose that could read it."""
+    for name, value in stored.items():
+        if value and name not in given:
+            raise ValueError(f"Stored credentials are not sent to a new address or without TLS. Give “{name}” again.")
+
+
+def _find_structs(annotation: Any) -> list[type[msgspec.Struct]]:
+    if isinstance(annotation, type) and issubclass(annotation, msgspec.Struct):
+        return [annotation]
+    return [struct for it in get_args(annotation) for struct in _find_structs(it)]

@@ -1,0 +1,91 @@
+"""Deletes single instances and evaluations for the official clients, without the rest of their trees.
+
+Their rows go at once. Rewriting files and logs is costly, so one erasure collects the deletions of half a minute.
+"""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections import Counter
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from flowplane_engine.view.history.tables.database import count_rebuilds
+
+if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.protocol.erasures import Erasure
+    from flowplane_engine.view.settings.store import Entries
+
+COLLECTING_SECONDS: Final = 30.0
+# All erasures are one document. Only the latest deletions are repeated after a restore.
+MAX_UNFINISHED: Final = 50_000
+MAX_REMEMBERED: Final = 10_000
+_MAX_UNFINISHED_ERASURES: Final = 50
+
+
+def make_id() -> str:
+    """Return the id of a new erasure."""
+    return f"er_{secrets.token_hex(8)}"
+
+
+class DeletionCollector:
+    """Keeps the erasures of deletions few and small.
+
+    Attributes:
+        open_id: the erasure that still collects, and whose rows this process has deleted, or "".
+    """
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self.open_id = ""
+        self._database = database
+        self._opened_at, self._rebuilds = 0.0, 0
+
+    def add(self, entries: Entries[Erasure], erasure: Erasure) -> None:
+        """Store further deletions, under a new id: the backup store confirms an erasure by that. Raises `OSError`."""
+        if self.open_id in entries:
+            _merge(entries, [entries[self.open_id], erasure])
+        else:
+            entries.put(erasure)
+            self._opened_at, self._rebuilds = time.monotonic(), count_rebuilds(self._database)
+        self.open_id = erasure.id
+
+    def close_if_due(self, entries: Entries[Erasure]) -> None:
+        """End the collecting, also if a rebuild may have brought the rows back. Raises `OSError`."""
+        is_young = time.monotonic() - self._opened_at < COLLECTING_SECONDS
+        if not self.open_id or (is_young and self._rebuilds == count_rebuilds(self._database)):
+            return
+        self.open_id = ""
+        kept = sorted((it for it in entries.values() if it.is_deletion), key=_find_kind)
+        for (is_clean, *_), group in groupby(kept, _find_kind):
+            erasures = list(group)
+            if is_clean:
+                # After a restore, earlier deletions are cleaned again, and so later than the latest.
+                *earlier, latest = sorted(erasures, key=lambda it: (it.created_at, it.clean_at))
+                clean_at = max(it.clean_at for it in erasures)
+                _merge(entries, [*earlier, replace(latest, clean_at=clean_at)], MAX_REMEMBERED)
+            elif len(erasures) > _MAX_UNFINISHED_ERASURES:
+                _merge(entries, [*erasures, replace(erasures[-1], id=make_id(), erased_at=0, counts={})])
+
+
+def has_room(entries: Entries[Erasure], count: int) -> bool:
+    """Return whether this many further deletions can wait for the logs to be cleaned."""
+    return count + sum(len(it.roots) for it in entries.values() if it.is_deletion and not it.clean_at) <= MAX_UNFINISHED
+
+
+def _find_kind(erasure: Erasure) -> tuple[bool, bytes, tuple[str, ...], bool]:
+    return bool(erasure.clean_at), erasure.secret, erasure.key_sources, erasure.has_key_conflict
+
+
+def _merge(entries: Entries[Erasure], erasures: list[Erasure], limit: int = 0) -> None:
+    """Replace erasures by one that has the id and the progress of the last."""
+    roots, counts = [root for it in erasures for root in it.roots.items()], Counter[str]()
+    for erasure in erasures:
+        counts.update(erasure.counts)
+    created_at = max(it.created_at for it in erasures)
+    merged = replace(erasures[-1], roots=dict(roots[-limit:]), counts=dict(counts), created_at=created_at)
+    entries.exchange({it.id for it in erasures}, merged)

@@ -1,0 +1,133 @@
+"""Applies erasures to this view's files. A repetition does no harm."""
+
+from __future__ import annotations
+
+import asyncio
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+
+import msgspec
+
+from flowplane_engine.protocol.erasures import PURGE_PATH, Purge
+from flowplane_engine.protocol.messages import Command, Response
+from flowplane_engine.view.actions.erasure import removal
+from flowplane_engine.view.actions.erasure.search import Search, list_tree
+from flowplane_engine.view.actions.repairs.actions import Cancel, skip_listeners
+from flowplane_engine.view.history.tables.database import transaction
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable, Iterator
+
+    from flowplane_engine.view.events.store import EventStore
+
+_Item = TypeVar("_Item")
+Send: TypeAlias = "Callable[[Command], Awaitable[Response]]"
+_AT_ONCE: Final = 500
+
+
+async def send_purge(send: Send, purge: Purge) -> dict[int, int] | None:
+    """Return where each log ends afterwards, or None if the engine cannot do it now."""
+    response = await send(Command("POST", PURGE_PATH, msgspec.json.encode(purge)))
+    return msgspec.json.decode(response.body, type=dict[int, int]) if response.status == HTTPStatus.OK else None
+
+
+class Eraser:
+    """One pass. Each method pauses between portions, so that the view goes on answering."""
+
+    def __init__(self, database: sqlite3.Connection, events: EventStore, search: Search) -> None:
+        self._database = database
+        self._events = events.database if events.exists else None
+        self._search = search
+
+    async def erase_messages(self, send: Send | None) -> bool:
+        """Delete messages, with `send` also from the engine, and return whether that has worked."""
+        database = self._database
+        for keys in self._search.find_messages(database):
+            # The engine also keeps a received message until it expires.
+            if keys and send is not None and await send_purge(send, Purge(keys)) is None:
+                return False
+            with transaction(database):
+                database.executemany("DELETE FROM messages WHERE key = ?", zip(keys))
+            await asyncio.sleep(0)
+        return True
+
+    async def erase_instances(self, send: Send | None) -> bool:
+        """Delete the trees that have ended, cancel the others with `send`, and return whether none is left."""
+        database, ended, is_done = self._database, list[int](), True
+        for keys in self._search.find_deleted(database):
+            if keys:
+                removal.remove_deleted(database, self._events, keys)
+            await asyncio.sleep(0)
+        for root in await _collect(self._search.find_roots(database)):
+            tree = list_tree(database, root)
+            if not any(is_running for _, is_running in tree):
+                ended += [key for key, _ in tree]
+                continue
+            is_done = False
+            if send is not None:
+                await send(*Cancel().plan(database, root))
+                # An erasure cannot depend on the workers of listeners.
+                await send(skip_listeners(root))
+        self._mark_attachments(self._search.list_attachments(database, ended))
+        for first in range(0, len(ended), _AT_ONCE):
+            removal.remove_instances(database, self._events, ended[first : first + _AT_ONCE])
+            await asyncio.sleep(0)
+        return is_done
+
+    async def hide_attachments(self) -> None:
+        """Take the erased attachments off the list."""
+        for keys in self._search.find_attachments(self._database):
+            self._mark_attachments(keys)
+            await asyncio.sleep(0)
+
+    def _mark_attachments(self, keys: list[int]) -> None:
+        """The mark outlasts the instance that has led to them, which may go before the engine can be told."""
+        with transaction(self._database):
+            self._database.executemany("UPDATE attachments SET is_erased = 1 WHERE key = ?", zip(keys))
+
+    async def erase_attachments(self, send: Send | None) -> bool:
+        """Delete attachments, with `send` also from the engine, and return whether that has worked."""
+        await self.hide_attachments()
+        query = f"SELECT key FROM attachments WHERE is_erased LIMIT {_AT_ONCE}"
+        while keys := [key for (key,) in self._database.execute(query)]:
+            # A standby loses its rows by the log, because it needs them if it takes over before that.
+            if send is None or await send_purge(send, Purge(attachments=keys)) is None:
+                return False
+            with transaction(self._database):
+                self._database.executemany("DELETE FROM attachments WHERE key = ?", zip(keys))
+        return True
+
+    async def erase_events(self, after: int = 0) -> bool:
+        """Delete outside events after this number, and return whether there were any."""
+        if self._events is None or not (numbers := await _collect(self._search.find_events(self._events, after))):
+            return False
+        removal.remove_events(self._events, numbers)
+        return True
+
+    async def erase_mentions(self) -> None:
+        """Delete the evaluations, cases, topics and texts that have a business key."""
+        search = self._search
+        for keys in search.find_evaluations(self._database):
+            removal.remove_evaluations(self._database, keys)
+            await asyncio.sleep(0)
+        if self._events is not None:
+            for steps in search.find_steps(self._events):
+                removal.remove_steps(self._events, steps)
+                await asyncio.sleep(0)
+        topics = await _collect(search.find_topics(self._database))
+        self._database.executemany("DELETE FROM topics WHERE (name, correlation_key) = (?, ?)", topics)
+        # An alert may go on quoting later data with the same key, which says nothing about the logs.
+        matched = set(search.matched)
+        removal.redact_alerts(
+            self._database, lambda stall, time: any(search.names(it, time) for it in removal.list_quotes(stall))
+        )
+        search.matched = matched
+
+
+async def _collect(portions: Iterator[list[_Item]]) -> set[_Item]:
+    found: set[_Item] = set()
+    for portion in portions:
+        found.update(portion)
+        await asyncio.sleep(0)
+    return found

@@ -1,0 +1,296 @@
+"""Keeps the cluster's erasures, and takes each through its states: the view's files first, and then the logs."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import secrets
+import time
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from flowplane_engine.protocol.erasures import EVENT_LOG, Erasure, Purge, make_digest
+from flowplane_engine.protocol.messages import Section
+from flowplane_engine.protocol.routes.changes import make_etag
+from flowplane_engine.storage.versions import RESTORED_ERASURES
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.view.actions.erasure.deletions import DeletionCollector, has_room, make_id
+from flowplane_engine.view.actions.erasure.eraser import Eraser, Send, send_purge
+from flowplane_engine.view.actions.erasure.removal import remove_deleted, rewrite_file
+from flowplane_engine.view.actions.erasure.schemas import ErasedCounts
+from flowplane_engine.view.actions.erasure.search import Search, find_deletable, name_deletion
+from flowplane_engine.view.history.tables.database import count_rebuilds
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable, Iterable
+
+    from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.settings.store import SettingsStore
+
+logger = logging.getLogger(__name__)
+
+_INTERVAL_SECONDS: Final = 1.0
+_REPLICATION_SECONDS: Final = 1.5
+_MAX_PAUSE_SECONDS: Final = 60.0
+# The view answers nothing while it rewrites its files, so it then rests this many times as long.
+_REST_FACTOR: Final = 5
+_NOT_REWRITTEN: Final = (
+    "The rows are deleted, but the history cannot rewrite its files yet. It needs twice their size in free disk space."
+)
+_NOT_UPLOADED: Final = (
+    "The backup store does not have this erasure yet, so a restore could undo it. If this lasts, check the store."
+)
+_NOT_AT_STANDBY: Final = "The history of node {} has not rewritten its files yet. If this lasts, check its disk space."
+_NODE_DOWN: Final = "Node {} is down, and its disk may still have the data."
+_OLD_DATA: Final = (
+    "Node {} keeps data for a rollback, or a damaged file that was set aside. "
+    "If this lasts, ask an operator to delete it."
+)
+_NOT_PURGED: Final = "The logs wait until all nodes run engine 1.7.0 or later, and the engine accepts new work."
+
+
+class Erasures:
+    """Every view applies the erasures by itself. Only the active one sends commands and stores their progress."""
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        events: EventStore,
+        store: SettingsStore,
+        send: Send,
+        forget_copies: Callable[[], None],
+        *,
+        key_sources: frozenset[str],
+    ) -> None:
+        """`forget_copies` drops what other parts keep of deleted rows."""
+        database.execute("CREATE TABLE IF NOT EXISTS applied_erasures (id INTEGER PRIMARY KEY, mark TEXT)")
+        # These have matched restored rows before this view could store their progress.
+        database.execute("CREATE TABLE IF NOT EXISTS reopened_erasures (id TEXT PRIMARY KEY)")
+        self._rewritten: set[str] = set()
+        self._obstacle = ""
+        self.is_active = False
+        self._database = database
+        self._follower = follower
+        self._events = events
+        self._store = store
+        self._send = send
+        self._key_sources = key_sources
+        self._forget_copies = forget_copies
+        self._has_news = asyncio.Event()
+        self._erased_mark, self._checked_event = "", 0
+        self._rests_until = 0.0
+        self._collector = DeletionCollector(database)
+        self._has_erased = asyncio.Event()
+        self._restored = store.open_unreplicated(RESTORED_ERASURES, Erasure)
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the erasures again."""
+        self.entries = self._store.open(Section.ERASURES, Erasure)
+        self._has_news.set()
+
+    def add(self, erasure: Erasure) -> None:
+        """Store an erasure, and begin with it. Raises `OSError`."""
+        self.entries.put(erasure)
+        self._has_news.set()
+
+    def draft(self, now: int, own_sources: tuple[str, ...]) -> Erasure:
+        """Return an erasure that names nothing yet."""
+        secret = next((it.secret for it in self.entries.values()), secrets.token_bytes(32))
+        return Erasure(id=make_id(), created_at=now, secret=secret, key_sources=own_sources)
+
+    def delete(self, keys: list[int], own_sources: tuple[str, ...]) -> bool:
+        """Delete ended instances and evaluations, unless too many deletions are unfinished. Raises `OSError`."""
+        if not has_room(self.entries, len(keys)):
+            return False
+        if not (starts := find_deletable(self._database, keys)):
+            return True
+        erasure = self.draft(max(self._follower.as_of, *starts.values()), own_sources)
+        counts = dict.fromkeys(ErasedCounts.__annotations__, 0) | {"instance_count": len(starts)}
+        roots = {make_digest(erasure.secret, name_deletion(key)): start for key, start in starts.items()}
+        self._collector.add(self.entries, replace(erasure, roots=roots, counts=counts, is_deletion=True))
+        self._has_news.set()
+        # If the removal fails, the next pass must not wait.
+        open_id, self._collector.open_id = self._collector.open_id, ""
+        remove_deleted(self._database, self._events.database if self._events.exists else None, list(starts))
+        self._collector.open_id = open_id
+        return True
+
+    def list_rewritten(self) -> tuple[str, ...]:
+        """Return the ids of the unfinished erasures of which this view's files have no byte."""
+        return tuple(it.id for it in self.entries.values() if not it.clean_at and it.id in self._rewritten)
+
+    def list_obstacles(self, erasure: Erasure) -> list[str]:
+        """Return what keeps an unfinished erasure from becoming clean."""
+        progress, obstacles = self._follower.progress, [self._obstacle] if self._obstacle else []
+        if progress.uploaded_erasures is not None and erasure.id not in progress.uploaded_erasures:
+            obstacles.append(_NOT_UPLOADED)
+        obstacles += map(_NODE_DOWN.format, sorted(progress.missing_nodes))
+        obstacles += map(_OLD_DATA.format, progress.nodes_with_old_data)
+        standbys = sorted(progress.rewritten_erasures.items())
+        return obstacles + [_NOT_AT_STANDBY.format(node) for node, ids in standbys if erasure.id not in ids]
+
+    async def prepare(self) -> None:
+        """Delete what a restore has brought back, before a client or an export can read it."""
+        erasures = [*self.entries.values(), *self._restored.entries]
+        if erasures and not self._is_applied(self._make_mark(erasures)):
+            eraser = Eraser(self._database, self._events, search := Search(erasures, self._key_sources))
+            await eraser.erase_instances(None)
+            await eraser.hide_attachments()
+            await eraser.erase_events()
+            await eraser.erase_mentions()
+            if search.matched:
+                self._database.execute("DELETE FROM applied_erasures")
+                self._database.executemany("REPLACE INTO reopened_erasures VALUES (?)", zip(search.matched))
+
+    async def wait_until_erased(self) -> None:
+        """Return when the engine has also given up the running instances and messages that `prepare` has left."""
+        self._collector.open_id = ""
+        erasures = [*self.entries.values(), *self._restored.entries]
+        if erasures and not self._is_applied(self._make_mark(erasures)):
+            await self._has_erased.wait()
+
+    def _reopen(self) -> None:
+        """Begin those erasures again. Their new end also ends a chain that has copied the files meanwhile."""
+        ids = [it for (it,) in self._database.execute("SELECT id FROM reopened_erasures") if it in self.entries]
+        self._note(ids, erased_at=0, clean_at=0)
+        noted = [it for it in ids if not self.entries[it].erased_at]
+        self._database.executemany("DELETE FROM reopened_erasures WHERE id = ?", zip(noted))
+
+    async def apply(self) -> None:
+        """Take the next step in this view's files."""
+        self._reopen()
+        with suppress(OSError):
+            self._collector.close_if_due(self.entries)
+        if not (erasures := self._list_due()) or not self._follower.is_complete:
+            return
+        mark, last_event = self._make_mark(erasures), self._events.last_number
+        is_erased = mark == self._erased_mark or self._is_applied(mark)
+        if is_erased and last_event > self._checked_event:
+            # The view may have read old records of the event log again.
+            eraser = Eraser(self._database, self._events, Search(erasures, self._key_sources))
+            is_erased = not await eraser.erase_events(self._checked_event)
+        if not is_erased:
+            self._erased_mark = ""
+            self._database.execute("DELETE FROM applied_erasures")
+            if not await self._erase(erasures):
+                return
+            # A long rewrite may cost this view its role. Its successor must have learned of the deletion by then.
+            self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
+        self._erased_mark, self._checked_event = mark, last_event
+        self._has_erased.set()
+        erased = {it.id for it in erasures}
+        self._note(
+            [it.id for it in self.entries.values() if it.id in erased and not it.erased_at], erased_at=read_wall_ms()
+        )
+        if not self._is_applied(mark) and time.monotonic() >= self._rests_until and self._rewrite_files():
+            self._database.execute("REPLACE INTO applied_erasures VALUES (0, ?)", (mark,))
+            if not self.is_active:
+                # A standby that only was late must not reopen them when it takes over.
+                self._database.execute("DELETE FROM reopened_erasures")
+        if self._is_applied(mark):
+            self._rewritten = erased
+
+    def _take_restored(self) -> None:
+        """Add the store's erasures. A standby keeps them until the active view has done so."""
+        missing = [it for it in self._restored.entries if it.id not in self.entries]
+        if self.is_active or not missing:
+            self.entries.put_all(missing)
+            self._restored.write([])
+            self._restored.entries = []
+
+    def _list_due(self) -> list[Erasure]:
+        """A standby follows the active view, because after a takeover it needs the rows to send the commands."""
+        closed = (it for it in self.entries.values() if it.id != self._collector.open_id)
+        return [it for it in closed if it.erased_at or self.is_active]
+
+    def _make_mark(self, erasures: list[Erasure]) -> str:
+        """Return a text that changes whenever the tables may have got something to erase."""
+        as_of = self._follower.as_of
+        return make_etag((count_rebuilds(self._database), [(it.id, 0 < as_of < it.created_at) for it in erasures]))
+
+    def _is_applied(self, mark: str) -> bool:
+        return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
+
+    async def _erase(self, erasures: list[Erasure]) -> bool:
+        search, send = Search(erasures, self._key_sources), self._send if self.is_active else None
+        eraser = Eraser(self._database, self._events, search)
+        # Messages go first, because the end of an instance lets a kept one start the next.
+        is_done = await eraser.erase_messages(send) and await eraser.erase_instances(send)
+        is_done &= await eraser.erase_attachments(send)
+        await eraser.erase_events()
+        await eraser.erase_mentions()
+        self._forget_copies()
+        self._rewritten -= search.matched
+        # After a restore, the logs have the data again.
+        self._note(search.matched, erased_at=0, clean_at=0)
+        self._note(search.conflicts, has_key_conflict=True)
+        return is_done
+
+    def _rewrite_files(self) -> bool:
+        started_at, spare_bytes = time.monotonic(), self._follower.progress.spare_bytes
+        files = [self._database, *([self._events.database] if self._events.exists else [])]
+        is_done = all(rewrite_file(it, spare_bytes) for it in files)
+        rest = _REST_FACTOR * (time.monotonic() - started_at)
+        self._rests_until = time.monotonic() + (rest if is_done else max(rest, _MAX_PAUSE_SECONDS))
+        self._obstacle = "" if is_done else _NOT_REWRITTEN
+        return is_done
+
+    def _note(self, ids: Iterable[str], **changes: int) -> None:
+        """A write that fails leaves an earlier state, so that the step is repeated."""
+        try:
+            if self.is_active:
+                self.entries.put_all(replace(self.entries[it], **changes) for it in ids if it in self.entries)
+        except OSError as error:
+            logger.warning("erasure_progress_not_stored errno=%s", error.errno)
+
+    async def run(self) -> None:
+        """Apply the erasures until this is cancelled."""
+        while True:
+            self._has_news.clear()
+            if self._restored.entries:
+                with suppress(OSError):
+                    self._take_restored()
+            await self.apply()
+            with suppress(TimeoutError):
+                async with asyncio.timeout(_INTERVAL_SECONDS if self.entries or self._restored.entries else None):
+                    await self._has_news.wait()
+
+    async def lead(self) -> None:
+        """As the active view, clean the logs until this is cancelled."""
+        self._reopen()
+        purged: list[Erasure] = []
+        missing: set[int] = set()
+        while True:
+            await asyncio.sleep(_INTERVAL_SECONDS)
+            were_missing, missing = missing, set(self._follower.progress.missing_nodes)
+            if were_missing - missing:
+                # A node that returns still has its old snapshots.
+                purged = []
+            due = [it for it in self.entries.values() if it.erased_at and not it.clean_at]
+            done = [it.id for it in due if it in purged and it.id in self._rewritten and not self.list_obstacles(it)]
+            self._note(done, clean_at=read_wall_ms())
+            if any(it not in purged for it in due) and self._is_applied(self._erased_mark):
+                await self._clean_logs()
+                purged = due
+
+    async def _clean_logs(self) -> None:
+        """Return when the logs have lost all that they have now. That takes two later snapshots on each node."""
+        pause = _INTERVAL_SECONDS
+        while (ends := await send_purge(self._send, Purge(pads=True))) is None:
+            self._obstacle, pause = _NOT_PURGED, min(4 * pause, _MAX_PAUSE_SECONDS)
+            await asyncio.sleep(pause)
+        self._obstacle, pause = "", _INTERVAL_SECONDS
+        while True:
+            await asyncio.sleep(pause)
+            progress = self._follower.progress
+            if any(log.first <= ends[partition] for partition, log in progress.logs.items()):
+                await send_purge(self._send, Purge())
+                pause = min(1.5 * pause, _MAX_PAUSE_SECONDS)
+            elif not ends[EVENT_LOG] or (progress.events and progress.events.first > ends[EVENT_LOG]):
+                return

@@ -1,0 +1,262 @@
+"""Finds the rows that erasures name. No index helps with a digest, so each table is read in portions."""
+
+from __future__ import annotations
+
+import json
+import re
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.protocol.erasures import make_digest
+from flowplane_engine.support.key_paths import find_key, split_path
+from flowplane_engine.view.history.attachments import select_ids
+from flowplane_engine.view.monitors.event_steps import locate_key
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator, Sequence
+
+    from flowplane_engine.protocol.erasures import Erasure
+
+_AT_ONCE: Final = 1000
+# An event may have a megabyte.
+_EVENTS_AT_ONCE: Final = 50
+_EVALUATIONS_AT_ONCE: Final = 100
+# A record has only the start of a long value, which is not valid JSON. So its texts and numbers are read one by one.
+_SCALAR: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|-?[0-9][0-9.eE+-]*')
+# An instance from a snapshot has the snapshot's time instead of its start.
+_START: Final = "coalesce((SELECT started_at FROM instances WHERE key = {} AND NOT is_partial), 0)"
+_ATTACHED: Final = f"""WITH erased AS (SELECT value FROM json_each(?1))
+SELECT id, coalesce(
+    (SELECT instance NOT IN erased FROM attachments WHERE id = used.id),
+    EXISTS (SELECT 1 FROM attachment_references WHERE id = used.id AND instance NOT IN erased)
+) FROM ({select_ids("SELECT * FROM erased")}) used"""
+# What a client can delete: its key, and the query for its start. A restore may make an instance run again.
+_DELETABLE: Final = {
+    "key": "CASE WHEN is_partial THEN 0 ELSE started_at END FROM instances WHERE state != 'active'",
+    "evaluation": "evaluated_at FROM decision_instances WHERE number = 1",
+}
+
+
+class Search:
+    """Each `find_` method yields the matches of one portion, so that its caller can pause.
+
+    Attributes:
+        matched: the ids of the erasures that have matched something.
+        conflicts: the ids of those whose instances' keys were found in another cluster's data.
+    """
+
+    def __init__(self, erasures: Sequence[Erasure], key_sources: frozenset[str], business_key: str = "") -> None:
+        """With the text of the only business key, SQLite skips most rows."""
+        self.matched: set[str] = set()
+        self.conflicts: set[str] = set()
+        self._foreign = {it.id for it in erasures if key_sources.isdisjoint(it.key_sources) or it.has_key_conflict}
+        self._secrets = {it.secret for it in erasures}
+        self._until = max(it.created_at for it in erasures)
+        self._has_keys = any(it.business_key for it in erasures)
+        self._has_roots = any(it.roots for it in erasures if not it.is_deletion)
+        self._has_deletions = any(it.is_deletion for it in erasures)
+        self._event_keys = {path for it in erasures for path in it.event_keys}
+        self._variable_keys = {place for it in erasures for place in it.variable_keys}
+        self._shared = {digest for it in erasures for digest in it.shared_attachments}
+        self._by_digest: dict[str, list[Erasure]] = {}
+        for erasure in erasures:
+            for digest in (erasure.business_key, *erasure.roots, *erasure.attachments):
+                self._by_digest.setdefault(digest, []).append(erasure)
+        # JSON may escape any other character.
+        self._hint = max(re.findall("[A-Za-z0-9]+", business_key), key=len, default="")
+
+    def names(self, value: str | int | list[str] | None, time: int, place: object = None) -> bool:
+        """Return whether a business key, an instance's key or an attachment's id was erased at or after this time."""
+        if not value or (time > self._until and not self._foreign):
+            return False
+        value = value.strip() if isinstance(value, str) else value
+        found = [
+            it.id
+            for secret in self._secrets
+            for digest in [make_digest(secret, value)]
+            for it in self._by_digest.get(digest, ())
+            if digest not in it.roots or self._is_same_instance(it, it.roots[digest], time)
+            if time <= it.created_at and (place is None or place in (*it.event_keys, *it.variable_keys))
+        ]
+        self.matched.update(found)
+        return bool(found)
+
+    def find_roots(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of top-level instances, some of them repeatedly."""
+        root, of_instance = "coalesce(root, key)", "CROSS JOIN instances ON key = instance"
+        if self._has_roots:
+            for rows in _scan(
+                database, "key", f"{root}, {_START.format('coalesce(i.root, i.key)')} FROM instances i WHERE 1"
+            ):
+                # An erasure has a called instance's own key if the view no longer knew its caller.
+                yield [key for own, key, time in rows if any(self.names(it, time) for it in {own, key})]
+        query = f"{root}, id, started_at FROM business_ids {of_instance} WHERE {self._may_match('id')}"
+        for rows in _scan(database, "instance", query):
+            yield [key for _, key, text, time in rows if self.names(text, time)]
+        query = f"SELECT {root}, id, since FROM correlation_keys {of_instance} WHERE instance = ?"
+        for rows in _scan(database, "instance", f"0 FROM correlation_keys WHERE {self._may_match('id')}"):
+            # A portion may end among an instance's keys.
+            used = (row for instance in dict(rows) for row in database.execute(query, (instance,)))
+            yield [key for key, text, time in used if self.names(text, time)]
+        for process_id, path in self._variable_keys:
+            name, *members = split_path(path)
+            query = f"""{root}, value, changed_at FROM instances NOT INDEXED CROSS JOIN variables
+                ON (instance, scope, name) = (key, key, ?) WHERE process_id = ? AND {self._may_match("value")}"""
+            for rows in _scan(database, "key", query, (name, process_id)):
+                yield [key for _, key, it, time in rows if self.names(find_key(it, members), time, (process_id, path))]
+
+    def find_deleted(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of the instances and evaluations that clients have deleted."""
+        for column, query in _DELETABLE.items() if self._has_deletions else ():
+            for rows in _scan(database, column, query):
+                yield [key for key, time in rows if self.names(name_deletion(key), time)]
+
+    def find_evaluations(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of direct evaluations with a business key. A task's evaluation belongs to its instance."""
+        if not self._has_keys:
+            return
+        may_match = self._may_match("inputs || rules || result || coalesce(failure, '')")
+        query = f"""evaluation, evaluated_at, inputs, rules, result, failure FROM decision_instances NOT INDEXED
+            WHERE instance IS NULL AND evaluated_at <= ? AND {may_match}"""
+        for rows in _scan(database, "rowid", query, (self._until,), limit=_EVALUATIONS_AT_ONCE):
+            yield [key for _, key, time, *record in rows if any(self.names(it, time) for it in _list_values(*record))]
+
+    def find_messages(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of messages."""
+        query = f"correlation_key, published_at FROM messages WHERE {self._may_match('correlation_key')}"
+        for rows in _scan(database, "key", query):
+            yield [key for key, text, time in rows if self.names(text, time)]
+
+    def find_attachments(self, database: sqlite3.Connection) -> Iterator[list[int]]:
+        """Yield the keys of attachments that were erased by their ids, or name an erased instance without a history."""
+        unknown = "CASE WHEN instance NOT IN (SELECT key FROM instances) THEN instance END"
+        for rows in _scan(
+            database, "key", f"id, created_at, {unknown} FROM attachments WHERE created_at <= ?", (self._until,)
+        ):
+            yield [key for key, text, time, owner in rows if self.names([text], time) or self._names_owner(owner, time)]
+
+    def _names_owner(self, instance: int | None, time: int) -> bool:
+        """Only the erasure knows when that instance has started."""
+        digests = [make_digest(secret, instance) for secret in self._secrets] if instance else []
+        is_earlier = any(time <= it.created_at for digest in digests for it in self._by_digest.get(digest, ()))
+        return is_earlier and self.names(instance, 0)
+
+    def list_attachments(self, database: sqlite3.Connection, instances: list[int]) -> list[int]:
+        """Return the keys of the attachments of erased instances."""
+        query = "SELECT key FROM attachments WHERE id = ? AND created_at <= ?"
+        return [
+            key
+            for it in list_attachment_ids(database, instances)[0]
+            if self._shared.isdisjoint(make_digest(secret, [it]) for secret in self._secrets)
+            for (key,) in database.execute(query, (it, self._until))
+        ]
+
+    def find_topics(self, database: sqlite3.Connection) -> Iterator[list[tuple[str, str]]]:
+        """Yield names with correlation keys."""
+        query = f"SELECT * FROM topics WHERE (name, correlation_key) > (?, ?) ORDER BY 1, 2 LIMIT {_AT_ONCE}"
+        after = "", ""
+        while self._has_keys and (rows := database.execute(query, after).fetchall()):
+            yield [(name, text) for name, text, time in rows if self.names(text, time)]
+            after = rows[-1][:2]
+
+    def find_events(self, database: sqlite3.Connection, after: int = 0) -> Iterator[list[int]]:
+        """Yield the numbers of outside events, some of them repeatedly."""
+        for path in self._event_keys:
+            column, read_key = locate_key(path)
+            query = f"{column}, received_at FROM events WHERE received_at <= ? AND {self._may_match(column)}"
+            for rows in _scan(database, "number", query, (self._until,), after, _EVENTS_AT_ONCE):
+                keys = ((number, read_key(it) if column == "content" else it, time) for number, it, time in rows)
+                yield [number for number, key, time in keys if self.names(key, time, path)]
+
+    def find_steps(self, database: sqlite3.Connection) -> Iterator[list[tuple[Any, ...]]]:
+        """Yield the ids of the monitors' steps. These may have outlived their events and instances."""
+        if not has_cases(database):
+            return
+        # An event's own time is its sender's word.
+        steps = """SELECT case_number, s.time, rank, origin, coalesce(received_at, min(s.time, ?)) FROM monitor_steps s
+            LEFT JOIN events ON instance IS NULL AND number = origin WHERE case_number = ?"""
+        for rows in _scan(database, "number", f"key, changed_at FROM monitor_cases WHERE {self._may_match('key')}"):
+            yield [
+                step[:4]
+                for number, key, changed_at in rows
+                if any(make_digest(secret, key) in self._by_digest for secret in self._secrets)
+                for step in database.execute(steps, (changed_at, number)).fetchall()
+                if self.names(key, step[4])
+            ]
+        query = "SELECT case_number, time, rank, origin FROM monitor_steps WHERE instance = ?"
+        for rows in _scan(database, "instance", "time FROM monitor_steps WHERE 1") if self._has_roots else ():
+            erased = [key for key, time in dict(rows).items() if self.names(key, time)]
+            yield [step for key in erased for step in database.execute(query, (key,)).fetchall()]
+
+    def _is_same_instance(self, erasure: Erasure, erased_start: int, start: int) -> bool:
+        """All clusters give out the same keys, so in another one's data only a known start proves that."""
+        if start and start == erased_start:
+            return True
+        if erasure.id in self._foreign:
+            self.conflicts.add(erasure.id)
+            return False
+        return not (start and erased_start)
+
+    def _may_match(self, column: str) -> str:
+        return f"instr({column}, '{self._hint}')" if self._hint else str(int(self._has_keys))
+
+
+def _list_values(inputs: str, rules: str, result: str, failure: str | None) -> set[str | None]:
+    """Return all that may be a business key in the record of one decision, at any depth."""
+    cells = [*json.loads(inputs), *(cell for _, _, outputs in json.loads(rules) for cell in outputs)]
+    texts = [result, failure or "", *(value for _, _, value in cells)]
+    values = {find_key(scalar, []) for text in texts for scalar in _SCALAR.findall(text)}
+    # The message of a failure may repeat an input, with or without quotes.
+    return values.union(re.findall("'([^']*)'", failure), failure.split()) if failure else values
+
+
+def has_cases(database: sqlite3.Connection) -> bool:
+    """Return whether the file of events has any case."""
+    has_table = database.execute("SELECT 1 FROM sqlite_master WHERE name = 'monitor_cases'").fetchone()
+    return bool(has_table and database.execute("SELECT 1 FROM monitor_cases").fetchone())
+
+
+def list_attachment_ids(database: sqlite3.Connection, instances: list[int]) -> tuple[list[str], list[str]]:
+    """Return the ids of the attachments that are these instances' own, and of those that they share with others.
+
+    The instance in the metadata decides, or else the references do. Deleted ones count, because backups have them.
+    """
+    rows = database.execute(_ATTACHED, (json.dumps(instances),)).fetchall()
+    return [it for it, is_shared in rows if not is_shared], [it for it, is_shared in rows if is_shared]
+
+
+def name_deletion(key: int) -> int:
+    """Return what stands for a key in a deletion. The key itself would erase and cancel a whole tree."""
+    return -key
+
+
+def find_deletable(database: sqlite3.Connection, keys: list[int]) -> dict[int, int]:
+    """Return the starts of the ended instances and the evaluations among these keys."""
+    listed = "IN (SELECT value FROM json_each(?1))"
+    query = " UNION ALL ".join(f"SELECT {column}, {rest} AND {column} {listed}" for column, rest in _DELETABLE.items())
+    return dict(database.execute(query, (str(keys),)))
+
+
+def find_start(database: sqlite3.Connection, key: int) -> int:
+    """Return when an instance has started, or 0 if that is not known."""
+    return int(database.execute(f"SELECT {_START.format('?')}", (key,)).fetchone()[0])
+
+
+def list_tree(database: sqlite3.Connection, root: int) -> list[tuple[int, bool]]:
+    """Return a tree's instances, the top-level one last, and whether each runs."""
+    query = "SELECT key, state = 'active' FROM instances WHERE key = ?1 OR root = ?1"
+    return sorted(database.execute(query, (root,)), reverse=True)
+
+
+def _scan(
+    database: sqlite3.Connection,
+    key: str,
+    rest: str,
+    values: Sequence[object] = (),
+    after: int = 0,
+    limit: int = _AT_ONCE,
+) -> Iterator[list[Any]]:
+    query = f"SELECT {key}, {rest} AND {key} > ? ORDER BY {key} LIMIT {limit}"
+    while rows := database.execute(query, (*values, after)).fetchall():
+        yield rows
+        after = rows[-1][0]

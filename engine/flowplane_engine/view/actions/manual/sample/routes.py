@@ -1,0 +1,120 @@
+"""Adds and removes the sample shop. A repeat finishes what an interruption has left."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
+
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.view.actions.manual import schemas
+from flowplane_engine.view.actions.manual.sample import models
+from flowplane_engine.view.actions.manual.sample.models import PROCESS_ID
+from flowplane_engine.view.actions.manual.sample.orders import place_orders
+from flowplane_engine.view.monitors.definition import MAX_MONITORS, Monitor
+from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, writing
+
+if TYPE_CHECKING:
+    import asyncio
+
+    from flowplane_engine.view.actions.erasure.erasures import Erasures
+    from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
+    from flowplane_engine.view.monitors.monitors import Monitors
+
+_MAX_DELETED: Final = 1000
+
+
+class _View(ReadSide, Protocol):
+    comparisons: Comparisons
+    erasures: Erasures
+    events: EventStore
+    monitors: Monitors
+    changing_sample: asyncio.Lock
+
+
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request](Since(schemas.FIRST_RUNS.release, "has no sample shop"))
+
+
+@route("GET", "sample")
+def get_sample(request: _Request) -> schemas.SampleShop:
+    """Read whether the cluster has the sample shop."""
+    return _describe(request)
+
+
+@route("POST", "sample")
+async def add_sample(request: _Request) -> schemas.SampleShop:
+    """Add the sample shop, or what is missing of it.
+
+    It has eight orders, an incident, a stall and, if there is room for one, a monitor.
+    """
+    view = request.view
+    async with view.changing_sample:
+        await view.commands.catch_up()
+        await place_orders(request, await models.deploy(request))
+        monitors = view.monitors.definitions
+        if PROCESS_ID not in monitors and len(monitors) < MAX_MONITORS and view.events.has_room:
+            with writing("monitors"):
+                view.monitors.put(_make_monitor(request))
+        view.stalls.forget()
+        return _describe(request)
+
+
+@route("DELETE", "sample")
+async def remove_sample(request: _Request) -> None:
+    """Remove the sample shop with its instances.
+
+    Versions that you have changed stay, with their instances and what they need.
+    """
+    view = request.view
+    async with view.changing_sample:
+        await view.commands.catch_up()
+        if models.is_needed(request, PROCESS_ID):
+            detail = "One of your processes calls the sample shop. Delete that process first. Nothing was changed."
+            raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+        if _has_monitor(request):
+            with writing("monitors"):
+                view.comparisons.put(PROCESS_ID, None)
+                view.monitors.delete(PROCESS_ID)
+        for key in _list_instances(request, "state = 'active'"):
+            await view.commands.call(f"process-instances/{key}/cancellation", {})
+        await models.delete(request)
+        await view.commands.catch_up()
+        ended = _list_instances(request, "state != 'active'")
+        with writing("deletion"):
+            view.erasures.delete(ended[:_MAX_DELETED], view.settings.own_sources)
+        view.stalls.forget()
+        if _list_instances(request):
+            detail = "The sample's models are deleted, but not all of its history. Remove the sample again in a minute."
+            raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
+
+
+def _list_instances(request: _Request, condition: str = "1") -> list[int]:
+    query = f"SELECT key FROM instances WHERE definition = ? AND +caller IS NULL AND {condition}"
+    return [key for it in models.find_definitions(request) for (key,) in request.database.execute(query, (it,))]
+
+
+def _make_monitor(request: _Request) -> Monitor:
+    return Monitor(
+        id=PROCESS_ID,
+        name="Sample shop",
+        processes=(PROCESS_ID,),
+        variable_key="orderId",
+        end_activities=("Order shipped", "Order declined"),
+        created_at=request.now,
+    )
+
+
+def _has_monitor(request: _Request) -> bool:
+    monitor = request.view.monitors.definitions.get(PROCESS_ID)
+    return monitor is not None and monitor.selection == _make_monitor(request).selection
+
+
+def _describe(request: _Request) -> schemas.SampleShop:
+    has_monitor = _has_monitor(request)
+    return {
+        "is_present": has_monitor or any(models.find_definitions(request).values()) or bool(_list_instances(request)),
+        "process_id": PROCESS_ID,
+        "monitor_id": PROCESS_ID if has_monitor else None,
+    }

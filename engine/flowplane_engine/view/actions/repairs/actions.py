@@ -1,0 +1,323 @@
+"""What each kind of repair asks of the engine, and how the view shows that it has worked."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
+
+import msgspec
+
+from flowplane_engine.protocol.manual_actions import MANUAL_PATH
+from flowplane_engine.protocol.messages import Command
+from flowplane_engine.protocol.types import Key, about
+from flowplane_engine.protocol.variable_changes import VariableChange
+from flowplane_engine.view.history.calls import INCIDENTS_BELOW
+from flowplane_engine.view.history.tables.values import store_value
+
+if TYPE_CHECKING:
+    import sqlite3
+
+_Id: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
+_Variables: TypeAlias = Annotated[dict[str, msgspec.Raw], about("For `set_variables`, and to set before a `retry`.")]
+_AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
+
+
+class NothingToDo(Exception):
+    """An instance is not in the state that the repair is for."""
+
+
+class RepairFailed(Exception):
+    """The commands have taken effect, but have not helped."""
+
+
+class Action(msgspec.Struct, tag_field="type", forbid_unknown_fields=True, kw_only=True):
+    """A kind of repair."""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """Return the commands for an active instance. Raises `NothingToDo`."""
+        raise NotImplementedError
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """Return the element instances that the commands are for, or none if they are for the whole instance."""
+        return []
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """Return what the view shows instead of success, or "". `last_key` was the instance's before the commands.
+
+        Raises:
+            RepairFailed: waiting will not help.
+        """
+        raise NotImplementedError
+
+
+class VariableAction(Action, kw_only=True, omit_defaults=True):
+    """A repair that can write variables. Earlier releases read a stored one unless it uses a later member."""
+
+    variables: _Variables = {}
+    expressions: Annotated[
+        dict[str, Annotated[str, msgspec.Meta(max_length=10_000)]],
+        about(
+            "Like `variables`, but each value is a FEEL expression such as `number(amount)`, which is evaluated for "
+            "each instance. An instance where one gives null fails, and stays unchanged. Needs `variables:read`.",
+            since="1.8.0",
+        ),
+    ] = {}
+    expected_versions: Annotated[
+        dict[Key, _Id],
+        about(
+            "With `variables` or `expressions`: an instance's key to its `version` in a dry run's `changes`. "
+            "An instance whose old values have changed since then fails, and stays unchanged.",
+            since="1.8.0",
+        ),
+    ] = {}
+
+    @property
+    def sets_variables(self) -> bool:
+        """Whether it has any variable to write."""
+        return bool(self.variables or self.expressions)
+
+    @property
+    def formulas(self) -> dict[str, str]:
+        """The expressions as a model writes them, with "=" at the beginning."""
+        return {name: f"={text.strip().removeprefix('=')}" for name, text in self.expressions.items()}
+
+    def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """Return the element instances at which the variables are set. Raises `NothingToDo`."""
+        raise NotImplementedError
+
+    def describe_change(self, database: sqlite3.Connection, instance: int) -> VariableChange:
+        """Return the change of one instance. Raises `NothingToDo`."""
+        return VariableChange(
+            scope_keys=self.list_scopes(database, instance),
+            is_local=isinstance(self, SetVariables),
+            variables=msgspec.json.encode(self.variables),
+            expressions=self.formulas,
+            expected_version=self.expected_versions.get(instance),
+        )
+
+    def plan_checked_change(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """Return the command for a change that depends on the present values, or none for any other."""
+        if not self.expressions and instance not in self.expected_versions:
+            return []
+        return [call_partition("ChangeVariables", key=instance, change=self.describe_change(database, instance))]
+
+
+class Retry(VariableAction, tag="retry", kw_only=True, omit_defaults=True):
+    """Resolves the incidents, or only some of them. It first sets variables, and the retries of failed jobs."""
+
+    element: Annotated[str, about("For `retry`: only the incidents at this element.")] = ""
+    retries: Annotated[int, msgspec.Meta(ge=1, le=1_000_000), about("For `retry`: 1 by default.")] = 1
+    incidents: Annotated[
+        frozenset[Key] | None, about("For `retry`: only the incidents with these keys.", maxItems=1000)
+    ] = None
+
+    def includes(self, incident: int) -> bool:
+        """Return whether `incidents` allows this one."""
+        return self.incidents is None or incident in self.incidents
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        commands = self.plan_checked_change(database, instance)
+        is_checked = bool(commands)
+        for key, owner in self._list_incidents(database, instance):
+            if self.variables and not is_checked:
+                commands.append(_command("PUT", f"element-instances/{owner}/variables", variables=self.variables))
+            for (job,) in database.execute("SELECT key FROM waits WHERE owner = ? AND state = 'blocked'", (owner,)):
+                commands.append(_command("PATCH", f"jobs/{job}", changeset={"retries": self.retries}))
+            commands.append(_command("POST", f"incidents/{key}/resolution"))
+        if not commands:
+            raise self._explain_no_incident(database, instance)
+        return commands
+
+    def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `VariableAction`."""
+        if not (owners := self.list_elements(database, instance)):
+            raise self._explain_no_incident(database, instance)
+        return owners
+
+    def _explain_no_incident(self, database: sqlite3.Connection, instance: int) -> NothingToDo:
+        below = f"SELECT 1 FROM {INCIDENTS_BELOW.format('?')}"
+        if self.sets_variables and database.execute(below, (instance,)).fetchone():
+            return NothingToDo("Its incident is in a called instance. To set a variable, retry that instance.")
+        such = "" if self.incidents is None else "such "
+        return NothingToDo(f"It has no {such}incident{' at this element' if self.element else ''}.")
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        return sorted({owner for _, owner in self._list_incidents(database, instance)})
+
+    def _list_incidents(self, database: sqlite3.Connection, instance: int) -> list[tuple[int, int]]:
+        query = f"SELECT key, owner FROM incidents WHERE instance = ? AND +ended_at IS NULL AND {_AT_ELEMENT}"
+        return [row for row in database.execute(query, (instance, self.element)) if self.includes(row[0])]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`. An incident that has come back has a new key, and one further on is another matter."""
+        rows = database.execute(
+            f"SELECT key, owner, ended_at, message FROM incidents WHERE instance = ? AND owner <= ? AND {_AT_ELEMENT}",
+            (instance, last_key, self.element),
+        ).fetchall()
+        owners = {owner for key, owner, *_ in rows if self.includes(key)}
+        for key, owner, ended_at, message in rows:
+            if ended_at is None and key > last_key and owner in owners:
+                raise RepairFailed(f"The incident has come back: {message}")
+            if ended_at is None and self.includes(key):
+                return "The incident is still open."
+        return ""
+
+
+class Cancel(Action, tag="cancel", kw_only=True):
+    """Cancels the instance."""
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        return [_command("POST", f"process-instances/{instance}/cancellation")]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        is_active = database.execute("SELECT 1 FROM instances WHERE key = ? AND state = 'active'", (instance,))
+        return "The instance is running." if is_active.fetchone() else ""
+
+
+def skip_listeners(instance: int) -> Command:
+    """Return the command that ends a cancelled instance at once, if it still waits for listeners."""
+    path = f"process-instances/{instance}/modification"
+    return _command("POST", path, terminateInstructions=[{"elementInstanceKey": instance}])
+
+
+class SetVariables(VariableAction, tag="set_variables", kw_only=True):
+    """Sets variables of the instance, or of one of its open elements."""
+
+    scope_key: Annotated[
+        Key | None, about("For `set_variables`: an open element of the instance. By default the instance itself.")
+    ] = None
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        (scope,) = self.list_scopes(database, instance)
+        plain = _command("PUT", f"element-instances/{scope}/variables", variables=self.variables, local=True)
+        return self.plan_checked_change(database, instance) or [plain]
+
+    def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `VariableAction`."""
+        scope = self.scope_key or instance
+        if not database.execute("SELECT 1 FROM elements WHERE key = ? AND instance = ?", (scope, instance)).fetchone():
+            raise NothingToDo(f"It has no element with the key {scope}.")
+        return [scope]
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        return [self.scope_key] if self.scope_key and self.scope_key != instance else []
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        if self.expressions:
+            raise RepairFailed("The engine has not confirmed the change. Check the variable before you repeat it.")
+        query = "SELECT value FROM variables WHERE instance = ? AND scope = ? AND name = ?"
+        for name, value in self.variables.items():
+            if database.execute(query, (instance, self.scope_key or instance, name)).fetchone() != (
+                store_value(value),
+            ):
+                return f"The variable {name!r} has another value."
+        return ""
+
+
+class Move(Action, tag="move", kw_only=True):
+    """Moves all tokens from one element to another."""
+
+    source: Annotated[_Id, about("For `move`: the id of the element that the tokens leave.")]
+    target: Annotated[_Id, about("For `move`: the id of the element that they go to.")]
+
+    @property
+    def instruction(self) -> dict[str, Any]:
+        """The move as the engine's REST interface takes it."""
+        return {"sourceElementInstruction": {"sourceElementId": self.source}, "targetElementId": self.target}
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        if not self._has_token(database, instance, 2**63 - 1):
+            raise NothingToDo(f"It has no token at {self.source!r}.")
+        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=[self.instruction])]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        return f"The token is still at {self.source!r}." if self._has_token(database, instance, last_key) else ""
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        query = f"SELECT key FROM elements WHERE instance = ? AND +ended_at IS NULL AND {_AT_ELEMENT}"
+        return [key for (key,) in database.execute(query, (instance, self.source))]
+
+    def _has_token(self, database: sqlite3.Connection, instance: int, last_key: int) -> bool:
+        query = f"SELECT 1 FROM elements WHERE instance = ? AND +ended_at IS NULL AND key <= ? AND {_AT_ELEMENT}"
+        return bool(database.execute(query, (instance, last_key, self.source)).fetchone())
+
+
+class Migrate(Action, tag="migrate", kw_only=True, omit_defaults=True):
+    """Migrates the instance to another definition. `elements` maps the ids that differ there."""
+
+    definition_key: Annotated[Key, about("For `migrate`: the version to migrate to.")]
+    elements: Annotated[dict[_Id, _Id], about("For `migrate`: old id to new id, where they differ.")] = {}
+    renew: Annotated[
+        list[_Id],
+        msgspec.Meta(max_length=1000),
+        about("For `migrate`: the elements that get the target's timer, message, signal or job type.", since="1.8.0"),
+    ] = []
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        if not self.find_problem(database, instance, 0):
+            raise NothingToDo("It runs on this version already.")
+        if self.renew:
+            plan = {"target_key": self.definition_key, "element_ids": self.elements, "renewed": self.renew}
+            return [call_partition("ApplyMigration", key=instance, **plan)]
+        mappings = [{"sourceElementId": old, "targetElementId": new} for old, new in self.elements.items()]
+        body = {"targetProcessDefinitionKey": self.definition_key, "mappingInstructions": mappings}
+        return [_command("POST", f"process-instances/{instance}/migration", **body)]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        query = "SELECT 1 FROM instances WHERE key = ? AND definition != ?"
+        return (
+            "It runs on another version." if database.execute(query, (instance, self.definition_key)).fetchone() else ""
+        )
+
+
+class Modify(Action, tag="modify", kw_only=True):
+    """Makes those of several moves for which the instance has a token, in one step."""
+
+    moves: list[Move]
+
+    def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
+        """See `Action`."""
+        if not (moves := [it.instruction for it in self.moves if it.find_problem(database, instance, 2**63 - 1)]):
+            raise NothingToDo("It has no token at any of the sources.")
+        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=moves)]
+
+    def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
+        """See `Action`."""
+        return [key for it in self.moves for key in it.list_elements(database, instance)]
+
+    def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
+        """See `Action`."""
+        return next(filter(None, (it.find_problem(database, instance, last_key) for it in self.moves)), "")
+
+
+class Delete(Action, tag="delete", kw_only=True):
+    """Deletes the history of an instance that has ended. That needs no command, and so no plan."""
+
+
+class DeleteEvaluation(Delete, tag="delete_evaluation", kw_only=True):
+    """Its items are evaluations of decisions."""
+
+
+AnyAction: TypeAlias = Retry | Cancel | SetVariables | Move | Migrate
+# Only batch operations have the others. The right to repair must not include that to delete.
+StoredAction: TypeAlias = AnyAction | Modify | Delete | DeleteEvaluation
+
+
+def call_partition(name: str, **members: object) -> Command:
+    """Return the command for a call that the engine's REST interface lacks."""
+    return Command("POST", MANUAL_PATH + name, msgspec.json.encode(members))
+
+
+def _command(method: str, path: str, **body: Any) -> Command:
+    return Command(method, f"/v2/{path}", msgspec.json.encode(body))

@@ -1,0 +1,81 @@
+"""Repairs and their instances, as the official clients read batch operations."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from flowplane_engine.view.actions.repairs.runner import STOPPED, UNFINISHED
+from flowplane_engine.view.queries.searches.operators import KEY, TIME
+from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, choice, column, document, word
+
+_TYPE: Final = choice(
+    {
+        "CANCEL_PROCESS_INSTANCE": "r.type = 'cancel'",
+        "MIGRATE_PROCESS_INSTANCE": "r.type = 'migrate'",
+        "MODIFY_PROCESS_INSTANCE": "r.type IN ('move', 'modify')",
+        "RESOLVE_INCIDENT": "r.type = 'retry'",
+        "UPDATE_VARIABLE": "r.type = 'set_variables'",
+        "DELETE_PROCESS_INSTANCE": "r.type = 'delete'",
+        "DELETE_DECISION_INSTANCE": "r.type = 'delete_evaluation'",
+        **dict.fromkeys(("ADD_VARIABLE", "DELETE_DECISION_DEFINITION", "DELETE_PROCESS_DEFINITION"), ""),
+        **dict.fromkeys(("RESUME_PROCESS_INSTANCE", "SUSPEND_PROCESS_INSTANCE", "UPDATE_JOB"), ""),
+    }
+)
+_ITEMS: Final = "FROM repair_items WHERE repair = r.id"
+_STATE: Final = f"""CASE WHEN r.stopped_at THEN 'CANCELED'
+    WHEN EXISTS (SELECT 1 {_ITEMS} AND state = 'suspended') THEN 'SUSPENDED'
+    WHEN EXISTS (SELECT 1 {_ITEMS} AND state IN ({UNFINISHED})) THEN 'ACTIVE' ELSE 'COMPLETED' END"""
+_END: Final = f"""CASE {_STATE} WHEN 'COMPLETED' THEN coalesce((SELECT max(changed_at) {_ITEMS}), r.created_at)
+    ELSE r.stopped_at END"""
+_WAS_STOPPED: Final = f"message IS '{STOPPED}'"
+
+BATCHES: Final = Searchable(
+    "batch operation",
+    ("repairs r",),
+    ("r.id",),
+    {
+        # Clients take any text for this key.
+        "batchOperationKey": column("r.id"),
+        "state": word(
+            _STATE, ("CREATED", "ACTIVE", "SUSPENDED", "COMPLETED", "PARTIALLY_COMPLETED", "CANCELED", "FAILED")
+        ),
+        "batchOperationType": _TYPE,
+        # Filters and orders use this name.
+        "operationType": _TYPE,
+        "startDate": column("r.created_at", TIME),
+        "endDate": column(_END, TIME),
+        "actorType": column("NULL"),
+        "actorId": column("nullif(r.requested_by, '')"),
+        "operationsTotalCount": ResultMember(f"(SELECT count(*) {_ITEMS})", int),
+        "operationsFailedCount": ResultMember(f"(SELECT count(*) {_ITEMS} AND state = 'failed')", int),
+        "operationsCompletedCount": ResultMember(
+            f"(SELECT count(*) {_ITEMS} AND state IN ('succeeded', 'skipped') AND NOT {_WAS_STOPPED})", int
+        ),
+        "errors": document("'[]'"),
+    },
+)
+BATCH_ITEMS: Final = Searchable(
+    "item of a batch operation",
+    ("repair_items m JOIN repairs r ON r.id = m.repair",),
+    ("m.repair", "m.instance"),
+    {
+        "batchOperationKey": column("m.repair"),
+        "itemKey": column("m.instance", KEY),
+        "operationType": _TYPE,
+        "processInstanceKey": column("CASE WHEN r.type != 'delete_evaluation' THEN m.instance END", KEY),
+        "rootProcessInstanceKey": column("(SELECT coalesce(root, key) FROM instances WHERE key = m.instance)", KEY),
+        "state": choice(
+            {
+                "ACTIVE": f"m.state IN ({UNFINISHED})",
+                "COMPLETED": "m.state = 'succeeded'",
+                "FAILED": "m.state = 'failed'",
+                "SKIPPED": f"m.state = 'skipped' AND NOT {_WAS_STOPPED}",
+                "CANCELED": _WAS_STOPPED,
+            }
+        ),
+        "processedDate": column(
+            f"CASE WHEN m.state NOT IN ({UNFINISHED}) AND NOT {_WAS_STOPPED} THEN m.changed_at END", TIME
+        ),
+        "errorMessage": ResultMember("CASE m.state WHEN 'failed' THEN m.message END", str),
+    },
+)

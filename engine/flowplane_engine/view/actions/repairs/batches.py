@@ -1,0 +1,136 @@
+"""Starts and controls the official clients' batch operations, which are repairs. The node has checked each body."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Annotated, Any, Final
+
+import msgspec
+
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.types import Key
+from flowplane_engine.view.actions.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
+from flowplane_engine.view.actions.repairs.batch_filters import select_keys
+from flowplane_engine.view.actions.repairs.batch_searches import BATCH_ITEMS, BATCHES
+from flowplane_engine.view.actions.repairs.routes import add_repair
+from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
+from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
+from flowplane_engine.view.queries.searches.decisions import DECISION_INSTANCES
+from flowplane_engine.view.queries.searches.instances import INSTANCES
+from flowplane_engine.view.queries.searches.pages import get, search
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.view.actions.repairs.actions import StoredAction
+    from flowplane_engine.view.actions.repairs.routes import RepairRequest
+    from flowplane_engine.view.queries.searches.resource import Searchable
+
+_RUNS: Final = "i.state = 'active'"
+_HAS_INCIDENT: Final = "i.key IN (SELECT instance FROM incidents WHERE ended_at IS NULL)"
+_SHOWS_INCIDENT: Final = f"i.key IN (SELECT instance FROM {INCIDENT_MARKS})"
+_ENDED_OF_PROCESS: Final = f"SELECT key FROM instances i WHERE definition = ? AND NOT {_RUNS}"
+_EVALUATIONS_OF_FILE: Final = "SELECT DISTINCT evaluation FROM decision_instances WHERE file = ?"
+_DEPLOYED: Final = """
+SELECT 1 FROM definitions LEFT JOIN definition_details USING (key) WHERE key = :key AND deleted_at IS NULL
+UNION ALL SELECT 1 FROM decision_files WHERE key = :key"""
+_Id = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
+
+
+class _Selection(msgspec.Struct):
+    filter: dict[str, Any]
+
+
+class _ElementPair(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    source_element_id: _Id
+    target_element_id: _Id
+
+
+class _Plan(msgspec.Struct, rename="camel", forbid_unknown_fields=True):
+    target_process_definition_key: Key
+    mapping_instructions: list[_ElementPair] | None = None
+
+
+class _Migration(msgspec.Struct, rename="camel"):
+    migration_plan: _Plan
+
+
+class _Modification(msgspec.Struct, rename="camel"):
+    move_instructions: Annotated[list[_ElementPair], msgspec.Meta(min_length=1, max_length=100)]
+
+
+def _start(action: StoredAction, scope: str, request: RepairRequest, resource: Searchable = INSTANCES) -> object:
+    return _add(request, action, select_keys(request.database, resource, request.read_body(_Selection).filter, scope))
+
+
+def _add(request: RepairRequest, action: StoredAction, keys: list[int]) -> object:
+    batch = get(BATCHES, replace(request, name=str(add_repair(request, action, keys))))
+    return {name: batch[name] for name in ("batchOperationKey", "batchOperationType")}
+
+
+def _migrate(request: RepairRequest) -> object:
+    plan = request.read_body(_Migration).migration_plan
+    key = plan.target_process_definition_key
+    if not request.database.execute("SELECT 1 FROM definitions WHERE key = ?", (key,)).fetchone():
+        raise Refused(f"No process with the key {key} is deployed. Nothing was changed.")
+    return _start(Migrate(definition_key=key, elements=_read_pairs(plan.mapping_instructions or [])), _RUNS, request)
+
+
+def _modify(request: RepairRequest) -> object:
+    pairs = _read_pairs(request.read_body(_Modification).move_instructions)
+    return _start(
+        Modify(moves=[Move(source=source, target=target) for source, target in pairs.items()]), _RUNS, request
+    )
+
+
+def _read_pairs(pairs: list[_ElementPair]) -> dict[str, str]:
+    if len(targets := {it.source_element_id: it.target_element_id for it in pairs}) < len(pairs):
+        raise Refused("Two instructions have the same sourceElementId. Nothing was changed.")
+    return targets
+
+
+def _resolve_incidents_of(request: RepairRequest) -> object:
+    """These are the incidents that a search in the instance shows, so also those of the instances that it calls."""
+    get(INSTANCES, request)
+    query = f"SELECT i.key FROM {WITH_CALLED.format('SELECT ?')} i WHERE {_HAS_INCIDENT}"
+    return _add(request, Retry(), [key for (key,) in request.database.execute(query, (request.key,))])
+
+
+def _delete_history(request: RepairRequest) -> object:
+    """Start to delete what a deleted resource has left, if anything. For a deployed one, only check the amount."""
+    database, key = request.database, request.key
+    query, action = _ENDED_OF_PROCESS, Delete()
+    if not database.execute("SELECT 1 FROM definitions WHERE key = ?", (key,)).fetchone():
+        query, action = _EVALUATIONS_OF_FILE, DeleteEvaluation()
+    keys = sorted(it for (it,) in database.execute(f"{query} LIMIT {MAX_INSTANCES + 1}", (key,)))
+    if len(keys) > MAX_INSTANCES:
+        raise Refused(f"Its history has more than {MAX_INSTANCES:,} instances. First delete some by batch operations.")
+    return _add(request, action, keys) if keys and not database.execute(_DEPLOYED, {"key": key}).fetchone() else None
+
+
+def _find_unfinished(request: RepairRequest) -> int:
+    if (batch := get(BATCHES, request))["state"] not in ("ACTIVE", "SUSPENDED"):
+        raise Refused(f"The batch operation is already {batch['state']}.", HTTPStatus.CONFLICT, "INVALID_STATE")
+    return int(batch["batchOperationKey"])
+
+
+ROUTES: Final[dict[str, Callable[[RepairRequest], object]]] = {
+    "POST /process-instances/cancellation": partial(_start, Cancel(), f"{_RUNS} AND i.caller IS NULL"),
+    "POST /process-instances/migration": _migrate,
+    "POST /process-instances/modification": _modify,
+    "POST /process-instances/incident-resolution": partial(_start, Retry(), _SHOWS_INCIDENT),
+    "POST /process-instances/{key}/incident-resolution": _resolve_incidents_of,
+    "POST /process-instances/deletion": partial(_start, Delete(), f"NOT {_RUNS}"),
+    "POST /decision-instances/deletion": partial(_start, DeleteEvaluation(), "1", resource=DECISION_INSTANCES),
+    "POST /resources/{key}/deletion": _delete_history,
+    "POST /batch-operations/search": partial(search, BATCHES),
+    "GET /batch-operations/{name}": partial(get, BATCHES),
+    "POST /batch-operation-items/search": partial(search, BATCH_ITEMS),
+    "POST /batch-operations/{name}/cancellation": lambda it: it.view.repairs.stop(_find_unfinished(it)),
+    "POST /batch-operations/{name}/suspension": lambda it: it.view.repairs.suspend(_find_unfinished(it)),
+    "POST /batch-operations/{name}/resumption": lambda it: it.view.repairs.suspend(
+        _find_unfinished(it), is_suspended=False
+    ),
+}

@@ -1,0 +1,311 @@
+"""Works through the repairs, a few instances at a time. They are stored, so a restart continues them."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import time
+from contextlib import closing, suppress
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.core.records.freeze import SEALED_REASON
+from flowplane_engine.support.times import MINUTE, SECOND
+from flowplane_engine.view.actions.repairs.actions import (
+    Cancel,
+    Delete,
+    Modify,
+    Move,
+    NothingToDo,
+    RepairFailed,
+    Retry,
+    SetVariables,
+    StoredAction,
+)
+from flowplane_engine.view.history.retention import TROUBLED_MS
+from flowplane_engine.view.history.tables.database import count_rebuilds, transaction
+from flowplane_engine.view.queries.interventions import INTERVENTION_TABLES, delete_orphans, record_repaired
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Awaitable, Callable, Sequence
+
+    from flowplane_engine.protocol.messages import Command, Response
+    from flowplane_engine.view.history.follower import Follower
+
+# The log does not have these, so a rebuild keeps them. An item is pending, suspended, sent, succeeded, failed or
+# skipped.
+_TABLES: Final = """
+CREATE TABLE IF NOT EXISTS repairs (id INTEGER PRIMARY KEY AUTOINCREMENT, type TEXT, action BLOB, requested_by TEXT,
+    created_at INT, stopped_at INT, rebuilds INT);
+CREATE TABLE IF NOT EXISTS repair_items (repair INT, instance INT, state TEXT, changed_at INT, last_key INT,
+    message TEXT, PRIMARY KEY (repair, instance));
+CREATE INDEX IF NOT EXISTS repair_items_by_state ON repair_items (state, repair);
+"""
+_OF_TYPES: Final = """
+SELECT repair, instance, changed_at, last_key FROM repair_items
+WHERE state = ? AND repair IN (SELECT id FROM repairs WHERE type {} ('delete', 'delete_evaluation'))
+ORDER BY repair DESC, rowid DESC LIMIT ?"""
+_ITEMS: Final = _OF_TYPES.format("NOT IN")
+_DELETIONS: Final = _OF_TYPES.format("IN")
+UNFINISHED: Final = "'pending', 'suspended', 'sent'"
+_LAST_KEY: Final = """
+SELECT max(key)
+FROM (SELECT key FROM elements WHERE instance = ?1 UNION ALL SELECT key FROM incidents WHERE instance = ?1)"""
+_IS_RUNNING: Final = f"EXISTS (SELECT 1 FROM repair_items WHERE state IN ({UNFINISHED}) AND repair = id)"
+_OUTDATED: Final = f"SELECT id FROM repairs WHERE rebuilds NOT IN (?1, ~?1) AND {_IS_RUNNING}"
+# Every view and every backup has them all.
+MAX_REPAIRS: Final = 2000
+MAX_ITEMS: Final = 1_000_000
+_ENDED: Final = f"""
+SELECT id, (SELECT count(*) FROM repair_items WHERE repair = id) FROM repairs WHERE NOT {_IS_RUNNING} ORDER BY id"""
+_DELETED_AT_ONCE: Final = 200
+_AT_ONCE: Final = 20
+# With the above, at most 200 instances a second, which leaves the engine to its clients.
+_PAUSE_SECONDS: Final = 0.1
+_CANCELLATIONS: Final = f"""
+SELECT repair, instance FROM repair_items
+WHERE state = 'pending' AND repair IN (SELECT id FROM repairs WHERE type = 'cancel')
+ORDER BY repair DESC, rowid DESC LIMIT {_AT_ONCE}"""
+# A view that is still called current may lack the instances of the last seconds.
+_MAX_LAG_MS: Final = SECOND
+_MAX_CHECKED: Final = 2000
+# A worker that fails again does so soon.
+_RETRY_SETTLES_MS: Final = 2 * SECOND
+_PATIENCE_MS: Final = 10 * SECOND
+STOPPED: Final = "The batch operation was stopped."
+
+
+class RepairRunner:
+    """Sends each instance's commands at most once. If their outcome is not known, the view decides."""
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        send: Callable[[Command], Awaitable[Response]],
+        delete: Callable[[list[int]], bool],
+    ) -> None:
+        """`delete` returns false while deletions have to wait."""
+        database.executescript(_TABLES + INTERVENTION_TABLES)
+        self._database = database
+        self._follower = follower
+        self._last_sent_at = math.inf
+        self._send = send
+        self._delete = delete
+        self.is_sending = False
+        self._has_work = asyncio.Event()
+        # The sent items whose commands the engine has confirmed.
+        self._accepted: set[tuple[int, int]] = set()
+
+    def make_room(self, instance_count: int) -> bool:
+        """Delete the oldest repairs that have ended until a new one fits. Return whether it does."""
+        database, deleted = self._database, []
+        repairs, items = database.execute(
+            "SELECT count(*), (SELECT count(*) FROM repair_items) FROM repairs"
+        ).fetchone()
+        with closing(database.execute(_ENDED)) as ended:
+            while repairs >= MAX_REPAIRS or items + instance_count > MAX_ITEMS:
+                if (oldest := ended.fetchone()) is None:
+                    return False
+                deleted.append(oldest[:1])
+                repairs, items = repairs - 1, items - oldest[1]
+        with transaction(database):
+            database.executemany("DELETE FROM repair_items WHERE repair = ?", deleted)
+            database.executemany("DELETE FROM repairs WHERE id = ?", deleted)
+        return True
+
+    def add(self, action: StoredAction, instances: Sequence[int], requested_by: str) -> int:
+        """Store a repair and return its id."""
+        now, kind = self._follower.progress.now, action.__struct_config__.tag
+        with transaction(self._database):
+            rebuilds = count_rebuilds(self._database)
+            # Releases before 1.7.0 cannot read this action. The complement makes them stop the repair as outdated.
+            if isinstance(action, Modify | Delete) or (isinstance(action, Retry) and action.incidents is not None):
+                rebuilds = ~rebuilds
+            values = kind, msgspec.json.encode(action), requested_by, now, rebuilds
+            repair = self._database.execute("INSERT INTO repairs VALUES (NULL, ?, ?, ?, ?, NULL, ?)", values).lastrowid
+            # They are taken from the end.
+            items = ((repair, instance, now) for instance in reversed(instances))
+            self._database.executemany("INSERT OR IGNORE INTO repair_items VALUES (?, ?, 'pending', ?, 0, NULL)", items)
+        self._has_work.set()
+        assert repair is not None
+        return repair
+
+    def stop(self, repair: int) -> None:
+        """Skip the instances that a repair has not begun with."""
+        with transaction(self._database):
+            skip = """UPDATE repair_items SET state = 'skipped', message = ?
+                WHERE state IN ('pending', 'suspended') AND repair = ?"""
+            if self._database.execute(skip, (STOPPED, repair)).rowcount:
+                values = self._follower.progress.now, repair
+                self._database.execute("UPDATE repairs SET stopped_at = ? WHERE id = ?", values)
+
+    def suspend(self, repair: int, *, is_suspended: bool = True) -> None:
+        """Keep the instances that a repair has not begun with waiting, or go on with them."""
+        states = ("suspended", "pending") if is_suspended else ("pending", "suspended")
+        self._database.execute("UPDATE repair_items SET state = ? WHERE state = ? AND repair = ?", (*states, repair))
+        self._has_work.set()
+
+    def delete_old(self, now: int) -> None:
+        """Delete the repairs that are older than the instances that they were for."""
+        with transaction(self._database):
+            old, values = "FROM repairs WHERE created_at < ?", (now - TROUBLED_MS,)
+            self._database.execute(f"DELETE FROM repair_items WHERE repair IN (SELECT id {old})", values)
+            self._database.execute(f"DELETE {old}", values)
+            # An action may hold megabytes of variables, which every backup would keep.
+            self._database.execute(f"UPDATE repairs SET action = NULL WHERE action NOT NULL AND NOT {_IS_RUNNING}")
+            if self._follower.state == "current":
+                delete_orphans(self._database, self._follower.as_of)
+
+    def delete_unconfirmed(self) -> None:
+        """Delete the instances of a repair that was replicated only in part, and so never acknowledged."""
+        self._database.execute("DELETE FROM repair_items WHERE repair NOT IN (SELECT id FROM repairs)")
+
+    async def run(self) -> None:
+        """Run until this is cancelled. The newest repair goes first, so that a single one need not wait for many."""
+        while True:
+            self.is_sending = False
+            self._has_work.clear()
+            self._stop_outdated()
+            sent = self._database.execute(_ITEMS, ("sent", _MAX_CHECKED)).fetchall()
+            pending = self._database.execute(_ITEMS, ("pending", _AT_ONCE)).fetchall()
+            if not self._delete_some() and not sent and not pending:
+                await self._has_work.wait()
+                continue
+            follower, self.is_sending = self._follower, True
+            lags = follower.state != "current" or follower.progress.now - follower.as_of > _MAX_LAG_MS
+            if lags and (items := self._database.execute(_CANCELLATIONS).fetchall()):
+                await asyncio.gather(*(self._cancel_unseen(*item) for item in items))
+            # A plan needs the present, and a view that is rebuilt knows no instance yet.
+            elif follower.state == "current":
+                repairs = {item[0] for item in (*sent, *pending)}
+                if len(actions := self._read_actions(repairs)) < len(repairs):
+                    continue
+                with transaction(self._database):
+                    for repair, *item in sent:
+                        self._check(actions[repair], repair, *item)
+                    plans = [(repair, key, self._plan(actions[repair], repair, key)) for repair, key, *_ in pending]
+                await asyncio.gather(*(self._carry_out(actions[plan[0]], *plan) for plan in plans))
+            self.is_sending = False
+            await asyncio.sleep(_PAUSE_SECONDS)
+
+    def _delete_some(self) -> bool:
+        """Go on with the deletions, and return whether there were any. Repeating one does no harm."""
+        items = self._database.execute(_DELETIONS, ("pending", _DELETED_AT_ONCE)).fetchall()
+        # A full disk makes them wait too.
+        with suppress(OSError):
+            if items and self._follower.state == "current" and self._delete([key for _, key, *_ in items]):
+                with transaction(self._database):
+                    for repair, key, *_ in items:
+                        self._mark(repair, key, "succeeded")
+        return bool(items)
+
+    async def _cancel_unseen(self, repair: int, instance: int) -> None:
+        """Cancel an instance whose present the view does not have. The engine's answer decides."""
+        self._mark(repair, instance, "sent")
+        now = self._follower.progress.now
+        answer = await self._send(*Cancel().plan(self._database, instance))
+        if answer.status < HTTPStatus.BAD_REQUEST:
+            record_repaired(self._database, repair, instance, [], now)
+            self._mark(repair, instance, "succeeded")
+            return
+        state = "skipped" if answer.status == HTTPStatus.NOT_FOUND else "failed"
+        self._mark(repair, instance, state, msgspec.json.decode(answer.body)["detail"])
+
+    def _stop_outdated(self) -> None:
+        """After a restore, a key may belong to another instance."""
+        for (repair,) in self._database.execute(_OUTDATED, (count_rebuilds(self._database),)).fetchall():
+            self.stop(repair)
+            self._database.execute(
+                "UPDATE repair_items SET state = 'failed', message = ? WHERE state = 'sent' AND repair = ?",
+                ("The history was rebuilt, so the outcome is not known.", repair),
+            )
+
+    def _read_actions(self, repairs: set[int]) -> dict[int, StoredAction]:
+        """A repair whose action cannot be read fails, so that the view and the other repairs go on."""
+        actions: dict[int, StoredAction] = {}
+        for repair in repairs:
+            (content,) = self._database.execute("SELECT action FROM repairs WHERE id = ?", (repair,)).fetchone()
+            try:
+                actions[repair] = msgspec.json.decode(content or b"", type=StoredAction)
+            except (msgspec.MsgspecError, UnicodeError):
+                self._database.execute(
+                    "UPDATE repair_items SET state = 'failed', message = ? "
+                    "WHERE state IN ('pending', 'sent') AND repair = ?",
+                    ("This release cannot read the operation. Check the instance, and start it again.", repair),
+                )
+        return actions
+
+    def _plan(self, action: StoredAction, repair: int, instance: int) -> list[Command]:
+        database = self._database
+        try:
+            found = database.execute("SELECT state FROM instances WHERE key = ?", (instance,)).fetchone()
+            if found != ("active",):
+                raise NothingToDo("It has ended." if found else "The history has no such instance.")
+            commands = action.plan(database, instance)
+        except NothingToDo as reason:
+            self._mark(repair, instance, "skipped", str(reason))
+            return []
+        values = *database.execute(_LAST_KEY, (instance,)).fetchone(), repair, instance
+        database.execute("UPDATE repair_items SET last_key = ? WHERE repair = ? AND instance = ?", values)
+        self._mark(repair, instance, "sent")
+        return commands
+
+    async def _carry_out(self, action: StoredAction, repair: int, instance: int, commands: list[Command]) -> None:
+        now, elements = self._follower.progress.now, action.list_elements(self._database, instance)
+        for command in commands:
+            answer = await self._send(command)
+            if answer.status >= HTTPStatus.BAD_REQUEST:
+                detail = msgspec.json.decode(answer.body)["detail"]
+                if isinstance(action, Retry) and action.expressions and command is not commands[0]:
+                    # This also keeps a move from planning the instance again, which would compute the values twice.
+                    detail = f"The variables were changed, so retry without the expressions. {detail}"
+                is_unknown = answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+                self._mark(repair, instance, "sent" if is_unknown else "failed", detail)
+                return
+            if command is commands[0]:
+                record_repaired(self._database, repair, instance, elements, now)
+        if commands and isinstance(action, SetVariables) and action.expressions:
+            # Only the engine knows the values, so its answer decides.
+            self._mark(repair, instance, "succeeded")
+        elif commands:
+            self._mark(repair, instance, "sent")
+            self._accepted.add((repair, instance))
+
+    def _check(self, action: StoredAction, repair: int, instance: int, sent_at: int, last_key: int) -> None:
+        age = self._follower.as_of - sent_at
+        # A test engine's clock may stand still.
+        if age > -MINUTE and (seconds := self._follower.steady_as_of - self._last_sent_at) > 0:
+            age = max(age, int(seconds * SECOND))
+        # Far below zero, the clock has moved backwards.
+        if -MINUTE < age <= (_RETRY_SETTLES_MS if isinstance(action, Retry) else 0):
+            return
+        try:
+            problem = action.find_problem(self._database, instance, last_key)
+        except RepairFailed as failure:
+            self._mark(repair, instance, "failed", str(failure))
+            return
+        if not problem:
+            self._mark(repair, instance, "succeeded")
+        elif age > _PATIENCE_MS and (repair, instance) in self._accepted and isinstance(action, Cancel | Move | Modify):
+            self._mark(repair, instance, "succeeded", "The cancelled elements still wait for their listeners.")
+        elif abs(age) > _PATIENCE_MS:
+            self._accepted.discard((repair, instance))
+            self._database.execute(
+                "UPDATE repair_items SET state = 'failed', message = coalesce(message, ?) "
+                "WHERE repair = ? AND instance = ?",
+                (problem, repair, instance),
+            )
+
+    def _mark(self, repair: int, instance: int, state: str, message: str | None = None) -> None:
+        self._accepted.discard((repair, instance))
+        # The engine has done nothing, so the instance is planned again after the move.
+        if message == SEALED_REASON:
+            state, message = "pending", None
+        if state == "sent":
+            self._last_sent_at = time.monotonic()
+        query = "UPDATE repair_items SET state = ?, message = ?, changed_at = ? WHERE repair = ? AND instance = ?"
+        self._database.execute(query, (state, message, self._follower.progress.now, repair, instance))

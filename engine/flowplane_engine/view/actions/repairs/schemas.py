@@ -1,0 +1,162 @@
+"""The requests and responses about repairs."""
+
+from datetime import datetime
+from typing import Annotated, Final, Literal, NotRequired, TypedDict
+
+import msgspec
+
+from flowplane_engine.previews.schemas import ElementChange
+from flowplane_engine.protocol.migrations import MigrationPreview
+from flowplane_engine.protocol.types import ANY_OF, Before, From, Input, Key, PageQuery, about
+from flowplane_engine.view.actions.repairs.actions import AnyAction
+from flowplane_engine.view.queries.parameters import InstanceQuery, InstanceState
+from flowplane_engine.view.queries.schemas import Instance
+
+MAX_INSTANCES: Final = 100_000
+
+
+class InstanceFilter(InstanceQuery, kw_only=True):
+    """Which instances are meant. All conditions have to match."""
+
+    state: Literal["", InstanceState] = ""
+    include_callers: Annotated[
+        bool,
+        about("If true, `state` and `message` also match by the problems of called instances.", since="1.8.0"),
+    ] = False
+    # A request with one of these is refused.
+    limit: Annotated[int, about(internal=True)] = 0
+    cursor: Annotated[str, about(internal=True)] = ""
+    order: Annotated[Literal["asc", "desc"] | None, about(internal=True)] = None
+
+
+class NewRepair(Input, kw_only=True):
+    """A repair of either the listed instances, or the running ones that match a filter."""
+
+    action: Annotated[
+        AnyAction,
+        about("What a repair does to each instance. A member that its type does not use is refused."),
+        about(title="RepairAction"),
+    ]
+    instances: Annotated[list[Key], msgspec.Meta(min_length=1, max_length=MAX_INSTANCES)] | None = None
+    filter: InstanceFilter | None = None
+    max_instances: Annotated[
+        Key,
+        about("If more instances match, nothing is repaired. Use a dry run's count."),
+        about(format=None, minimum=1, maximum=None),
+    ] = MAX_INSTANCES
+    preview_id: Annotated[
+        str | None, about("From a dry run. The repair takes only instances that it has counted.", nullable=True)
+    ] = None
+    dry_run: Annotated[
+        bool, about("If true, only return the count, the parsed conditions and sample instances.", in_query=True)
+    ] = False
+    requested_by: Annotated[str, msgspec.Meta(max_length=300), about(internal=True)] = ""
+
+
+class RepairQuery(PageQuery, kw_only=True):
+    """Filters for repairs."""
+
+    created_after: From | None = None
+    created_before: Before | None = None
+
+
+class OutcomeQuery(PageQuery, kw_only=True):
+    """Filters for the instances of a repair."""
+
+    state: Annotated[list[Literal["pending", "succeeded", "failed", "skipped"]], ANY_OF] = []
+
+
+class Repair(TypedDict):
+    """A repair, and how far it has come."""
+
+    id: int
+    type: str
+    state: str
+    requested_by: Annotated[str, about("Who started it. Flowplane gives the member or credential.")]
+    created_at: datetime
+    stopped_at: datetime | None
+    pending_count: int
+    succeeded_count: int
+    failed_count: int
+    skipped_count: int
+
+
+class Outcome(TypedDict):
+    """What a repair has done to one instance."""
+
+    instance_key: str
+    state: str
+    message: str | None
+
+
+class Condition(TypedDict):
+    """How a condition on a variable was read."""
+
+    name: str
+    operator: str
+    value: str
+    types: list[str]
+
+
+class SampleVariable(TypedDict):
+    """The start of a value that a condition tests."""
+
+    name: str
+    value: str
+
+
+class Sample(Instance):
+    """An instance that would be repaired."""
+
+    variables: list[SampleVariable]
+
+
+class ValueChange(TypedDict):
+    """A variable before and after a repair."""
+
+    name: str
+    old_value: Annotated[str | None, about("As JSON. Null if the variable is not set.")]
+    new_value: Annotated[str | None, about("As JSON. Null if its expression gives no value.")]
+    is_cut_off: Annotated[bool, about("One of the two is only the beginning of its value.")]
+
+
+class InstanceChange(TypedDict):
+    """What a repair would do to the variables of one instance."""
+
+    instance_key: str
+    business_key: str | None
+    version: Annotated[str | None, about("Stands for the old values. Give it in the action's `expected_versions`.")]
+    variables: list[ValueChange]
+    problem: Annotated[str | None, about("Why the instance would stay unchanged, or could not be read.")]
+
+
+class MigrationSource(TypedDict):
+    """A version from which instances would migrate."""
+
+    definition_key: str
+    count: int
+
+
+class BatchMigrationPreview(MigrationPreview):
+    """What a migration would do to the selected instances that run on another version than its target."""
+
+    sources: Annotated[list[MigrationSource], about("The version with the most instances comes first.")]
+    changes: Annotated[list[ElementChange], about("From the first source to the target, within one process.")]
+    has_more_changes: bool
+
+
+class DryRun(TypedDict):
+    """What a repair would do."""
+
+    instance_count: int
+    preview_id: str | None
+    conditions: list[Condition]
+    warnings: NotRequired[list[str]]
+    samples: list[Sample]
+    migration: NotRequired[Annotated[BatchMigrationPreview, about("For `migrate`, since the engine 1.8.0.")]]
+    changes: NotRequired[
+        Annotated[
+            list[InstanceChange],
+            about("Up to 100 instances, if the action writes variables. Needs `variables:read` and the engine 1.8.0."),
+        ]
+    ]

@@ -1,0 +1,63 @@
+"""Asks the engine what a repair would make of the instances' variables."""
+
+from __future__ import annotations
+
+import asyncio
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.variable_changes import STALE_CHANGE, ChangePreview
+from flowplane_engine.view.actions.repairs.actions import NothingToDo, call_partition
+from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
+from flowplane_engine.view.queries.business_keys import show_identity
+from flowplane_engine.view.queries.instances import INSTANCE
+
+if TYPE_CHECKING:
+    from flowplane_engine.view.actions.repairs.actions import VariableAction
+    from flowplane_engine.view.actions.repairs.schemas import InstanceChange
+    from flowplane_engine.view.queries.request import ViewRequest
+
+_MAX_INSTANCES: Final = 100
+_MAX_VALUES: Final = 2000
+_AT_ONCE: Final = 20
+
+
+async def preview_changes(request: ViewRequest, action: VariableAction, instances: list[int]) -> list[InstanceChange]:
+    """Return the old and the new values of the first instances."""
+    name_count = len(action.variables) + len(action.expressions)
+    shown = instances[: min(_MAX_INSTANCES, _MAX_VALUES // name_count)]
+    previews: list[ChangePreview] = []
+    for start in range(0, len(shown), _AT_ONCE):
+        keys = shown[start : start + _AT_ONCE]
+        previews += await asyncio.gather(*(_ask(request, action, it, MAX_VALUE_BYTES // len(shown)) for it in keys))
+    return [
+        msgspec.to_builtins(preview) | {"instance_key": str(key), "business_key": _read_business_key(request, key)}
+        for key, preview in zip(shown, previews, strict=True)
+    ]
+
+
+async def refuse_stale_change(request: ViewRequest, action: VariableAction, instance: int) -> None:
+    """Raise `Refused` now, instead of reporting a failed outcome. The engine checks again when it writes."""
+    if instance in action.expected_versions and (await _ask(request, action, instance, 0)).problem == STALE_CHANGE:
+        raise Refused(STALE_CHANGE, HTTPStatus.CONFLICT, "INVALID_STATE")
+
+
+async def _ask(request: ViewRequest, action: VariableAction, instance: int, max_bytes: int) -> ChangePreview:
+    try:
+        change = action.describe_change(request.database, instance)
+        command = call_partition("PreviewVariables", key=instance, change=change, max_shown_bytes=max_bytes)
+        response = await request.view.commands.fetch(command)
+    except (NothingToDo, Refused) as reason:
+        return ChangePreview(None, [], str(reason))
+    return msgspec.json.decode(response, type=dict[str, ChangePreview])["preview"]
+
+
+def _read_business_key(request: ViewRequest, instance: int) -> object:
+    for row in read_rows(request.database, INSTANCE, (instance,)):
+        show_identity(request, row)
+        return row["business_key"]
+    return None

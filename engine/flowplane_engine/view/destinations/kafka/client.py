@@ -1,0 +1,105 @@
+"""Knows the partitions of some topics, and which broker leads each."""
+
+from __future__ import annotations
+
+import time
+from collections import defaultdict
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar
+
+from flowplane_engine.view.destinations.kafka.connections import Connections
+from flowplane_engine.view.destinations.kafka.errors import NO_LEADER, UNKNOWN_TOPIC, check_code
+from flowplane_engine.view.destinations.kafka.metadata import TopicsRequest, read_topics
+from flowplane_engine.view.outbound.errors import RemoteFailed
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from flowplane_engine.view.destinations.kafka.connections import Broker
+    from flowplane_engine.view.destinations.kafka.settings import KafkaConnection
+
+_Value = TypeVar("_Value")
+
+_METADATA_SECONDS: Final = 10.0
+_MAX_PARTITIONS: Final = 2000
+
+
+class Partition(NamedTuple):
+    """Of a topic."""
+
+    topic: str
+    number: int
+
+
+class KafkaClient:
+    """Nothing happens in the background. After `RemoteFailed`, call `close` and try again later.
+
+    Attributes:
+        leaders: of all partitions, as of the last `refresh`. None while a partition has no leader.
+        topic_ids: of the topics that exist, if the broker has ids.
+    """
+
+    def __init__(self, settings: KafkaConnection, networks: Sequence[str], topics: Sequence[str]) -> None:
+        """`networks` are allowed although they are not public."""
+        self.leaders: dict[Partition, Broker | None] = {}
+        self.topic_ids: dict[str, str] = {}
+        self._topics = list(topics)
+        self._servers = [(server.host, server.port) for server in settings.servers]
+        self._connections = Connections(settings, networks)
+        self._codes: dict[str, int] = {}
+        self._fresh_until = 0.0
+
+    def close(self) -> None:
+        """Close the connections. The next use opens them again, and asks for the leaders."""
+        self._connections.close()
+        self._fresh_until = 0.0
+
+    async def refresh(self, *, may_create: bool = False, is_forced: bool = False) -> None:
+        """Ask for the partitions, unless that was done a moment ago. Raises `RemoteFailed`.
+
+        With `may_create`, a broker that creates missing topics does so.
+        """
+        if time.monotonic() < self._fresh_until and not is_forced:
+            return
+        response = await self._request_any(TopicsRequest(self._topics, may_create=may_create))
+        topics = list(read_topics(response))
+        by_id = {node: (host, port) for node, host, port, *_ in response.brokers}
+        leaders = {
+            Partition(topic, number): by_id.get(leader)
+            for _, topic, _, partitions in topics
+            for _, number, leader, *_ in partitions
+        }
+        if len(leaders) > _MAX_PARTITIONS:
+            raise RemoteFailed(f"The topics have more than {_MAX_PARTITIONS:,} partitions.")
+        self.leaders, self._codes = leaders, {topic: code for code, topic, *_ in topics}
+        self.topic_ids = {topic: topic_id for code, topic, topic_id, _ in topics if topic_id and not code}
+        self._fresh_until = time.monotonic() + _METADATA_SECONDS
+
+    def is_missing(self, topic: str) -> bool:
+        """Return whether Kafka has said that it has no such topic."""
+        return self._codes.get(topic) == UNKNOWN_TOPIC
+
+    def check_topics(self, *, may_be_missing: bool = False) -> None:
+        """Raise `RemoteFailed` if a topic is missing or forbidden, or a partition has no leader."""
+        for topic, code in self._codes.items():
+            if not (may_be_missing and code == UNKNOWN_TOPIC):
+                check_code(code, topic)
+        for partition, leader in self.leaders.items():
+            if leader is None:
+                check_code(NO_LEADER, partition.topic)
+
+    def _group_by_leader(self, values: Mapping[Partition, _Value]) -> dict[Broker, dict[Partition, _Value]]:
+        groups: dict[Broker, dict[Partition, _Value]] = defaultdict(dict)
+        for partition, value in values.items():
+            if leader := self.leaders.get(partition):
+                groups[leader][partition] = value
+        return groups
+
+    async def _request_any(self, request: object) -> Any:
+        failures = []
+        for server in list(self._servers):
+            try:
+                return await self._connections.request(server, request)
+            except RemoteFailed as failure:
+                failures.append(failure)
+                self._servers.append(self._servers.pop(0))
+        raise failures[0]

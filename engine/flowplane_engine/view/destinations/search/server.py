@@ -1,0 +1,142 @@
+"""Writes records into daily indices with the bulk API. All records of an instance go to the day of its start."""
+
+from __future__ import annotations
+
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.view.destinations.base.destination import Destination
+from flowplane_engine.view.destinations.search.client import NOT_UNDERSTOOD, BadRequest, SearchClient, refuse
+from flowplane_engine.view.destinations.search.records import (
+    encode_document,
+    make_template,
+    name_document,
+    name_instance,
+)
+from flowplane_engine.view.destinations.search.retention import SearchRetention
+from flowplane_engine.view.feeds.rows.records import Record
+from flowplane_engine.view.outbound.errors import RemoteFailed
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import AsyncIterator, Sequence
+
+    from flowplane_engine.protocol.messages import ViewSettings
+    from flowplane_engine.view.destinations.search.client import Hit
+    from flowplane_engine.view.destinations.search.settings import SearchDestination
+    from flowplane_engine.view.history.follower import Follower
+
+# The comma is encoded, so that the query is sent as it is signed.
+_BULK: Final = "POST _bulk?filter_path=items.index.status%2Citems.index.error.type"
+# These are a document's own fault. Any other error may pass, even with the status 400.
+_REJECTIONS: Final = ("mapper_parsing_exception", "document_parsing_exception", "strict_dynamic_mapping_exception")
+_TAKEN: Final = (
+    "The search server has an index template with the name of this prefix, which is not this cluster’s. Give the "
+    "export another prefix, or delete that template and its indices."
+)
+
+
+class _Template(msgspec.Struct):
+    meta: dict[str, Any] = msgspec.field(name="_meta", default_factory=dict)
+
+
+class _NamedTemplate(msgspec.Struct):
+    index_template: _Template
+
+
+class _Templates(msgspec.Struct):
+    index_templates: list[_NamedTemplate]
+
+
+class _Outcome(msgspec.Struct):
+    status: int
+    error: dict[str, str] = {}
+
+
+class _Item(msgspec.Struct):
+    index: _Outcome
+
+
+class _Bulk(msgspec.Struct):
+    items: list[_Item]
+
+
+class SearchServer(Destination[Record]):
+    """OpenSearch or Elasticsearch."""
+
+    rejection = "The destination rejected records that do not fit its mapping. They were left out."
+
+    def __init__(
+        self, settings: SearchDestination, view: ViewSettings, database: sqlite3.Connection, follower: Follower
+    ) -> None:
+        self._prefix = settings.index_prefix
+        self._view = view
+        self._client = SearchClient(settings, view.networks)
+        self._retention = SearchRetention(self._client, view, database, follower)
+        # Kept across failures, because a server may store the template and then fail to say so.
+        self._was_missing = False
+
+    async def probe(self) -> str:
+        """Only read, because the exporter must be the one that finds the template missing."""
+        # Any web server may respond with 404 for the template.
+        if not await self._has_template():
+            await self._client.request(f"POST {self._client.indices}/_search?size=0", dict)
+        return "The search server accepts the credentials, and no other cluster uses the prefix."
+
+    async def prepare(self) -> bool:
+        """Store the template, and return whether it is new."""
+        client, path = self._client, f"_index_template/{self._prefix}"
+        self._was_missing |= not await self._has_template()
+        # Searches must find what was sent before a restart or a rebuild.
+        await client.request(f"POST {client.indices}/_refresh", dict)
+        try:
+            await client.request(f"PUT {path}", dict, make_template(client.indices, self._view.cluster))
+        except BadRequest:
+            # Elastic Serverless manages shards itself. Asking a server for its kind would need another permission.
+            await client.request(
+                f"PUT {path}", dict, make_template(client.indices, self._view.cluster, sets_shards=False)
+            )
+        is_new, self._was_missing = self._was_missing, False
+        return is_new
+
+    async def send(self, records: Sequence[Record]) -> int:
+        """Index the records, and return how many were rejected."""
+        earlier = await self._find_earlier(records)
+        body = b"".join(self._encode(record, earlier) for record in records)
+        outcomes = [item.index for item in (await self._client.request(_BULK, _Bulk, body)).items]
+        if len(outcomes) != len(records):
+            raise RemoteFailed(NOT_UNDERSTOOD)
+        failures = [(it.status, it.error.get("type", "")) for it in outcomes if it.status > HTTPStatus.CREATED]
+        for status, kind in failures:
+            if kind not in _REJECTIONS:
+                raise refuse(status, kind)
+        return len(failures)
+
+    def clean_up(self) -> AsyncIterator[None]:
+        """Apply the retention."""
+        return self._retention.apply()
+
+    async def _has_template(self) -> bool:
+        route = f"GET _index_template/{self._prefix}"
+        found = (await self._client.request(route, _Templates, if_missing=_Templates([]))).index_templates
+        # Two clusters would overwrite and delete each other's documents.
+        if any(it.index_template.meta.get("cluster") != self._view.cluster for it in found):
+            raise RemoteFailed(_TAKEN)
+        return bool(found)
+
+    async def _find_earlier(self, records: Sequence[Record]) -> dict[str, Hit]:
+        """Return the documents of instances whose start a rebuild has lost. It decides which index has them."""
+        partial = [record.members for record in records if record.members["is_partial"]]
+        ids = {name(self._view.timeline, members) for members in partial for name in (name_instance, name_document)}
+        hits = await self._client.search({"ids": {"values": ids}}, ["started_at"], len(ids)) if ids else []
+        return {hit.id: hit for hit in hits}
+
+    def _encode(self, record: Record, earlier: dict[str, Hit]) -> bytes:
+        timeline, members = self._view.timeline, record.members
+        name, instance = name_document(timeline, members), earlier.get(name_instance(timeline, members))
+        index = instance.index if instance else f"{self._prefix}.{record.instance_started_at:%Y-%m-%d}"
+        start = earlier[name].source.get("started_at") if name in earlier and "started_at" in members else None
+        action = msgspec.json.encode({"index": {"_index": index, "_id": name}})
+        return b"%b\n%b\n" % (action, encode_document(timeline, members, start))

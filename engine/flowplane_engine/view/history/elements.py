@@ -1,0 +1,288 @@
+"""Applies the events of instances, their elements and their variables."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.core.records import events as e
+from flowplane_engine.languages.variable_json import split
+from flowplane_engine.view.history.aggregates import Aggregates, Change
+from flowplane_engine.view.history.attachments import ADD_REFERENCES, ENCODED_MARK, list_references
+from flowplane_engine.view.history.definitions import Definitions, Role
+from flowplane_engine.view.history.end_order import EndOrder
+from flowplane_engine.view.history.jobs import JobHistory
+from flowplane_engine.view.history.large_trees import ROW_BYTES, TreeSampler
+from flowplane_engine.view.history.output_collections import OutputCollections
+from flowplane_engine.view.history.row_buffer import ElementRow, InstanceRow, RowBuffer
+from flowplane_engine.view.history.subscriptions import SubscriptionHistory
+from flowplane_engine.view.history.tables.gaps import list_gaps, overlaps
+from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, store_value
+from flowplane_engine.view.history.traces import Traces
+from flowplane_engine.view.history.variable_writes import VariableWrites
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable
+
+MAX_BUSINESS_ID_LENGTH: Final = 1000
+_MAX_FLOW_BIT: Final = 62
+_MAX_CACHED: Final = 10_000
+_TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
+# In Python 3.11, reading an enum's member costs as much as a call.
+_TERMINATED, _KEPT, _PROCESS = e.Exit.TERMINATED, e.Exit.KEPT, Role.PROCESS
+_CONTAINER = Role.CONTAINER
+_BEFORE_END: Final = """
+SELECT instance, parent, step, waiting_since, state = 'active', EXISTS (SELECT 1 FROM waits WHERE owner = ?1)
+FROM elements WHERE key = ?1"""
+# An activity that is compensated keeps the place of its first end.
+_END: Final = """
+UPDATE elements SET state = ?, ended_at = ?, end_distance = CASE WHEN completed_at THEN end_distance ELSE ? END,
+    end_rank = CASE WHEN completed_at THEN end_rank ELSE ? END, is_final = ?
+WHERE key = ? AND ended_at IS NULL"""
+_BEFORE_MIGRATION: Final = """
+SELECT e.flows, source.incoming_flows, target.incoming_flows
+FROM elements e CROSS JOIN steps source ON source.id = e.step CROSS JOIN steps target ON target.id = ?1
+WHERE e.key = ?2 AND e.step != ?1"""
+# The same transaction may have replaced the value already.
+_KEEP_WHOLE: Final = """
+REPLACE INTO large_values SELECT scope, name, ? FROM variables WHERE (instance, scope, name, size) = (?, ?, ?, ?)"""
+
+
+class Elements:
+    """Writes the tables `definitions`, `instances`, `elements` and `variables`.
+
+    Attributes:
+        now: the time of the batch that is being applied.
+        is_restoring: the events come from a snapshot, so they have not happened just now.
+    """
+
+    def __init__(self, database: sqlite3.Connection, partition: int) -> None:
+        self.now = 0
+        self.is_restoring = False
+        self.gaps = list_gaps(database, "history")
+        self.aggregates = Aggregates()
+        self.definitions = Definitions(database)
+        self.traces = Traces(database)
+        self.order = EndOrder(database, partition)
+        self.buffer = RowBuffer(database)
+        self.jobs = JobHistory(database, self.buffer, self.order.last_key, partition)
+        self.writes = VariableWrites(database, partition, self.buffer, self.order)
+        self.subscriptions = SubscriptionHistory(database)
+        self.collections = OutputCollections(database, self)
+        self._sampler = TreeSampler(self.buffer.defer)
+        self._execute = database.execute
+        self._places: dict[int, tuple[int, int]] = {}
+        self._interrupted: list[tuple[int, int]] = []
+        # Completed activities that are active only to migrate. Their rows keep their state and their times.
+        self._migrating: set[int] = set()
+
+    @property
+    def appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
+        """The functions that apply events."""
+        return {
+            e.ProcessDeployed: lambda event: self.definitions.add(event, self.now),
+            e.ResourceDeleted: lambda event: self.definitions.delete(event.key, self.now),
+            e.InstanceStarted: self._start_instance,
+            e.ElementEntered: self._enter,
+            e.TokenArrived: self._add_token,
+            e.ElementLeft: self._leave,
+            e.VariablesSet: self.set_variables,
+            e.LoopStarted: self.collections.start,
+            e.LoopItemCompleted: self.collections.set_result,
+            e.CompensationStarted: self._start_compensation,
+            e.ElementMigrated: self._migrate,
+        }
+
+    def locate(self, key: int) -> tuple[int | None, int]:
+        """Return the instance and step of an element instance. A definition has a step, but no instance."""
+        if (row := self.buffer.elements.get(key)) is not None:
+            return row.instance, row.step
+        if (place := self._places.get(key)) is not None:
+            return place
+        if (place := self._execute("SELECT instance, step FROM elements WHERE key = ?", (key,)).fetchone()) is None:
+            return None, self.definitions.find_first_step(key)
+        return self._remember(key, *place)
+
+    def end_batch(self) -> None:
+        """Count the waits that an event has interrupted. They are part of an element's usual past."""
+        self.jobs.last_key_before = self.order.last_key
+        for step, since in self._interrupted:
+            self._add_wait(step, since)
+        self._interrupted.clear()
+
+    def add_correlation_key(self, instance: int | None, key: str) -> None:
+        """Note an instance's key, unless it is too long for an erasure to name it."""
+        if 0 < len(key := key.strip()) <= MAX_BUSINESS_ID_LENGTH:
+            self._execute("INSERT OR IGNORE INTO correlation_keys VALUES (?, ?, ?)", (instance, key, self.now))
+
+    def _add_wait(self, step: int, since: int) -> None:
+        # A wait that began in a gap was longer than it seems.
+        if not (self.gaps and overlaps(self.gaps, since, since)):
+            self.aggregates.add_wait(step, since, self.now)
+
+    def _remember(self, key: int, instance: int, step: int) -> tuple[int, int]:
+        if len(self._places) >= _MAX_CACHED:
+            self._places.clear()
+        place = self._places[key] = instance, step
+        return place
+
+    def _start_instance(self, event: e.InstanceStarted) -> None:
+        step = self.definitions.find_first_step(event.process_key)
+        process_id, root = self.definitions.find_step(step).process_id, None
+        if event.parent_key:
+            caller, _ = self.locate(event.parent_key)
+            assert caller is not None
+            root = self._find_root(caller)
+        self.buffer.instances[event.key] = InstanceRow(
+            event.key, event.process_key, process_id, self.now, event.parent_key or None, root, int(self.is_restoring)
+        )
+        if root is not None:
+            query = "REPLACE INTO business_ids SELECT ?, id FROM business_ids WHERE instance = ?"
+            self._execute(query, (event.key, root))
+        elif business_id := event.business_id.strip()[:MAX_BUSINESS_ID_LENGTH]:
+            self._execute("REPLACE INTO business_ids VALUES (?, ?)", (event.key, business_id))
+        for tag in event.tags:
+            self._execute("INSERT OR IGNORE INTO tags VALUES (?, ?)", (event.key, tag))
+        self.add_correlation_key(event.key, event.correlation_key)
+        self._add(event.key, event.key, None, step, 0)
+        self._remember(event.key, event.key, step)
+        self.traces.add_instance(event)
+        self.aggregates.count(Change.STARTED, process_id, self.now)
+
+    def _find_root(self, key: int) -> int:
+        if (row := self.buffer.instances.get(key)) is not None:
+            return row.root or key
+        return int(self._execute("SELECT coalesce(root, key) FROM instances WHERE key = ?", (key,)).fetchone()[0])
+
+    def _enter(self, event: e.ElementEntered) -> None:
+        instance, parent_step = self.locate(event.parent_key)
+        assert instance is not None
+        step = self.definitions.find_step(parent_step).first_step + event.element
+        # In a loop the position is the item.
+        is_flow = 0 <= event.position <= _MAX_FLOW_BIT and self.definitions.find_step(step).has_incoming_flows
+        self._add(event.key, instance, event.parent_key, step, 1 << event.position if is_flow else 0)
+        if event.cause is not None:
+            self.subscriptions.receive_at(event.cause, event.key, instance, step, self.now)
+
+    def _add(self, key: int, instance: int, parent: int | None, step: int, flows: int) -> None:
+        self.buffer.elements[key] = ElementRow(key, instance, parent, step, self.now, self.now, flows)
+        self.order.note_start(key)
+        self._sampler.count(instance, ROW_BYTES)
+
+    def _add_token(self, event: e.TokenArrived) -> None:
+        if event.flow > _MAX_FLOW_BIT:
+            return
+        if (row := self.buffer.elements.get(event.key)) is not None:
+            row.flows |= 1 << event.flow
+        else:
+            self._execute("UPDATE elements SET flows = flows | ? WHERE key = ?", (1 << event.flow, event.key))
+
+    def _leave(self, event: e.ElementLeft) -> None:
+        key, now, is_terminated = event.key, self.now, event.how is _TERMINATED
+        state, is_final = "terminated" if is_terminated else "completed", 0 if event.how is _KEPT else 1
+        self.buffer.drop_waits(key)
+        self._places.pop(key, None)
+        since: int | None
+        if (row := self.buffer.elements.get(key)) is None:
+            if key in self._migrating:
+                self._migrating.remove(key)
+                self._execute("UPDATE elements SET is_final = ? WHERE key = ?", (is_final, key))
+                return
+            step_id, since = self._end_stored(key, state, is_final)
+        else:
+            step_id, since = row.step, row.waiting_since
+            self.traces.end_span(row.instance, key, row.parent, state, now)
+            row.state, row.ended_at, row.is_final = state, now, is_final
+            row.end_distance, row.end_rank = self.order.place_end(key)
+        if (step := self.definitions.find_step(step_id)).role not in _TIMED_ROLES:
+            if step.role == _CONTAINER:
+                self.collections.end(key)
+            return
+        if since is not None:
+            if is_terminated:
+                self._interrupted.append((step_id, since))
+            else:
+                self._add_wait(step_id, since)
+        if step.role == _PROCESS:
+            self._end_instance(key, step.process_id, is_canceled=is_terminated)
+
+    def _end_stored(self, key: int, state: str, is_final: int) -> tuple[int, int | None]:
+        """Return the element's step, and since when it has waited."""
+        now, execute = self.now, self._execute
+        instance, parent, step, since, is_active, has_waits = execute(_BEFORE_END, (key,)).fetchone()
+        if has_waits:
+            execute("DELETE FROM waits WHERE owner = ?", (key,))
+        if since is None or not is_active:
+            ending = execute("UPDATE incidents SET ended_at = ? WHERE owner = ? AND ended_at IS NULL", (now, key))
+            if ending.rowcount:
+                process_id = self.definitions.find_step(step).process_id
+                self.aggregates.count(Change.RESOLVED, process_id, now, ending.rowcount)
+        # A compensation ends an element again, without a second span.
+        if is_active and not self.is_restoring:
+            self.traces.end_span(instance, key, parent, state, now)
+        execute(_END, (state, now, *self.order.place_end(key), is_final, key))
+        return step, since
+
+    def _end_instance(self, key: int, process_id: str, *, is_canceled: bool) -> None:
+        state = "canceled" if is_canceled else "completed"
+        if (row := self.buffer.instances.get(key)) is not None:
+            row.state, row.ended_at = state, self.now
+        else:
+            self.buffer.instance_ends.append((key, state, self.now))
+        self.aggregates.count(Change.ENDED, process_id, self.now)
+        if is_canceled:
+            # People cancel what is stuck, so these waits are not usual.
+            self._interrupted.clear()
+
+    def set_variables(self, event: e.VariablesSet) -> None:
+        """Store variables of one scope, and note the write."""
+        instance, _ = self.locate(event.key)
+        if event.variables.find(ENCODED_MARK) > 0:
+            self._execute(ADD_REFERENCES, (instance, list_references(event.variables)))
+        variables = split(event.variables)
+        noted_bytes = 0 if self.is_restoring else self.writes.add(event, variables, instance, self.now)
+        for name, value in variables.items():
+            self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))
+            if len(value) > MAX_VALUE_BYTES:
+                self.buffer.defer(_KEEP_WHOLE, (str(value, "utf-8", "ignore"), instance, event.key, name, len(value)))
+        self._sampler.count(instance, noted_bytes + len(event.variables) + ROW_BYTES * len(variables))
+
+    def _start_compensation(self, event: e.CompensationStarted) -> None:
+        if event.is_migration:
+            self._migrating.add(event.key)
+            return
+        self._execute(
+            "UPDATE elements SET state = 'compensating', completed_at = coalesce(completed_at, ended_at, ?1), "
+            "ended_at = NULL, waiting_since = ?1, parent = ?2 WHERE key = ?3",
+            (self.now, event.parent_key, event.key),
+        )
+
+    def _migrate(self, event: e.ElementMigrated) -> None:
+        instance, _ = self.locate(event.key)
+        assert instance is not None
+        step = self.definitions.find_first_step(event.process_key) + event.element
+        self.jobs.separate(event.key, self.now)
+        for taken, old_ids, new_ids in self._execute(_BEFORE_MIGRATION, (step, event.key)).fetchall():
+            flows = _renumber_flows(taken, json.loads(old_ids), json.loads(new_ids))
+            self._execute("UPDATE elements SET step = ?, flows = ? WHERE key = ?", (step, flows, event.key))
+        self._execute("UPDATE waits SET step = ? WHERE owner = ? AND kind = 'job'", (step, event.key))
+        self._execute("UPDATE incidents SET step = ? WHERE owner = ? AND ended_at IS NULL", (step, event.key))
+        self._remember(event.key, instance, step)
+        if self.definitions.find_step(step).role == _CONTAINER:
+            self.collections.migrate(event.key, step)
+        if event.key == instance:
+            self._execute(
+                "UPDATE instances SET definition = ?1, process_id = ?2 WHERE key = ?3 AND definition != ?1",
+                (event.process_key, self.definitions.find_step(step).process_id, instance),
+            )
+
+
+def _renumber_flows(taken: int, old_ids: list[str], new_ids: list[str]) -> int:
+    """Return the bits of the taken flows in another version. A flow whose id is gone there keeps its position."""
+    renumbered = 0
+    for bit, flow_id in enumerate(old_ids):
+        position = new_ids.index(flow_id) if flow_id and flow_id in new_ids else bit
+        if taken >> bit & 1 and position <= _MAX_FLOW_BIT:
+            renumbered |= 1 << position
+    return renumbered

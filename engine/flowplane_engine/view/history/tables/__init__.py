@@ -1,0 +1,1 @@
+"""The tables of the history's SQLite file, and their migrations."""

@@ -1,0 +1,273 @@
+"""Applies the events of jobs, timers, subscriptions, incidents and messages."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.core.records import events as e
+from flowplane_engine.core.records.causes import MessageReceipt
+from flowplane_engine.view.history.aggregates import Change
+from flowplane_engine.view.history.jobs import ATTEMPTS, JOIN_LISTENER
+from flowplane_engine.view.history.row_buffer import WaitRow
+from flowplane_engine.view.history.tables.database import key_range
+from flowplane_engine.view.history.tables.gaps import list_gaps
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable
+
+    from flowplane_engine.view.history.elements import Elements
+
+# Of names, correlation keys and messages, which clients choose.
+_MAX_NAME_LENGTH: Final = 1000
+_MAX_MESSAGE_LENGTH: Final = 4000
+_NOTE_JOB: Final = "INSERT OR IGNORE INTO incident_jobs SELECT instance, ?, key FROM jobs WHERE key = ?"
+# A client may fail a job that nobody has activated.
+_ADD_ATTEMPT: Final = f"""
+INSERT INTO attempts
+SELECT instance, owner, listener_event, iif(began, attempts, NULL), began, ?2, iif(began, worker, NULL), ?3, retries, ?4
+FROM (SELECT w.instance, w.owner, l.listener_event, iif(w.state = 'activated', since, NULL) AS began,
+        coalesce(?5, w.retries) AS retries, {ATTEMPTS}
+    FROM waits w CROSS JOIN elements e ON e.key = w.owner {JOIN_LISTENER} WHERE w.key = ?1)
+WHERE began OR ?3 != 'released'"""
+_FORGET_FUTURE: Final = (
+    "UPDATE elements SET waiting_since = ?1 WHERE ended_at IS NULL AND waiting_since > ?1",
+    "UPDATE waits SET since = ?1 WHERE since > ?1",
+    "UPDATE workers SET seen_at = ?1 WHERE seen_at > ?1",
+    "DELETE FROM presence WHERE since > ?1",
+    "UPDATE presence SET until = ?1 WHERE until > ?1",
+    "DELETE FROM pace WHERE slot > ?1",
+    "DELETE FROM activity WHERE minute > ?1",
+    "UPDATE gaps SET since = min(since, ?1), until = ?1 WHERE until > ?1",
+)
+
+
+class Waits:
+    """Writes the tables `waits`, `attempts`, `incidents`, `messages` and `topics`."""
+
+    def __init__(self, database: sqlite3.Connection, elements: Elements, partition: int) -> None:
+        self._database = database
+        self._execute = database.execute
+        self._elements = elements
+        self._buffer = elements.buffer
+        self._jobs = elements.jobs
+        self._keys = key_range(partition)
+
+    @property
+    def appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
+        """The functions that apply events."""
+        return {
+            e.JobCreated: self._create_job,
+            e.JobActivated: self._activate_job,
+            e.JobReleased: self._release_job,
+            e.JobFailed: self._fail_job,
+            e.JobRetriesUpdated: self._update_retries,
+            e.JobDeadlineUpdated: lambda event: self._set_due(event.key, event.deadline),
+            e.TimerStarted: lambda event: self._subscribe("timer", event, event.interval, due=event.due),
+            e.TimerRepeated: lambda event: self._set_due(event.key, event.due),
+            e.MessageSubscribed: self._subscribe_to_message,
+            e.SignalSubscribed: lambda event: self._subscribe("signal", event, event.name),
+            e.ConditionSubscribed: lambda event: self._subscribe("condition", event, ""),
+            e.IncidentRaised: self._raise_incident,
+            e.WaitEnded: self._end_wait,
+            e.JobCancelled: lambda event: self._end_job(event.key, state="CANCELED"),
+            e.JobDenied: lambda event: self._end_job(event.key, state="COMPLETED", denied_reason=_cut(event.reason)),
+            e.RemoteSubscribed: lambda event: self._add_topic(
+                event.subscription.name, event.subscription.correlation_key
+            ),
+            e.MessagePublished: self._publish_message,
+            e.MessageCorrelated: self._correlate_message,
+            e.MessageReturned: self._return_message,
+            e.MessageExpired: self._expire_message,
+            e.ClockSetBack: self._shift_times,
+        }
+
+    # Jobs -------------------------------------------------------------------------------------------------------------
+
+    def _create_job(self, event: e.JobCreated) -> None:
+        instance, step = self._elements.locate(event.owner_key)
+        name, now = _cut(event.type), self._elements.now
+        self._buffer.add_wait(
+            WaitRow(event.key, "job", event.owner_key, instance, step, name, now, "ready", event.retries)
+        )
+        model = None if self._elements.is_restoring else self._elements.definitions.find_step(step)
+        self._jobs.add(event, instance, model, now)
+
+    def _activate_job(self, event: e.JobActivated) -> None:
+        self._set_job_state(event.key, "activated", event.deadline)
+        if self._elements.is_restoring:
+            return
+        self._jobs.workers[event.key] = event.worker
+        if (job := self._buffer.waits.get(event.key)) is not None:
+            owner, job_type = job.owner, job.name
+        elif event.key in self._buffer.ending_waits:
+            owner, job_type = self._buffer.ending_waits[event.key]
+        else:
+            owner, job_type = self._execute("SELECT owner, name FROM waits WHERE key = ?", (event.key,)).fetchone()
+        if self._jobs.is_listener(event.key):
+            self._execute(
+                "UPDATE jobs SET worker = ?, attempts = attempts + 1 WHERE key = ?", (event.worker, event.key)
+            )
+        elif (element := self._buffer.elements.get(owner)) is not None:
+            element.worker, element.attempts = event.worker, element.attempts + 1
+        else:
+            query = "UPDATE elements SET worker = ?, attempts = attempts + 1 WHERE key = ?"
+            self._execute(query, (event.worker, owner))
+        self._elements.aggregates.add_worker(job_type, event.worker, self._elements.now)
+
+    def _release_job(self, event: e.JobReleased) -> None:
+        self._add_attempt(event.key, "released")
+        self._set_job_state(event.key, "ready", 0)
+
+    def _add_attempt(self, key: int, outcome: str, message: str = "", retries: int | None = None) -> None:
+        if not self._elements.is_restoring:
+            self._execute(_ADD_ATTEMPT, (key, self._elements.now, outcome, _cut(message) or None, retries))
+
+    def _fail_job(self, event: e.JobFailed) -> None:
+        self._add_attempt(event.key, "error" if event.cause else "failed", event.message, event.retries)
+        state = "blocked" if event.retries < 1 else "retrying" if event.retry_at else "ready"
+        self._set_job_state(event.key, state, event.retry_at)
+        self._update_retries(event)
+        is_own = not self._jobs.is_listener(event.key)
+        if not self._elements.is_restoring:
+            if is_own:
+                self._elements.traces.add_failure(event, self._elements.now)
+            self._jobs.fail(event, event.message[:_MAX_MESSAGE_LENGTH], self._elements.now)
+        else:
+            self._jobs.change(event.key, self._elements.now, state="FAILED")
+        if event.message and is_own:
+            query = "UPDATE elements SET failure = ? WHERE key = (SELECT owner FROM waits WHERE key = ?)"
+            self._execute(query, (event.message[:_MAX_MESSAGE_LENGTH], event.key))
+
+    def _end_job(self, key: int, **columns: str) -> None:
+        self._jobs.change(key, self._elements.now, ended_at=self._elements.now, **columns)
+        self._execute("DELETE FROM waits WHERE key = ?", (key,))
+
+    def _set_job_state(self, key: int, state: str, due: int) -> None:
+        if key in self._buffer.ending_waits:
+            return
+        if (job := self._buffer.waits.get(key)) is not None:
+            job.since, job.state, job.due = job.since if job.state == state else self._elements.now, state, due or None
+            return
+        self._execute(
+            "UPDATE waits SET since = CASE state WHEN ?1 THEN since ELSE ?2 END, state = ?1, due = ?3 WHERE key = ?4",
+            (state, self._elements.now, due or None, key),
+        )
+
+    def _update_retries(self, event: e.JobRetriesUpdated | e.JobFailed) -> None:
+        self._execute("UPDATE waits SET retries = ? WHERE key = ?", (event.retries, event.key))
+        now, is_update = self._elements.now, type(event) is e.JobRetriesUpdated and not self._elements.is_restoring
+        changes = {"state": "RETRIES_UPDATED", "changed_at": now} if is_update else {}
+        self._jobs.change(event.key, now, retries=event.retries, **changes)
+
+    # Timers and subscriptions -----------------------------------------------------------------------------------------
+
+    def _subscribe(
+        self,
+        kind: str,
+        event: e.TimerStarted | e.MessageSubscribed | e.SignalSubscribed | e.ConditionSubscribed,
+        name: str,
+        *,
+        correlation_key: str | None = None,
+        due: int | None = None,
+    ) -> None:
+        instance, owner_step = self._elements.locate(event.owner_key)
+        step = self._elements.definitions.find_step(owner_step).first_step + event.element
+        row = WaitRow(event.key, kind, event.owner_key, instance, step, _cut(name), self._elements.now)
+        row.due, row.correlation_key = due, correlation_key
+        self._buffer.add_wait(row)
+
+    def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
+        self._subscribe("message", event, event.name, correlation_key=_cut(event.correlation_key))
+        self._elements.subscriptions.add(self._buffer.waits[event.key])
+        self._add_topic(event.name, event.correlation_key)
+        self._elements.add_correlation_key(self._elements.locate(event.owner_key)[0], event.correlation_key)
+
+    def _set_due(self, key: int, due: int) -> None:
+        self._execute("UPDATE waits SET due = ? WHERE key = ?", (due or None, key))
+
+    def _shift_times(self, event: e.ClockSetBack) -> None:
+        values = event.milliseconds, *self._keys
+        self._execute("UPDATE waits SET due = max(due - ?, 1) WHERE key BETWEEN ? AND ? AND due IS NOT NULL", values)
+        self._execute(
+            "UPDATE messages SET expires_at = expires_at - ? WHERE key BETWEEN ? AND ? AND state = 'buffered'", values
+        )
+        # These times were wrong, and nothing would be overdue until they have come.
+        for statement in _FORGET_FUTURE:
+            self._execute(statement, (self._elements.now,))
+        self._elements.gaps = list_gaps(self._database, "history")
+
+    # Incidents --------------------------------------------------------------------------------------------------------
+
+    def _raise_incident(self, event: e.IncidentRaised) -> None:
+        elements, reason = self._elements, event.reason.name.lower()
+        instance, step = elements.locate(event.owner_key)
+        self._execute(
+            "INSERT OR IGNORE INTO incidents VALUES (?, ?, ?, ?, ?, ?, NULL, ?)",
+            (event.key, event.owner_key, instance, step, reason, elements.now, event.message[:_MAX_MESSAGE_LENGTH]),
+        )
+        # An incident in the output mappings outlasts the job.
+        self._jobs.separate(event.owner_key, elements.now)
+        self._execute(_NOTE_JOB, (event.key, event.wait_key))
+        elements.order.note_start(event.key)
+        self._execute("UPDATE elements SET waiting_since = NULL WHERE key = ?", (event.owner_key,))
+        elements.aggregates.count(Change.RAISED, elements.definitions.find_step(step).process_id, elements.now)
+
+    def _end_wait(self, event: e.WaitEnded) -> None:
+        if (cause := event.cause) is None:
+            self._jobs.ends[event.key] = self._elements.now
+        elif isinstance(cause, MessageReceipt):
+            self._elements.subscriptions.receive(cause, self._elements.now)
+        else:
+            self._jobs.end_by_error(event.key, cause, self._elements.now)
+        if self._buffer.waits.pop(event.key, None) is not None or event.key in self._buffer.ending_waits:
+            return
+        if self._execute("DELETE FROM waits WHERE key = ?", (event.key,)).rowcount:
+            return
+        # Postponed steps are not stored.
+        if incident := self._execute("SELECT owner, step FROM incidents WHERE key = ?", (event.key,)).fetchone():
+            elements, (owner, step) = self._elements, incident
+            self._execute("UPDATE incidents SET ended_at = ? WHERE key = ?", (elements.now, event.key))
+            self._execute(
+                "UPDATE elements SET waiting_since = ?1 WHERE key = ?2 "
+                "AND NOT EXISTS (SELECT 1 FROM incidents WHERE owner = ?2 AND ended_at IS NULL)",
+                (elements.now, owner),
+            )
+            elements.aggregates.count(Change.RESOLVED, elements.definitions.find_step(step).process_id, elements.now)
+
+    # Messages ---------------------------------------------------------------------------------------------------------
+
+    def _add_topic(self, name: str, correlation_key: str) -> None:
+        row = _cut(name), _cut(correlation_key), self._elements.now
+        self._execute("INSERT OR REPLACE INTO topics VALUES (?, ?, ?)", row)
+
+    def _publish_message(self, event: e.MessagePublished) -> None:
+        self._execute(
+            "INSERT OR IGNORE INTO messages VALUES (?, ?, ?, 'buffered', ?, ?, NULL)",
+            (event.key, _cut(event.name), _cut(event.correlation_key), self._elements.now, event.expires_at),
+        )
+
+    def _correlate_message(self, event: e.MessageCorrelated) -> None:
+        values = self._elements.now, event.key
+        self._execute("UPDATE messages SET state = 'received', ended_at = ? WHERE key = ? AND ended_at IS NULL", values)
+        self._execute(
+            "INSERT OR REPLACE INTO topics SELECT name, correlation_key, ? FROM messages WHERE key = ?", values
+        )
+
+    def _return_message(self, event: e.MessageReturned) -> None:
+        self._execute("UPDATE messages SET state = 'buffered', ended_at = NULL WHERE key = ?", (event.key,))
+
+    def _expire_message(self, event: e.MessageExpired) -> None:
+        if event.is_deleted:
+            self._execute("DELETE FROM messages WHERE key = ? AND state = 'buffered'", (event.key,))
+        # If an instance has waited for it once, it is a duplicate or came after a timeout.
+        self._execute(
+            """UPDATE messages SET ended_at = ?, state = CASE WHEN EXISTS (
+                SELECT 1 FROM topics WHERE name = messages.name AND correlation_key = messages.correlation_key
+            ) THEN 'late' ELSE 'unmatched' END WHERE key = ? AND state = 'buffered'""",
+            (self._elements.now, event.key),
+        )
+
+
+def _cut(name: str) -> str:
+    return name[:_MAX_NAME_LENGTH]

@@ -1,0 +1,122 @@
+"""The cluster's monitors. Their work begins, and its code is loaded, when there is one."""
+
+from __future__ import annotations
+
+import asyncio
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.protocol.messages import Section
+from flowplane_engine.view.events.file import LaterFormat
+from flowplane_engine.view.events.origin import name_own_sources
+from flowplane_engine.view.monitors.definition import Monitor
+from flowplane_engine.view.monitors.dependencies import Dependencies
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+    from flowplane_engine.protocol.messages import ViewSettings
+    from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.history.losses import LossCounter
+    from flowplane_engine.view.monitors.tracker import Tracker
+    from flowplane_engine.view.monitors.trackers import Trackers
+    from flowplane_engine.view.settings.retention import Retention
+    from flowplane_engine.view.settings.store import SettingsStore
+    from flowplane_engine.view.stalls.finder import StallFinder
+    from flowplane_engine.view.stalls.stall import Stall
+
+# With `MAX_STALLS` in all, no alert would close.
+_MAX_STALLS: Final = 100
+
+
+class Monitors:
+    """The definitions have a file of their own, so they outlive damage to the events' file.
+
+    Attributes:
+        definitions: by their ids.
+    """
+
+    def __init__(
+        self,
+        database: sqlite3.Connection,
+        follower: Follower,
+        events: EventStore,
+        stalls: StallFinder,
+        settings: ViewSettings,
+        store: SettingsStore,
+        retention: Retention,
+    ) -> None:
+        self._around = Dependencies(database, follower, events, stalls, name_own_sources(settings), retention)
+        self._trackers: Trackers | None = None
+        self._is_open = asyncio.Event()
+        self._store = store
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the stored monitors."""
+        self.definitions, events = self._store.open(Section.MONITORS, Monitor), self._around.events
+        if self._trackers is not None:
+            self._follow(self._trackers)
+        # The cases of the last monitor may not have been deleted yet.
+        elif self.definitions or (events.exists and _has_positions(events.database)):
+            with suppress(LaterFormat):
+                self.open()
+
+    def open(self) -> Trackers:
+        """Return the trackers. Raises `LaterFormat`."""
+        if self._trackers is None:
+            from flowplane_engine.view.monitors.trackers import Trackers  # noqa: PLC0415
+
+            self._trackers = Trackers(self._around)
+            self._follow(self._trackers)
+            self._is_open.set()
+        return self._trackers
+
+    def find(self, monitor_id: str) -> Tracker | None:
+        """Return a monitor's tracker. Raises `LaterFormat`."""
+        return self.open().read_all()[monitor_id] if monitor_id in self.definitions else None
+
+    def put(self, monitor: Monitor) -> None:
+        """Add or replace a monitor. Raises `OSError` and `LaterFormat`."""
+        trackers = self.open()
+        self.definitions.put(monitor)
+        self._follow(trackers)
+
+    def delete(self, monitor_id: str) -> None:
+        """Delete a monitor. Its cases follow bit by bit. Raises `OSError` and `LaterFormat`."""
+        trackers = self.open()
+        self.definitions.delete(monitor_id)
+        self._follow(trackers)
+
+    def find_stalls(self, now: int) -> list[Stall]:
+        """Return the stalls of all monitors, those with the most cases first."""
+        stalls = [stall for tracker in self._list_trackers() for stall in tracker.find_stalls(now).values()]
+        return sorted(stalls, key=lambda stall: -stall.count)[:_MAX_STALLS]
+
+    def list_unevaluated(self) -> list[str]:
+        """Return the ids of the monitors that cannot tell now which cases are stuck."""
+        evaluated = {tracker.monitor.id for tracker in self._list_trackers() if tracker.is_evaluated}
+        return [monitor_id for monitor_id in self.definitions if monitor_id not in evaluated]
+
+    def make_room(self, max_bytes: int, losses: LossCounter) -> Iterator[None]:
+        """Delete old cases while the file of events is larger than this. Yields between transactions."""
+        if self._trackers:
+            yield from self._trackers.make_room(max_bytes, losses)
+
+    async def run(self) -> None:
+        """Run until this is cancelled."""
+        await self._is_open.wait()
+        await self.open().run()
+
+    def _list_trackers(self) -> list[Tracker]:
+        return list(self._trackers.read_all().values()) if self._trackers else []
+
+    def _follow(self, trackers: Trackers) -> None:
+        trackers.follow(list(self.definitions.values()), is_complete=self.definitions.is_complete())
+
+
+def _has_positions(database: sqlite3.Connection) -> bool:
+    has_table = database.execute("SELECT 1 FROM sqlite_master WHERE name = 'monitor_positions'").fetchone()
+    return bool(has_table and database.execute("SELECT 1 FROM monitor_positions").fetchone())

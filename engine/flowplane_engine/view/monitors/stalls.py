@@ -1,0 +1,114 @@
+"""Finds the cases that wait after their last step far longer than its activity's past explains."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.support.times import DAY
+from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.monitors.names import Names
+from flowplane_engine.view.monitors.tables import PASSED_NONE
+from flowplane_engine.view.stalls.baselines import MIN_WAIT_MS
+from flowplane_engine.view.stalls.finder import measure_rest
+from flowplane_engine.view.stalls.stall import Place, Reason, Stall
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.view.history.tables.gaps import Gap
+    from flowplane_engine.view.monitors.baselines import ActivityBaselines
+    from flowplane_engine.view.monitors.cases import Cases
+    from flowplane_engine.view.monitors.definition import Monitor
+    from flowplane_engine.view.monitors.ends import Ends
+    from flowplane_engine.view.monitors.names import Activity
+    from flowplane_engine.view.stalls.baselines import Baseline
+    from flowplane_engine.view.stalls.finder import StallFinder
+
+# Nobody can cancel a case that will never go on, so its report has to end by itself.
+_REPORTED_MS: Final = 7 * DAY
+_ADVICE: Final = (
+    "Check that the system which acts next still runs, and sends its events with the same business key. "
+    "If cases may end here, add the activity to the monitor’s end activities."
+)
+_HAS_WAITING: Final = "SELECT 1 FROM monitor_cases WHERE last_activity = ? AND last_at < ? LIMIT 1"
+_MARK: Final = f"""
+INSERT INTO stuck_cases SELECT monitor, number, last_activity, last_at, 0 FROM monitor_cases
+WHERE last_activity = ? AND last_at >= ? AND last_at < ? AND NOT is_truncated AND {PASSED_NONE}"""
+_MARK_IN_ENGINE: Final = f"""
+INSERT OR REPLACE INTO stuck_cases SELECT monitor, number, last_activity, last_at, 1 FROM monitor_cases
+WHERE +monitor = ? AND number IN (SELECT case_number FROM json_each(?) CROSS JOIN monitor_steps ON instance = value)
+    AND {PASSED_NONE}"""
+# A case that was not yet overdue when a gap began has probably gone on in it.
+_UNMARK_UNKNOWN: Final = "DELETE FROM stuck_cases WHERE monitor = ? AND activity = ? AND since BETWEEN ? AND ?"
+_SUMMARIZE: Final = """
+SELECT activity, count(*), min(since) FROM stuck_cases WHERE monitor = ? AND NOT is_in_engine GROUP BY 1"""
+
+
+class CaseStalls:
+    """Finds one monitor's stalls, and lists their cases in the table `stuck_cases`."""
+
+    def __init__(
+        self,
+        cases: Cases,
+        in_engine: StallFinder,
+        baselines: ActivityBaselines,
+        list_gaps: Callable[[], list[Gap]],
+        find_ends: Callable[[int], Ends],
+    ) -> None:
+        self._find_ends = find_ends
+        self._list_gaps = list_gaps
+        self._database = cases.database
+        self._number = cases.monitor
+        self._in_engine = in_engine
+        self._baselines = baselines
+        self._stalls: dict[int, Stall] = {}
+        self._found_at = 0
+        self._rest_ms = 0.0
+
+    def find(self, monitor: Monitor, now: int) -> dict[int, Stall]:
+        """Return the stalls by the numbers of their activities."""
+        if not 0 <= now - self._found_at < self._rest_ms:
+            started_at = time.process_time()
+            self.forget()
+            self._stalls, self._found_at = self._search(monitor, now), now
+            self._rest_ms = measure_rest(started_at)
+        return self._stalls
+
+    def forget(self) -> None:
+        """Drop the last result."""
+        self._database.execute("DELETE FROM stuck_cases WHERE monitor = ?", (self._number,))
+        self._rest_ms = 0.0
+
+    def _search(self, monitor: Monitor, now: int) -> dict[int, Stall]:
+        activities, baselines = Names(self._database, self._number).activities, {}
+        ends = self._find_ends(now)
+        # A monitor keeps the steps that it had read before a rebuild.
+        gaps = [gap for gap in self._list_gaps() if gap.since or monitor.created_at >= gap.until]
+        for number in activities:
+            has_waiting = self._database.execute(_HAS_WAITING, (number, now - MIN_WAIT_MS)).fetchone()
+            if not has_waiting or number in ends.sources:
+                continue
+            if (baseline := self._baselines.find(number, now).baseline) is not None:
+                cutoff = baseline.find_cutoff(now, baseline.limit)
+                completing = to_json(ends.list_completing(number))
+                if self._database.execute(_MARK, (number, cutoff - _REPORTED_MS, cutoff, completing)).rowcount:
+                    baselines[number] = baseline
+                    unknown = [
+                        (self._number, number, baseline.find_cutoff(it.since, baseline.limit), it.until) for it in gaps
+                    ]
+                    self._database.executemany(_UNMARK_UNKNOWN, unknown)
+        if monitor.processes:
+            stuck = to_json(self._in_engine.list_instances(now))
+            self._database.execute(_MARK_IN_ENGINE, (self._number, stuck, to_json(ends.given)))
+        return {
+            number: _describe(monitor, activities[number], baselines[number], count, since, now)
+            for number, count, since in self._database.execute(_SUMMARIZE, (self._number,)).fetchall()
+        }
+
+
+def _describe(monitor: Monitor, activity: Activity, baseline: Baseline, count: int, since: int, now: int) -> Stall:
+    place = Place(monitor.id, monitor.name, activity.id, activity.name, ())
+    return Stall(
+        Reason.WAITING_CASE, *baseline.explain(count, "case", now - since), _ADVICE, count, since, monitor.id, place
+    )

@@ -1,0 +1,107 @@
+"""The list and the content of attachments, which clients know as documents."""
+
+from datetime import datetime
+from typing import Annotated, Final, TypedDict
+from urllib.parse import quote, urlencode
+
+import msgspec
+
+from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.protocol.messages import Command
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Router
+from flowplane_engine.protocol.types import Input, Key, Page, PageQuery, about
+from flowplane_engine.view.history.attachments import select_ids
+from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.request import ViewRequest, not_found
+
+_ITEM: Final = """
+SELECT id, file_name, content_type, size, content_hash, created_at, expires_at, process_id, instance AS instance_key,
+    properties AS custom_properties
+FROM attachments WHERE key = ?"""
+_FILE: Final = "SELECT file_name, content_type, content_hash FROM attachments WHERE id = ? AND NOT is_erased"
+# As Base64, this fits into one of the view's answers.
+_PART_BYTES: Final = 4 * MEGABYTE
+
+route = Router[ViewRequest](FIRST_ATTACHMENTS)
+
+
+class UploadedDocumentQuery(PageQuery, kw_only=True):
+    """Which documents are wanted."""
+
+    name: Annotated[str, about("An id, or a part of a file name.")] = ""
+    instance: Annotated[Key, about("Their metadata names it, or its variables have referred to them.")] | None = None
+    created_before: datetime | None = None
+
+
+class UploadedDocument(TypedDict):
+    """A file that takes some of the quota, perhaps while its upload lasts."""
+
+    id: str
+    file_name: str
+    content_type: str
+    size: int
+    content_hash: str
+    created_at: datetime
+    expires_at: datetime | None
+    process_id: str | None
+    instance_key: str | None
+    custom_properties: Annotated[str, about("As JSON.")]
+
+
+class DocumentPartQuery(Input, kw_only=True):
+    """Which part of which document is wanted."""
+
+    id: Annotated[str, msgspec.Meta(max_length=256)]
+    part: Annotated[int, msgspec.Meta(ge=0, le=1000), about("Each has 4 MB, and the first is 0.")] = 0
+    content_hash: Annotated[str, about("That of the first part, so that a replaced document is refused.")] = ""
+
+
+class DocumentPart(TypedDict):
+    """Some of a document's content."""
+
+    file_name: str
+    content_type: str
+    content_hash: str
+    content_base64: bytes
+    part_count: int
+
+
+@route("GET", "documents", needs=Scope.READ_VARIABLES)
+def list_documents(request: ViewRequest, query: UploadedDocumentQuery) -> Page[UploadedDocument]:
+    """List documents, the largest first."""
+    listing = Listing("attachments", ("size", "key"), is_descending=True, conditions=["NOT is_erased"])
+    listing.filter("created_at < ?", query.created_before)
+    if query.name:
+        listing.require("(id = ? OR contains_text(file_name, ?))", query.name, query.name)
+    if query.instance is not None:
+        listing.require(f"id IN ({select_ids('?')})", query.instance, query.instance)
+    return listing.read(request.database, query, _ITEM)
+
+
+@route("GET", "documents/content", scope=Scope.WRITE, needs=Scope.READ_VARIABLES)
+async def get_document_content(request: ViewRequest, query: DocumentPartQuery) -> DocumentPart:
+    """Read a document."""
+    await request.view.commands.catch_up()
+    return await read_part(request, query)
+
+
+async def read_part(request: ViewRequest, query: DocumentPartQuery) -> DocumentPart:
+    """Return a part of any document. Raises `Refused`."""
+    if (row := request.database.execute(_FILE, (query.id,)).fetchone()) is None:
+        raise not_found("This file has expired or was deleted.")
+    name, content_type, content_hash = row
+    target = (
+        f"/v2/documents/{quote(query.id, safe='')}?{urlencode({'contentHash': query.content_hash or content_hash})}"
+    )
+    content = await request.view.commands.fetch(Command("GET", target, b""))
+    starts = range(0, len(content) or 1, _PART_BYTES)
+    if query.part >= len(starts):
+        raise not_found(f"The last part of this file is {len(starts) - 1}.")
+    return {
+        "file_name": name,
+        "content_type": content_type,
+        "content_hash": content_hash,
+        "content_base64": content[starts[query.part] : starts[query.part] + _PART_BYTES],
+        "part_count": len(starts),
+    }

@@ -1,0 +1,122 @@
+"""One process instance, with its timeline and its variables."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.types import Page, PageQuery
+from flowplane_engine.view.history.calls import INCIDENTS_BELOW, WITH_CALLED
+from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
+from flowplane_engine.view.queries import schemas
+from flowplane_engine.view.queries.business_keys import show_identity
+from flowplane_engine.view.queries.instances import INSTANCE
+from flowplane_engine.view.queries.interventions import list_interventions
+from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.request import ViewRequest, not_found
+from flowplane_engine.view.queries.tokens import describe_tokens
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+_FIRST_ELEMENTS: Final = PageQuery(limit=200)
+_FIRST_VARIABLES: Final = PageQuery(limit=50)
+_MAX_TOKENS: Final = 50
+_CALLED: Final = WITH_CALLED.format("SELECT key FROM instances WHERE caller = e.key")
+ELEMENT: Final = f"""
+SELECT e.key, e.parent AS parent_key, s.element_id, s.name AS element_name, s.kind AS element_kind, s.role, e.state,
+    e.started_at, e.ended_at, e.worker, e.attempts, e.failure,
+    e.ended_at IS NULL AND (e.waiting_since IS NULL
+        OR EXISTS (SELECT 1 FROM incidents WHERE +ended_at IS NULL AND instance IN {_CALLED})) AS is_blocked,
+    (SELECT max(key) FROM instances WHERE caller = e.key) AS called_instance_key
+FROM elements e CROSS JOIN steps s ON s.id = e.step WHERE e.key = ?"""
+_VARIABLE: Final = f"""
+SELECT v.name, v.value, v.size, v.size > {MAX_VALUE_BYTES} AS is_cut_off, v.changed_at, v.scope AS scope_key,
+    v.scope != v.instance AS is_local, s.element_id, s.name AS element_name, e.ended_at IS NULL AS is_open
+FROM variables v CROSS JOIN elements e ON e.key = v.scope CROSS JOIN steps s ON s.id = e.step WHERE v.rowid = ?"""
+# The rows of an instance's timeline.
+STEPS: Final = "FROM elements CROSS JOIN steps ON id = step WHERE instance = ? AND parent NOT NULL AND role != 'hidden'"
+# The items of a multi-instance activity count, but not the element that holds them.
+_PATH: Final = """
+SELECT s.element_id, s.incoming_flows, sum(e.ended_at IS NULL), sum(e.state = 'completed'),
+    sum(e.ended_at IS NULL AND e.waiting_since IS NULL), group_concat(DISTINCT e.flows)
+FROM elements e CROSS JOIN steps s ON s.id = e.step
+WHERE e.instance = ? AND s.role NOT IN ('process', 'hidden') GROUP BY e.step ORDER BY e.step"""
+_CALLED_INCIDENTS: Final = f"""
+SELECT s.element_id, count(*) FROM {INCIDENTS_BELOW.format("?")}
+    CROSS JOIN elements e ON e.key = call CROSS JOIN steps s ON s.id = e.step GROUP BY 1"""
+
+route = Router[ViewRequest]()
+
+
+@route("GET", "instances/{instance_key}")
+def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
+    """Read an instance."""
+    instance, stalls = find_instance(request), request.view.stalls.find(request.now)
+    instance["tokens"] = describe_tokens(request, request.key, _MAX_TOKENS)
+    show_identity(request, instance)
+    own = {token["stall_id"] for token in instance["tokens"]}
+    own |= {cause["stall_id"] for token in instance["tokens"] for cause in token["causes"]}
+    elements, taken_flows = describe_path(request.database.execute(_PATH, (request.key,)))
+    for element_id, count in request.database.execute(_CALLED_INCIDENTS, (request.key,)):
+        elements[element_id]["incident_count"] += count
+    return {
+        **instance,
+        "stalls": [stall.describe() for stall in stalls if stall.id in own],
+        "timeline": _read_timeline(request, _FIRST_ELEMENTS),
+        "variables": _read_variables(request, _FIRST_VARIABLES) if request.may(Scope.READ_VARIABLES) else None,
+        "elements": elements,
+        "taken_flows": taken_flows,
+        "step_count": request.database.execute(f"SELECT count(*) {STEPS}", (request.key,)).fetchone()[0],
+        "interventions": list_interventions(request.database, request.key),
+    }
+
+
+@route("GET", "instances/{instance_key}/timeline")
+def list_timeline(request: ViewRequest, query: PageQuery) -> Page[schemas.Element]:
+    """List an instance's elements."""
+    find_instance(request)
+    return _read_timeline(request, query)
+
+
+@route("GET", "instances/{instance_key}/variables", needs=Scope.READ_VARIABLES)
+def list_variables(request: ViewRequest, query: PageQuery) -> Page[schemas.Variable]:
+    """List an instance's variables."""
+    find_instance(request)
+    return _read_variables(request, query)
+
+
+def find_instance(request: ViewRequest) -> schemas.Instance:
+    """Return the instance in the path. Raises `Refused`."""
+    found: list[schemas.Instance] = read_rows(request.database, INSTANCE, (request.key,))
+    if not found:
+        raise not_found(f"The history has no instance {request.key}. It may have been deleted.")
+    return found[0]
+
+
+def _read_timeline(request: ViewRequest, page: PageQuery) -> Page[schemas.Element]:
+    listing = Listing("elements", ("key", "key"))
+    listing.require("instance = ? AND parent IS NOT NULL", request.key)
+    listing.require("(SELECT role FROM steps WHERE id = step) != 'hidden'")
+    return listing.read(request.database, page, ELEMENT)
+
+
+def _read_variables(request: ViewRequest, page: PageQuery) -> Page[schemas.Variable]:
+    listing = Listing("variables", ("scope", "rowid"))
+    listing.require("instance = ?", request.key)
+    return listing.read(request.database, page, _VARIABLE)
+
+
+def describe_path(rows: Iterable[Any]) -> tuple[dict[str, schemas.InstanceElement], list[str]]:
+    """Return the counts at each element that the instance has reached, and the sequence flows that it has taken."""
+    elements: dict[str, schemas.InstanceElement] = {}
+    taken: set[str] = set()
+    for element_id, incoming, active, completed, blocked, masks in rows:
+        before = elements[element_id]["incident_count"] if element_id in elements else 0
+        elements[element_id] = {"open_count": active, "completed_count": completed, "incident_count": before + blocked}
+        for mask in map(int, masks.split(",")):
+            taken.update(flow for bit, flow in enumerate(json.loads(incoming)) if mask >> bit & 1)
+    return elements, sorted(taken)

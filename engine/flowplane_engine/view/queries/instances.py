@@ -1,0 +1,143 @@
+"""The list of process instances."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Router
+from flowplane_engine.protocol.types import Page
+from flowplane_engine.support.key_paths import clean_path
+from flowplane_engine.support.times import to_ms
+from flowplane_engine.view.history.calls import INCIDENTS_BELOW, select_callers, with_callers
+from flowplane_engine.view.queries import parameters, schemas
+from flowplane_engine.view.queries.business_keys import select_by_business_key, show_identity
+from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
+from flowplane_engine.view.queries.tokens import describe_tokens
+from flowplane_engine.view.queries.variable_filters import compile_condition
+from flowplane_engine.view.queries.variable_names import read_column
+
+if TYPE_CHECKING:
+    pass
+
+_OWN_COUNT: Final = "(SELECT count(*) FROM incidents WHERE instance = i.key AND +ended_at IS NULL)"
+_CALLED_COUNT: Final = f"iif(i.state = 'active', (SELECT count(*) FROM {INCIDENTS_BELOW.format('i.key')}), 0)"
+INSTANCE: Final = f"""
+SELECT i.key, i.process_id, d.name AS process_name, d.version, d.key AS definition_key, i.state, i.started_at,
+    i.ended_at, i.is_partial, (SELECT instance FROM elements WHERE key = i.caller) AS parent_key, i.root AS root_key,
+    {_OWN_COUNT} + {_CALLED_COUNT} AS incident_count, {_CALLED_COUNT} AS called_incident_count
+FROM instances i CROSS JOIN definitions d ON d.key = i.definition WHERE i.key = ?"""
+_ENDED: Final = ("completed", "canceled", "unknown")
+_STATES: Final = {"": ("active", *_ENDED), "ended": _ENDED, "incident": ("active",), "stuck": ("active",)}
+_WITH_OWN_INCIDENT: Final = "SELECT instance FROM incidents WHERE ended_at IS NULL"
+_WITH_INCIDENT: Final = with_callers(_WITH_OWN_INCIDENT)
+_HAS_OWN_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key AND +ended_at IS NULL)"
+_HAS_INCIDENT: Final = f"({_HAS_OWN_INCIDENT} OR +key IN ({select_callers(_WITH_OWN_INCIDENT)}))"
+_TOKENS_IN_A_ROW: Final = 3
+# Up to this many candidates are sorted. With more, a walk along the order soon fills a page.
+_FEW: Final = 5000
+
+route = Router[ViewRequest]()
+
+
+def select_instances(
+    request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str], *, include_callers: bool = True
+) -> Listing:
+    """Return the instances that match and are in `any_of` these states, the newest first. Raises `Refused`.
+
+    Only a search for a single state can turn `include_callers` off.
+    """
+    is_open = wanted.element or wanted.stall
+    states = sorted({state for name in any_of or {""} for state in _STATES.get(name, (name,))})
+    variants = [f"state = '{state}'" for state in states if state == "active" or not is_open]
+    listing = Listing("instances", ("started_at", "key"), is_descending=True, variants=variants)
+    listing.filter("definition = ?", wanted.definition)
+    listing.filter("process_id = ?" if wanted.definition is None else "+process_id = ?", wanted.process)
+    listing.filter_time("started_at", wanted.started_after, wanted.started_before)
+    if len(any_of) > 1 and "active" in states and "active" not in any_of:
+        stuck, stalls = request.view.stalls.select_instances(request.now) if "stuck" in any_of else ("", [])
+        incident = f"+key IN ({_WITH_INCIDENT})" if "incident" in any_of else "0"
+        listing.require(f"(+state != 'active' OR {incident} OR +key IN ({stuck}))", *stalls)
+    for keys, values, test in _list_subsets(request, wanted, any_of, include_callers=include_callers):
+        (count,) = request.database.execute(f"SELECT count(*) FROM ({keys} LIMIT {_FEW})", values).fetchone()
+        if count < _FEW:
+            listing.table = "instances NOT INDEXED"
+        listing.require(f"key IN ({keys})" if count < _FEW else test or f"+key IN ({keys})", *values)
+    return listing
+
+
+def select_incidents(request: ViewRequest, wanted: parameters.InstanceQuery) -> tuple[str, list[Any]] | None:
+    """Return the condition on open incidents with its values, if the filter means only some of them."""
+    conditions: list[str] = []
+    values: list[Any] = []
+    if wanted.message:
+        conditions.append("contains_text(message, ?)")
+        values.append(wanted.message)
+    if wanted.incident:
+        conditions.append(f"key IN ({', '.join(map(str, wanted.incident))})")
+    for stall in request.view.stalls.find(request.now) if wanted.stall else ():
+        if stall.id == wanted.stall and stall.tokens and stall.tokens.table == "incidents":
+            conditions.append(stall.tokens.condition)
+            values += stall.tokens.values
+    return (" AND ".join(["ended_at IS NULL", *conditions]), values) if conditions else None
+
+
+def _list_subsets(
+    request: ViewRequest, wanted: parameters.InstanceQuery, any_of: set[str], *, include_callers: bool
+) -> list[tuple[str, list[Any], str]]:
+    """Return for each filter a query of instance keys, its values, and perhaps a cheap test of a single instance."""
+    subsets: list[tuple[str, list[Any], str]] = []
+    if isinstance(wanted, parameters.InstanceListQuery) and (wanted.ended_after or wanted.ended_before):
+        bounds = {sign: to_ms(at) for sign, at in ((">=", wanted.ended_after), ("<", wanted.ended_before)) if at}
+        within = " AND ".join(f"ended_at {sign} ?" for sign in bounds)
+        ended = f"SELECT key FROM instances WHERE state IN {_ENDED} AND {within}"
+        subsets.append((ended, list(bounds.values()), f"+({within})"))
+    if any_of == {"incident"}:
+        subsets.append(
+            (_WITH_INCIDENT, [], _HAS_INCIDENT) if include_callers else (_WITH_OWN_INCIDENT, [], _HAS_OWN_INCIDENT)
+        )
+    if wanted.element:
+        steps = "step IN (SELECT id FROM steps WHERE element_id = ? AND ? IN ('', process_id)) AND ended_at IS NULL"
+        subsets.append((f"SELECT instance FROM elements WHERE {steps}", [wanted.element, wanted.process], ""))
+    if wanted.stall or any_of == {"stuck"}:
+        stuck = request.view.stalls.select_instances(request.now, wanted.stall, include_callers=include_callers)
+        subsets.append((*stuck, ""))
+    if (wanted.message or wanted.incident) and (incidents := select_incidents(request, wanted)):
+        owners = f"SELECT instance FROM incidents WHERE {incidents[0]}"
+        subsets.append((with_callers(owners) if include_callers and not wanted.incident else owners, incidents[1], ""))
+    if wanted.key:
+        subsets.append((f"SELECT key FROM instances WHERE key IN ({', '.join(map(str, wanted.key))})", [], ""))
+    if wanted.root is not None:
+        subsets.append(("SELECT key FROM instances WHERE root = ? UNION ALL SELECT ?", [wanted.root] * 2, ""))
+    if wanted.business_id:
+        request.require(Scope.READ_VARIABLES)
+        subsets.append(("SELECT instance FROM business_ids WHERE id = ?", [wanted.business_id.strip()], ""))
+    if wanted.business_key:
+        request.require(Scope.READ_VARIABLES)
+        subsets.append((*select_by_business_key(request, wanted.business_key.strip()), ""))
+    for text in wanted.variable:
+        request.require(Scope.READ_VARIABLES)
+        condition, values = compile_condition(text)
+        own = f"SELECT 1 FROM variables WHERE instance = instances.key AND +{condition}"
+        subsets.append((f"SELECT instance FROM variables WHERE {condition}", values, f"EXISTS ({own})"))
+    return subsets
+
+
+@route("GET", "instances")
+def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
+    """Search instances."""
+    if query.column:
+        request.require(Scope.READ_VARIABLES)
+    with refusing_invalid():
+        paths = list(map(clean_path, query.column))
+    page: Page[schemas.Instance] = select_instances(request, query, set(query.state)).read(
+        request.database, query, INSTANCE
+    )
+    for item in page["items"]:
+        show_identity(request, item)
+        if paths:
+            item["columns"] = [read_column(request.database, int(item["key"]), path) for path in paths]
+        is_active = item["state"] == "active"
+        item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW) if is_active else []
+    return page

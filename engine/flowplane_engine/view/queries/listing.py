@@ -1,0 +1,109 @@
+"""Reads lists page by page."""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass, field
+from datetime import datetime
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.types import Page, PageQuery
+from flowplane_engine.support.times import to_ms
+from flowplane_engine.view.history.tables.rows import read_rows
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Sequence
+
+
+# Counting further would take longer than finding the page.
+MAX_TOTAL: Final = 1000
+
+
+@dataclass(slots=True)
+class Listing:
+    """The rows of one table that match some conditions, ordered by a number and then by a unique one.
+
+    Attributes:
+        variants: a row must match one of these. Each is searched alone, so that it can use an index for the order.
+        may_overlap: several variants may find the same item.
+    """
+
+    table: str
+    order: tuple[str, str]
+    is_descending: bool = False
+    conditions: list[str] = field(default_factory=list)
+    values: list[Any] = field(default_factory=list)
+    variants: Sequence[str] = ("1",)
+    may_overlap: bool = False
+
+    def require(self, condition: str, *values: Any) -> None:
+        """Add a condition."""
+        self.conditions.append(condition)
+        self.values += values
+
+    def filter(self, condition: str, value: object) -> None:
+        """Add a condition if its value is given."""
+        if value is not None and value != "":
+            self.require(condition, to_ms(value) if isinstance(value, datetime) else value)
+
+    def filter_any(self, expression: str, values: Sequence[str]) -> None:
+        """Add the condition that an expression has one of these values, if any is given."""
+        if distinct := sorted(set(values)):
+            self.require(f"{expression} IN ({', '.join('?' * len(distinct))})", *distinct)
+
+    def filter_time(self, column: str, after: datetime | None, before: datetime | None) -> None:
+        """Add the conditions of a time range, which includes only its start."""
+        self.filter(f"{column} >= ?", after)
+        self.filter(f"{column} < ?", before)
+
+    def filter_place(self, step: str, process_id: str, element_id: str) -> None:
+        """Add the condition that a column is a step of this process or element, if any is given."""
+        if process_id or element_id:
+            steps = "SELECT id FROM steps WHERE ? IN ('', process_id) AND ? IN ('', element_id)"
+            self.require(f"{step} IN ({steps})", process_id, element_id)
+
+    def find(self, database: sqlite3.Connection, page: PageQuery, limit: int) -> list[tuple[int, int]]:
+        """Return the positions of the rows after a page's cursor. The second number of each is unique."""
+        is_descending = self.is_descending if page.order is None else page.order == "desc"
+        columns, after, values = ", ".join(self.order), "1", self.values
+        if page.cursor:
+            if (position := re.fullmatch(r"(-?[0-9]{1,18})_([0-9]{1,18})", page.cursor)) is None:
+                raise Refused("The cursor is not valid. Use the next_cursor of the previous page.")
+            after, values = (
+                f"({columns}) {'<' if is_descending else '>'} (?, ?)",
+                [*values, *map(int, position.groups())],
+            )
+        order = ", ".join(f"{column} {'DESC' if is_descending else 'ASC'}" for column in dict.fromkeys(self.order))
+        queries = (
+            f"SELECT {columns} {rows} AND {after} ORDER BY {order} LIMIT {limit}" for rows in self._list_sources()
+        )
+        return sorted({row for query in queries for row in database.execute(query, values)}, reverse=is_descending)[
+            :limit
+        ]
+
+    def read(self, database: sqlite3.Connection, page: PageQuery, query: str) -> Page[Any]:
+        """Return a page. `query` gives the item for the unique number of a row."""
+        found = self.find(database, page, page.limit + 1)
+        total = len(found) if len(found) <= page.limit and not page.cursor else self._count(database)
+        return {
+            "items": [item for _, unique in found[: page.limit] for item in read_rows(database, query, (unique,))],
+            "next_cursor": "{}_{}".format(*found[-2]) if len(found) > page.limit else None,
+            "total": min(total, MAX_TOTAL),
+            "is_total_exact": total <= MAX_TOTAL,
+        }
+
+    def _count(self, database: sqlite3.Connection) -> int:
+        if self.may_overlap:
+            found = " UNION ALL ".join(f"SELECT {self.order[1]} {rows}" for rows in self._list_sources())
+            query = f"SELECT count(*) FROM (SELECT DISTINCT * FROM ({found}) LIMIT {MAX_TOTAL + 1})"
+            return int(database.execute(query, self.values * len(self.variants)).fetchone()[0])
+        total = 0
+        for rows in self._list_sources():
+            query = f"SELECT count(*) FROM (SELECT 1 {rows} LIMIT {MAX_TOTAL + 1 - total})"
+            total += database.execute(query, self.values).fetchone()[0]
+        return total
+
+    def _list_sources(self) -> list[str]:
+        return [f"FROM {self.table} WHERE {' AND '.join([it, *self.conditions])}" for it in self.variants]

@@ -1,0 +1,115 @@
+"""What the handler of a route works with."""
+
+from __future__ import annotations
+
+import re
+from contextlib import contextmanager
+from dataclasses import dataclass
+from http import HTTPStatus
+from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeAlias, TypeVar
+
+import msgspec
+
+from flowplane_engine.protocol.requests import Refused, Request
+from flowplane_engine.protocol.types import Json
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator, Mapping
+
+    from flowplane_engine.protocol.key_variables import KeyVariable
+    from flowplane_engine.protocol.messages import ViewSettings
+    from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.queries.commands import NodeCommands
+    from flowplane_engine.view.stalls.finder import StallFinder
+    from flowplane_engine.view.stalls.stall import Stall
+
+# A proxy that compresses a response makes its tag weak, or appends the encoding.
+_ETAG: Final = re.compile(r'(?:W/)?"([^"]*?)(?:-+(?:gzip|br|zstd|deflate))?"')
+_EARLIER_NODE: Final = (
+    "The request came through a node of an earlier release, which drops If-Match. Nothing was changed. "
+    "Try again, at the latest after the upgrade."
+)
+
+
+def not_found(detail: str) -> Refused:
+    """Return the error for something that the view does not have."""
+    return Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
+
+
+@contextmanager
+def refusing_invalid() -> Iterator[None]:
+    """Raise `Refused` if the block finds a setting invalid."""
+    try:
+        yield
+    except msgspec.ValidationError as error:
+        raise Refused(f"The body is not valid: {str(error).replace('$.', '')}.") from None
+    except ValueError as error:
+        raise Refused(str(error)) from None
+
+
+@contextmanager
+def writing(things: str) -> Iterator[None]:
+    """Raise `Refused` if the block cannot write the file of these things."""
+    try:
+        yield
+    except OSError as error:
+        detail = f"The {things} cannot be stored: {error.strerror}. Nothing was changed. Check the cluster's disk."
+        raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE") from None
+
+
+class ReadSide(Protocol):
+    """What every route may use of the view. A feature's routes extend this by their own parts."""
+
+    database: sqlite3.Connection
+    settings: ViewSettings
+    follower: Follower
+    commands: NodeCommands
+    stalls: StallFinder
+
+    @property
+    def key_variables(self) -> Mapping[str, KeyVariable]:
+        """The chosen business keys, by process."""
+
+    def find_stalls(self, now: int | None) -> list[Stall]:
+        """Return what is stuck, also outside of instances."""
+
+
+_View_co = TypeVar("_View_co", bound=ReadSide, covariant=True)
+
+
+@dataclass(frozen=True, slots=True)
+class FeatureRequest(Request, Generic[_View_co]):
+    """A request that the view answers. `now` is the time that it shows."""
+
+    view: _View_co
+    now: int
+    if_match: tuple[str, ...] | None = ()
+    token_version: int = 0
+    idempotency_key: str = ""
+
+    @property
+    def database(self) -> sqlite3.Connection:
+        """The view's file."""
+        return self.view.database
+
+    def read_change(self, kind: type[msgspec.Struct]) -> Json:
+        """Return the members that the body has. `kind` is from `make_change`. Raises `Refused`."""
+        return dict(msgspec.to_builtins(self.read_body(kind)))
+
+    def check_etag(self, etag: str | None) -> None:
+        """Raise `Refused` if `If-Match` names another revision. Something that does not exist has no `etag`."""
+        if self.if_match is None:
+            raise Refused(_EARLIER_NODE, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
+        if not self.if_match:
+            return
+        given = [it.strip() for it in self.if_match if it.strip()]
+        tags = [etag] if given == ["*"] else [f'"{found[1]}"' for it in given if (found := _ETAG.fullmatch(it))]
+        if not 0 < len(tags) == len(given):
+            raise Refused("If-Match must be *, or ETags with their quotes. Nothing was changed.")
+        if etag is None or etag not in tags:
+            detail = "The setting has changed since it was read. Nothing was changed now. Read it again."
+            raise Refused(detail, HTTPStatus.PRECONDITION_FAILED, "FAILED_PRECONDITION")
+
+
+ViewRequest: TypeAlias = FeatureRequest[ReadSide]

@@ -1,0 +1,143 @@
+"""Native user tasks. A search reads the task list that its filter names, in the order of an index."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.languages.bpmn.assignments import read_time
+from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.queries.scopes import name_scopes
+from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, ValueKind, compare, read_tests
+from flowplane_engine.view.queries.searches.pages import get, read_query, search
+from flowplane_engine.view.queries.searches.places import (
+    business_id_of,
+    in_element,
+    in_instance,
+    in_model,
+    of_step,
+    tags_of,
+)
+from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, document
+from flowplane_engine.view.queries.searches.task_states import OPEN_STATES, choose_states
+from flowplane_engine.view.queries.searches.variables import VARIABLES, by_variables
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.view.queries.request import ViewRequest
+
+_DATE: Final = ValueKind(lambda value: read_time(str(value)), str)
+_LIST_KINDS: Final = ("assignee", "candidateUser", "candidateGroup")
+# An index finds the few tasks with one of these.
+_RARE: Final = ("userTaskKey", "processInstanceKey", "elementInstanceKey", "businessId")
+_MAX_LISTS: Final = 20
+_IS_LISTED: Final = "EXISTS (SELECT 1 FROM task_lists o WHERE o.task = t.key AND o.kind = '{}' AND {{}})"
+_HAS_VARIABLE: Final = "EXISTS (SELECT 1 FROM variables v WHERE v.instance = t.instance AND v.scope = {} AND {{}})"
+# The version that the task began with, or else as `core.flow.bindings` chooses.
+FORM_KEY: Final = """coalesce((SELECT key FROM forms WHERE key = t.form_key),
+    (SELECT max(key) FROM forms WHERE id = t.form_id AND tag = t.form_tag),
+    (SELECT max(key) FROM forms WHERE id = t.form_id))"""
+_SIZES: Final = """
+SELECT name, state, count FROM task_counts
+WHERE kind = ? AND name IN (SELECT value FROM json_each(?)) AND state IN (SELECT value FROM json_each(?))"""
+# A scope's key is lower than those within it.
+_VISIBLE: Final = """(v.instance, v.scope, v.name) IN (SELECT instance, max(scope), name FROM variables
+    WHERE instance = :instance AND scope IN (SELECT it.value FROM json_each(:scopes) it) GROUP BY +name)"""
+
+USER_TASKS: Final = Searchable(
+    "user task",
+    ("user_tasks t",),
+    ("t.key",),
+    {
+        "userTaskKey": column("t.key", KEY),
+        "name": of_step("sd.name", "t.step"),
+        "state": column("t.state"),
+        "assignee": column("t.assignee"),
+        "candidateGroups": document("t.candidate_groups"),
+        "candidateUsers": document("t.candidate_users"),
+        "priority": column("t.priority", NUMBER, is_required=True),
+        "creationDate": column("t.created", _DATE, is_required=True),
+        "dueDate": column("t.due", _DATE),
+        "followUpDate": column("t.follow_up", _DATE),
+        "completionDate": column("t.ended", _DATE),
+        "formKey": ResultMember(FORM_KEY, str),
+        "externalFormReference": ResultMember("t.external_form", str),
+        "customHeaders": document("t.headers"),
+        "elementInstanceKey": in_element("t.owner", "t.instance"),
+        **in_model("t.step"),
+        "processName": of_step("dd.name", "t.step"),
+        "processDefinitionVersion": of_step("d.version", "t.step", NUMBER),
+        **in_instance("t.instance"),
+        "businessId": business_id_of("t.instance"),
+        "tags": tags_of("t.instance"),
+    },
+    filters={
+        **{kind: compare("+o.name", within=_IS_LISTED.format(kind)) for kind in ("candidateGroup", "candidateUser")},
+        "processInstanceVariables": by_variables(_HAS_VARIABLE.format("t.instance"), differs_if_missing=True),
+        "localVariables": by_variables(_HAS_VARIABLE.format("t.owner"), differs_if_missing=True),
+    },
+    where="t.is_native",
+    ties_ascend=True,
+    shares_cursors=True,
+)
+_LISTED_MEMBERS: Final = {
+    **USER_TASKS.members,
+    "userTaskKey": column("l.task", KEY),
+    "creationDate": column("l.created", _DATE, is_required=True),
+}
+
+
+def _search(request: ViewRequest) -> dict[str, Any]:
+    """The node has checked the filter."""
+    conditions = USER_TASKS.drop_unset(read_query(request).filter or {})
+    states = choose_states(conditions, is_test=request.view.settings.is_test)
+    tasks = replace(USER_TASKS, counts_all=states <= OPEN_STATES)
+    if any(_read_names(conditions.get(name)) for name in _RARE):
+        return search(tasks, request, "t.state IN (SELECT value FROM json_each(:states))", states=to_json(states))
+    named = ((kind, _read_names(conditions.get(kind))) for kind in _LIST_KINDS)
+    kind, names = next((it for it in named if 0 < len(it[1]) <= _MAX_LISTS), ("", [""]))
+    sizes = request.database.execute(_SIZES, (kind, to_json(names), to_json(states))).fetchall()
+    if not sizes:
+        return search(tasks, request, "0")
+    # A task may have several candidates, and then only one list counts it.
+    is_whole = conditions.keys() <= {kind, "state"} and (len(names) == 1 or kind == "assignee")
+    listed = replace(
+        tasks,
+        sources=tuple(_write_source(kind, names.index(name), state) for name, state, _ in sizes),
+        key=("l.task",),
+        members=_LISTED_MEMBERS,
+        total=sum(count for *_, count in sizes) if is_whole else None,
+    )
+    return search(listed, request, **{f"name{place}": name for place, name in enumerate(names)})
+
+
+def _read_names(condition: Any) -> list[str]:
+    """Return the values of a condition that only lists some."""
+    tests = read_tests(condition, TEXT.read)
+    return list(tests[0].operand) if len(tests) == 1 and tests[0].operator == "IN" and not tests[0].is_negated else []
+
+
+def _write_source(kind: str, place: int, state: str) -> str:
+    """Return one list, without the tasks that an earlier name has."""
+    earlier = _IS_LISTED.format(kind).format(f"+o.name IN ({', '.join(f':name{it}' for it in range(place))})")
+    return f"""task_lists l CROSS JOIN user_tasks t ON t.key = l.task
+        AND l.kind = '{kind}' AND l.name = :name{place} AND l.state = '{state}' AND NOT {earlier if place else 0}"""
+
+
+def _search_variables(request: ViewRequest) -> dict[str, Any]:
+    """For a task that has ended, these are the last values in its scopes."""
+    task = get(USER_TASKS, request)
+    scopes = str(list(name_scopes(request.database, int(task["elementInstanceKey"]))))
+    instance = int(task["processInstanceKey"])
+    return search(replace(VARIABLES, order=("name",)), request, _VISIBLE, scopes=scopes, instance=instance)
+
+
+ROUTES: Final[dict[str, Callable[[ViewRequest], object]]] = {
+    "POST /user-tasks/search": _search,
+    "GET /user-tasks/{key}": partial(get, USER_TASKS),
+    "GET /user-tasks/{key}/form": lambda request: int(get(USER_TASKS, request)["formKey"] or 0),
+    "POST /user-tasks/{key}/variables/search": _search_variables,
+    "POST /user-tasks/{key}/effective-variables/search": _search_variables,
+}

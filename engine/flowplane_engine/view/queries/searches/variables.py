@@ -1,0 +1,131 @@
+"""Variables, and the filters by their values."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from dataclasses import replace
+from decimal import Decimal
+from typing import TYPE_CHECKING, Any, Final
+
+import msgspec
+
+from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.view.history.tables.database import INDEXED_VALUE
+from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
+from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare, read_tests
+from flowplane_engine.view.queries.searches.places import in_element, in_instance
+from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag
+
+if TYPE_CHECKING:
+    from flowplane_engine.view.queries.request import ViewRequest
+    from flowplane_engine.view.queries.searches.operators import Bindings, FieldFilter
+
+# What a search shows of a value, unless it asks for all.
+PREVIEW_LENGTH: Final = 8191
+_LARGE: Final = "FROM large_values l WHERE l.scope = v.scope AND l.name = v.name"
+_PARTS: Final = "FROM collection_parts p WHERE p.instance = v.instance AND p.scope = v.scope AND p.name = v.name"
+_COLLECTED: Final = f"SELECT '[' || group_concat(results) || ']' FROM (SELECT results {_PARTS} ORDER BY number)"
+_VALUE: Final = f"""compact_json(CASE WHEN v.size > {MAX_VALUE_BYTES}
+    THEN coalesce(({_COLLECTED}), (SELECT l.value {_LARGE}), v.value) ELSE v.value END)"""
+_IS_CUT: Final = f"v.size > {MAX_VALUE_BYTES} AND NOT EXISTS (SELECT 1 {_LARGE}) AND NOT EXISTS (SELECT 1 {_PARTS})"
+_IS_LONG: Final = f"v.size > {PREVIEW_LENGTH} AND length(compact_json(v.value)) > {PREVIEW_LENGTH}"
+_START: Final = INDEXED_VALUE.replace("value", "v.value")
+
+# The log has no key for a variable. So it is made of the scope's partition, the low bits of the scope's key, and the
+# variable's place in the scope. None is ever removed from a scope, so every view comes to the same key.
+_PLACE_BITS, _SCOPE_BITS = 20, 38
+_LOW: Final = 2**_SCOPE_BITS - 1
+_KEY: Final = f"""((((v.scope >> {PARTITION_SHIFT}) - 1 << {_SCOPE_BITS} | (v.scope & {_LOW})) << {_PLACE_BITS}) + (
+    SELECT count(*) FROM variables o WHERE o.instance = v.instance AND o.scope = v.scope AND +o.rowid < v.rowid))"""
+# A restore skips keys, so the scope's high bits may be set.
+_WITH_KEYS: Final = f"""v.rowid IN (WITH RECURSIVE wanted (scope, place) AS (
+    SELECT ((k.value >> {_SCOPE_BITS + _PLACE_BITS}) + 1 << {PARTITION_SHIFT}) + (k.value >> {_PLACE_BITS} & {_LOW}),
+        k.value & {2**_PLACE_BITS - 1} FROM json_each({{}}) k
+    UNION ALL SELECT scope + {_LOW + 1}, place FROM wanted
+    WHERE EXISTS (SELECT 1 FROM elements WHERE key > scope + {_LOW} AND key <= scope | {2**PARTITION_SHIFT - 1})
+) SELECT id FROM (
+    SELECT o.rowid AS id, o.scope, row_number() OVER (PARTITION BY o.scope ORDER BY o.rowid) - 1 AS place
+    FROM elements e CROSS JOIN variables o ON o.instance = e.instance AND o.scope = e.key
+    WHERE e.key IN (SELECT scope FROM wanted)
+) WHERE (scope, place) IN wanted)"""
+
+
+def _has_key(keys: list[int], values: Bindings) -> str:
+    return _WITH_KEYS.format(values.add(str(keys)))
+
+
+def _read_json(value: Any) -> str:
+    try:
+        return compact_json(msgspec.json.format(TEXT.read(value), indent=-1))
+    except (ValueError, msgspec.DecodeError, RecursionError):
+        raise ValueError('JSON as text, such as "12" or "\\"ada\\""') from None
+
+
+def _list_spellings(text: str) -> set[str]:
+    """Clients write the same number as 12, 12.0 or 12.00."""
+    with suppress(ValueError, ArithmeticError):
+        spellings = repr(float(text)), *(f"{float(text):.{places}f}" for places in range(7))
+        return {text, *(it for it in spellings if Decimal(it) == Decimal(text))}
+    return {text}
+
+
+def _has_value(texts: list[str], values: Bindings) -> str:
+    """Only short scalars are stored in one spelling, by which the index finds them."""
+    others = {it for it in texts if it[0] in "[{" or len(it) > PREVIEW_LENGTH // 2}
+    tests = [f"{_VALUE} IN {values.add_all(list(others))}"] if others else []
+    if scalars := [spelling for it in texts if it not in others for spelling in _list_spellings(it)]:
+        listed = f"FROM json_each({values.add(msgspec.json.encode(scalars).decode())})"
+        starts = f"likelihood({_START} IN (SELECT {INDEXED_VALUE} {listed}), 0.0001)"
+        tests.append(f"{starts} AND v.value IN (SELECT value {listed})")
+    return any_of(tests)
+
+
+def _compare_value(condition: Any, values: Bindings, within: str = "{}") -> str:
+    if any(it.operator[0] in "<>" for it in read_tests(condition, _read_json)):
+        raise ValueError("another operator: it compares JSON as text, so it has no $gt, $gte, $lt, $lte")
+    return compare(_VALUE, ValueKind(_read_json, str), within=within, equals=_has_value)(condition, values)
+
+
+def by_variables(within: str, *, differs_if_missing: bool = False) -> FieldFilter:
+    """Return the filter for a list of names and values. `within` is as for `compare`, and reads `variables v`."""
+
+    def compile_one(item: Any, values: Bindings) -> str:
+        if not isinstance(item, dict) or item.keys() != {"name", "value"}:
+            raise ValueError('a list such as [{"name": "total", "value": "12"}]')
+        named = within.format(f"likelihood(v.name = {values.add(TEXT.read(item['name']))}, 0.1) AND {{}}")
+        test, tests = _compare_value(item["value"], values, named), read_tests(item["value"], _read_json)
+        only_excludes = all(it.is_negated and it.operator == "IN" for it in tests)
+        return all_of([named.format("1"), test]) if only_excludes and not differs_if_missing else test
+
+    return lambda items, values: all_of(compile_one(it, values) for it in (items if type(items) is list else [None]))
+
+
+# A cursor holds the value that it is sorted by.
+_WHOLE: Final = ResultMember(_VALUE, str, _compare_value, order="substr(v.value, 1, 200)")
+_IS_PREVIEW: Final = flag(f"v.size > {MAX_VALUE_BYTES} OR {_IS_LONG}")
+VARIABLES: Final = Searchable(
+    "variable",
+    ("variables v",),
+    ("v.instance", "v.scope", "v.name"),
+    {
+        "variableKey": column(_KEY, KEY, equals=_has_key),
+        "name": column("v.name", share=0.1),
+        "value": _WHOLE,
+        "isTruncated": replace(flag(_IS_CUT), filter=_IS_PREVIEW.filter),
+        "scopeKey": in_element("v.scope", "v.instance"),
+        **in_instance("v.instance"),
+    },
+)
+_PREVIEW: Final = ResultMember(
+    "v.value", lambda it: compact_json(it)[:PREVIEW_LENGTH], _compare_value, order=_WHOLE.order
+)
+_PREVIEWS: Final = replace(VARIABLES, members={**VARIABLES.members, "value": _PREVIEW, "isTruncated": _IS_PREVIEW})
+
+
+def choose_variables(request: ViewRequest) -> Searchable:
+    """Return the variables as the parameter `truncateValues` asks for them. Raises `Refused`."""
+    truncates = request.parameters.get("truncateValues", ["true"])[0].lower()
+    if truncates not in ("true", "false"):
+        raise Refused("The query parameter truncateValues is true or false.")
+    return _PREVIEWS if truncates == "true" else VARIABLES

@@ -1,0 +1,43 @@
+"""What active elements wait for. The wait of a boundary event belongs to its activity."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from flowplane_engine.view.queries.searches.instances import ELEMENTS
+from flowplane_engine.view.queries.searches.operators import KEY, choose_words, compare
+from flowplane_engine.view.queries.searches.places import in_instance
+from flowplane_engine.view.queries.searches.resource import Searchable, document
+
+_TYPE: Final = "iif(t.is_native, 'USER_TASK', upper(w.kind))"
+_DETAILS: Final = {
+    "JOB": """json_object('jobKey', '' || w.key, 'jobType', w.name, 'jobKind', coalesce(j.kind, 'BPMN_ELEMENT'),
+        'listenerEventType', nullif(j.listener_event, 'UNSPECIFIED'), 'retries', w.retries)""",
+    "USER_TASK": "json_object('taskKey', '' || w.key, 'dueDate', t.due)",
+    "MESSAGE": "json_object('messageName', w.name, 'correlationKey', w.correlation_key)",
+    "SIGNAL": "json_object('signalName', w.name)",
+    "TIMER": "json_object('dueDate', w.due, 'repetitions', NULL)",
+    "CONDITION": "(SELECT condition FROM step_details WHERE id = w.step)",
+}
+_CASES: Final = " ".join(f"WHEN '{name}' THEN {sql}" for name, sql in _DETAILS.items())
+
+WAIT_STATES: Final = Searchable(
+    "wait state",
+    (
+        """waits w CROSS JOIN elements e ON e.key = w.owner
+        LEFT JOIN user_tasks t ON t.key = w.key LEFT JOIN jobs j ON j.key = w.key""",
+    ),
+    ("w.owner", "w.key"),
+    {
+        "elementInstanceKey": ELEMENTS.members["elementInstanceKey"],
+        "elementId": ELEMENTS.members["elementId"],
+        "elementType": ELEMENTS.members["type"],
+        "bpmnProcessId": ELEMENTS.members["processDefinitionId"],
+        **in_instance("e.instance"),
+        "details": document(f"json_set(CASE {_TYPE} {_CASES} END, '$.waitStateType', {_TYPE})"),
+    },
+    filters={"waitStateType": lambda words, values: f"{_TYPE} IN {values.add_all(choose_words(words, _DETAILS))}"},
+    implied={
+        "processInstanceKey": compare("o.instance", KEY, within="w.owner IN (SELECT key FROM elements o WHERE {})")
+    },
+)

@@ -1,0 +1,185 @@
+"""Reads an instance's variables as they were, from `view.history.variable_writes`."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Final, NamedTuple, TypeAlias
+
+import msgspec
+
+from flowplane_engine.core.partitioning import partition_of_key
+from flowplane_engine.core.records.causes import FROM_CLIENT, FROM_INPUT, UNKNOWN_SOURCE
+from flowplane_engine.languages.variable_json import join, split
+from flowplane_engine.support.times import to_datetime
+from flowplane_engine.view.history.tables.gaps import list_gaps, overlaps
+from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, store_value
+from flowplane_engine.view.history.variable_writes import compute_checksum
+from flowplane_engine.view.queries.scopes import name_scopes
+
+if TYPE_CHECKING:
+    import sqlite3
+
+    from flowplane_engine.view.queries.step_details import schemas
+
+_MAX_ITEMS: Final = 200
+# Once an answer has this many characters of values, the others are cut short.
+_MAX_LENGTH: Final = 600_000
+_CUT_LENGTH: Final = 500
+# A partition that this release has not read yet has no position.
+_KNOWN: Final = """
+SELECT is_partial OR key <= coalesce(earlier_key, key) OR w.position != p.position,
+    iif(w.position = p.position, gap_number, coalesce(number, 0)), started_at,
+    (SELECT coalesce(max(number), 0) FROM variable_writes WHERE instance = ?1 AND document IS NULL)
+FROM instances LEFT JOIN write_positions w ON w.id = ?2 LEFT JOIN partitions p ON p.id = ?2 WHERE key = ?1"""
+_WRITES: Final = """
+SELECT number, last_key, scope, source, written_at, document, long_values FROM variable_writes
+WHERE instance = ? AND scope IN (SELECT value FROM json_each(?)) AND document NOT NULL ORDER BY number"""
+_PERIOD: Final = "SELECT started_at, ended_at, key + end_distance FROM elements WHERE key = ?"
+_LONG: Final = "SELECT value FROM {} WHERE (instance, scope, name, size) = (?1, ?2, ?3, ?4)"
+_UNCHANGED: Final = (
+    "SELECT name, size, iif(changed_at < ?, value, NULL) FROM variables WHERE instance = ? AND scope = ?"
+)
+_WHOLE: Final = """
+SELECT l.value FROM variables v CROSS JOIN large_values l USING (scope, name)
+WHERE (v.instance, v.scope, v.name, v.size, v.value) = (?1, ?1, ?2, ?3, ?4)"""
+# A value's size, with its text or its checksum. None stands for an unknown one.
+_Value: TypeAlias = tuple[int, str | int] | None
+
+
+class _Write(NamedTuple):
+    number: int
+    last_key: int
+    scope: int
+    source: int
+    written_at: int
+    document: bytes
+    long_values: str | None
+
+    def read_values(self) -> dict[str, _Value]:
+        values: dict[str, _Value] = {name: (len(it), store_value(it)) for name, it in split(self.document).items()}
+        if self.long_values:
+            values.update(msgspec.json.decode(self.long_values, type=dict[str, tuple[int, int]]))
+        return values
+
+
+class VariableHistory:
+    """One instance's writes, for one answer. A value counts only if no later write can be missing."""
+
+    def __init__(self, database: sqlite3.Connection, instance: int) -> None:
+        self._database = database
+        self._execute = database.execute
+        self._instance = instance
+        self._gaps = list_gaps(database, "history")
+        known = self._execute(_KNOWN, (instance, partition_of_key(instance))).fetchone()
+        has_gap, gap_number, self._started_at, forgotten = known
+        self._is_whole = not (has_gap or forgotten)
+        self._missing_until = max(gap_number if has_gap else 0, forgotten)
+        self._room = _MAX_LENGTH
+        self._scope_names: dict[int, str] = {}
+
+    def describe_step(self, key: int) -> schemas.ElementVariables:
+        """Return what an element instance has seen and written."""
+        self._scope_names = name_scopes(self._database, key)
+        started_at, ended_at, end_key = self._execute(_PERIOD, (key,)).fetchone()
+        seen = {scope: {} if self._is_whole else self._read_unchanged(scope, started_at) for scope in self._scope_names}
+        latest: dict[int, dict[str, _Value]] = {scope: {} for scope in seen}
+        changes: dict[int, list[tuple[_Write, str, _Value, _Value, bool]]] = {key: [], FROM_CLIENT: []}
+        is_complete, has_sources = self._is_whole, True
+        for write in self._read_writes(list(seen)):
+            is_earlier = write.last_key < key
+            is_later = ended_at and (write.written_at > ended_at or write.last_key > (end_key or write.last_key))
+            if is_later and write.source != key:
+                continue
+            values, before = write.read_values(), latest[write.scope]
+            has_sources &= is_earlier or write.source != UNKNOWN_SOURCE
+            if not is_earlier and write.source in changes:
+                changes[write.source] += [
+                    (write, name, it, before.get(name), self._is_whole and name not in before)
+                    for name, it in sorted(values.items())
+                ]
+            if write.number > self._missing_until:
+                before.update(values)
+                is_complete |= is_earlier
+            if (write.source == FROM_INPUT and write.scope == key) or (
+                is_earlier and write.number > self._missing_until
+            ):
+                seen[write.scope].update(values)
+            elif write.source == UNKNOWN_SOURCE and write.scope == key:
+                seen[key].update(dict.fromkeys(values))
+        # The innermost scope comes first, and hides the others' variables.
+        visible = {name: (scope, name, it) for scope in reversed(seen) for name, it in seen[scope].items()}
+        return {
+            "outputs": [self._describe_change(*it) for it in changes[key][-_MAX_ITEMS:]],
+            "client_changes": [self._describe_change(*it) for it in changes[FROM_CLIENT][-_MAX_ITEMS:]],
+            "inputs": [
+                self._describe(*it) for it in sorted(visible.values(), key=lambda it: (-it[0], it[1]))[:_MAX_ITEMS]
+            ],
+            "omitted_count": sum(max(len(it) - _MAX_ITEMS, 0) for it in (visible, *changes.values())),
+            "is_complete": is_complete and has_sources,
+        }
+
+    def describe_first(self) -> schemas.FirstVariables:
+        """Return the start's variables. Those of a message or signal are its start event's output."""
+        instance = self._instance
+        query = """SELECT min(key) FROM elements CROSS JOIN steps ON id = step
+            WHERE instance = ?1 AND parent = ?1 AND kind = 'startEvent'"""
+        (start,) = self._execute(query, (instance,)).fetchone()
+        write = next(iter(self._read_writes([instance])), None)
+        if write and (write.last_key == instance or write.source == start):
+            values, is_complete = write.read_values(), True
+        elif self._is_whole and not (write and write.source == UNKNOWN_SOURCE):
+            values, is_complete = {}, True
+        else:
+            values, is_complete = self._read_unchanged(instance, self._started_at + 1), False
+        texts = {name: text for name, it in values.items() if (text := self._read_whole(name, it))}
+        document = join({name: msgspec.Raw(text) for name, text in texts.items()}).decode()
+        return {"document": document, "is_complete": is_complete and len(texts) == len(values)}
+
+    def _read_writes(self, scopes: list[int]) -> list[_Write]:
+        return [_Write(*row) for row in self._execute(_WRITES, (self._instance, to_json(scopes)))]
+
+    def _read_unchanged(self, scope: int, time: int) -> dict[str, _Value]:
+        """Return today's variables. Those that have changed since this time are unknown, as all are in a gap."""
+        rows = self._execute(_UNCHANGED, (0 if overlaps(self._gaps, time - 1, time) else time, self._instance, scope))
+        return {name: (size, text) if text else None for name, size, text in rows}
+
+    def _read_text(self, scope: int, name: str, value: _Value) -> str | None:
+        if value is None:
+            return None
+        size, content = value
+        if isinstance(content, str):
+            return content
+        query = f"{_LONG.format('variables')} UNION ALL {_LONG.format('earlier_values')}"
+        rows = self._execute(query, (self._instance, scope, name, size)).fetchall()
+        return next((text for (text,) in rows if compute_checksum(text) == content), None)
+
+    def _read_whole(self, name: str, value: _Value) -> str | None:
+        text = self._read_text(self._instance, name, value)
+        if value is None or value[0] <= MAX_VALUE_BYTES:
+            return text
+        # The checksum covers only the start, so the variable must not have been written again.
+        if sum(to_json(name) in (it.long_values or "") for it in self._read_writes([self._instance])) > 1:
+            return None
+        return next((it for (it,) in self._execute(_WHOLE, (self._instance, name, value[0], text)).fetchall()), None)
+
+    def _describe(self, scope: int, name: str, value: _Value) -> schemas.PastVariable:
+        text = self._read_text(scope, name, value)
+        shown = text and text[: max(self._room, _CUT_LENGTH)]
+        self._room -= len(shown or "")
+        return {
+            "name": name,
+            "value": shown,
+            "size": value[0] if value else None,
+            "is_cut_off": shown != text or bool(value and value[0] > MAX_VALUE_BYTES),
+            "is_local": scope != self._instance,
+            "element_name": self._scope_names[scope],
+        }
+
+    def _describe_change(
+        self, write: _Write, name: str, value: _Value, before: _Value, is_new: bool
+    ) -> schemas.VariableChange:
+        return {
+            **self._describe(write.scope, name, value),
+            "changed_at": to_datetime(write.written_at),
+            "before": None if is_new else self._describe(write.scope, name, before),
+        }

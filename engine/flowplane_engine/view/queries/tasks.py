@@ -1,0 +1,133 @@
+"""The tasks that a caller may see. `task_commands` changes them."""
+
+from datetime import datetime
+from typing import Annotated, Any, Final, Literal, TypedDict, cast
+
+import msgspec
+
+from flowplane_engine.core.tasks.task_access import TaskCaller, TaskPeople
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
+from flowplane_engine.protocol.task_callers import read_caller
+from flowplane_engine.protocol.types import Page, PageQuery, about
+from flowplane_engine.support.times import to_datetime, to_ms
+from flowplane_engine.view.history.tables.rows import read_rows, to_json
+from flowplane_engine.view.history.tables.task_inboxes import Inbox
+from flowplane_engine.view.queries.business_keys import read_business_key
+from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.request import ViewRequest, not_found
+
+_ITEM: Final = """
+SELECT t.key, coalesce(nullif(sd.name, ''), sd.element_id) AS name, sd.element_id, t.owner AS element_key,
+    t.instance AS instance_key, s.definition AS definition_key, s.process_id,
+    coalesce(nullif(dd.name, ''), s.process_id) AS process_name,
+    CASE t.state WHEN 'COMPLETED' THEN 'completed' WHEN 'CANCELED' THEN 'cancelled' ELSE 'open' END AS state,
+    is_native, assignee, candidate_groups, candidate_users, t.priority, created, due, follow_up, ended
+FROM user_tasks t CROSS JOIN steps s ON s.id = t.step CROSS JOIN step_details sd ON sd.id = s.id
+LEFT JOIN definition_details dd ON dd.key = s.definition WHERE t.key = ?"""
+_IN_USE: Final = """
+SELECT quote(value) FROM json_each(?) WHERE EXISTS (SELECT 1 FROM task_inboxes WHERE inbox = value)"""
+
+route = Router[ViewRequest](FIRST_TASKS)
+
+
+class TaskQuery(PageQuery, kw_only=True):
+    """Which tasks are wanted."""
+
+    list: Annotated[
+        Literal["all", "done", "groups", "mine", "unassigned", "waiting"],
+        about("`all` open ones by default. `groups`: you are a candidate. `waiting`: `mine` and `unassigned`."),
+    ] = "all"
+    sort: Annotated[
+        Literal["", "priority", "due", "newest"],
+        about("By default the highest priority and then the earliest due date; for `done`, the newest."),
+    ] = ""
+
+
+class Task(TypedDict):
+    """A user task, and what the caller may do with it."""
+
+    key: str
+    name: str
+    element_id: str
+    element_key: str
+    instance_key: str
+    definition_key: str
+    process_id: str
+    process_name: str
+    business_key: Annotated[str | None, about("Of its instance. Whoever sees the task sees this too.")]
+    state: Annotated[str, about("`open`, `completed` or `cancelled`.")]
+    is_native: Annotated[bool, about("Otherwise it is a job, which a worker can also complete.")]
+    assignee: str | None
+    candidate_groups: list[str]
+    candidate_users: list[str]
+    priority: int
+    created_at: datetime
+    due_at: datetime | None
+    follow_up_at: datetime | None
+    ended_at: datetime | None
+    is_mine: bool
+    may_claim: bool
+    may_complete: bool
+    may_change: bool
+
+
+def find_task(request: ViewRequest) -> Task:
+    """Return the task in the path. Raises `Refused`, in the same way for another person's task as for none."""
+    caller = read_caller(request)
+    for row in read_rows(request.database, _ITEM, (request.key,)):
+        if task := _describe(request, row, caller):
+            return task
+    raise not_found("You have no such task. It may have been handed over, or its history deleted.")
+
+
+@route("GET", "tasks", scope=Scope.WORK_TASKS)
+def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
+    """List user tasks.
+
+    Without `tasks:manage`, these are only those that name you or one of your groups.
+    """
+    caller, order = read_caller(request), query.sort or ("newest" if query.list == "done" else "priority")
+    page = _open_inboxes(request, _name_inboxes(caller, query.list), order).read(request.database, query, _ITEM)
+    page["items"] = [task for row in page["items"] if (task := _describe(request, row, caller))]
+    return page
+
+
+@route("GET", "tasks/{task_key}", scope=Scope.WORK_TASKS)
+def get_task(request: ViewRequest) -> Task:
+    """Read a user task."""
+    return find_task(request)
+
+
+def _name_inboxes(caller: TaskCaller, wanted: str) -> list[str]:
+    if wanted == "waiting":
+        return _name_inboxes(caller, Inbox.MINE) + _name_inboxes(caller, Inbox.UNASSIGNED)
+    if caller.manages_all and wanted not in (Inbox.MINE, Inbox.GROUPS):
+        return [wanted]
+    kinds = (Inbox.MINE, Inbox.GROUPS) if wanted == Inbox.ALL else (wanted,)
+    return [kind + digest for kind in kinds for digest in caller.digests]
+
+
+def _open_inboxes(request: ViewRequest, inboxes: list[str], order: str) -> Listing:
+    variants = [f"inbox = {quoted}" for (quoted,) in request.database.execute(_IN_USE, (to_json(inboxes),))]
+    return Listing("task_inboxes", (order, "task"), variants=variants, may_overlap=len(variants) > 1)
+
+
+def _describe(request: ViewRequest, row: dict[str, Any], caller: TaskCaller) -> Task | None:
+    """Return None if the caller may not see the task. Once it has ended, its candidates no longer may."""
+    for name in ("candidate_groups", "candidate_users"):
+        row[name] = msgspec.json.decode(row[name])
+    people = TaskPeople.of(row["assignee"], row["candidate_groups"], row["candidate_users"])
+    is_open, is_mine = row["state"] == "open", caller.is_assignee(people)
+    if not (caller.may_see(people) if is_open else is_mine or caller.manages_all):
+        return None
+    for name in ("created", "due", "follow_up", "ended"):
+        row[f"{name}_at"] = to_datetime(to_ms(datetime.fromisoformat(text))) if (text := row.pop(name)) else None
+    row |= {
+        "business_key": read_business_key(request, int(row["instance_key"])),
+        "is_mine": is_mine,
+        "may_claim": is_open and not people.assignee and bool(caller.address),
+        "may_complete": is_open and caller.may_complete(people),
+        "may_change": is_open and caller.may_change(people),
+    }
+    return cast("Task", row)

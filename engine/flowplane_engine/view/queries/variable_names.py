@@ -1,0 +1,160 @@
+"""Helps people who do not recall a variable's name: lists the names in use, and finds a value under any of them."""
+
+import sqlite3
+from collections.abc import Iterator
+from contextlib import suppress
+from itertools import islice
+from typing import Annotated, Final, TypedDict
+
+import msgspec
+
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.types import Input, Key, PageQuery, about
+from flowplane_engine.support.key_paths import split_path
+from flowplane_engine.view.history.tables.rows import read_rows, to_json
+from flowplane_engine.view.history.tables.values import store_value
+from flowplane_engine.view.queries.business_keys import (
+    OWN_VALUE,
+    compile_key_test,
+    select_by_business_key,
+    show_business_keys,
+)
+from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.request import ViewRequest
+from flowplane_engine.view.queries.schemas import VariableColumn
+
+FIRST_BUSINESS_KEYS: Final = Since("1.7.0", "has no business keys")
+_MAX_NAMES: Final = 300
+_MAX_NAME_LENGTH: Final = 200
+_MAX_MEMBERS: Final = 30
+_MAX_DEPTH: Final = 3
+_SAMPLED_INSTANCES: Final = 20
+_MAX_MATCHES: Final = 10
+_MAX_COLUMN_LENGTH: Final = 1000
+# This jumps from name to name in the index, however many instances there are.
+_ALL_NAMES: Final = """
+WITH RECURSIVE names (it) AS (SELECT min(name) FROM variables
+    UNION ALL SELECT (SELECT min(name) FROM variables WHERE name > it) FROM names WHERE it NOT NULL LIMIT 2000)
+SELECT it FROM names WHERE it NOT NULL"""
+_SAMPLES: Final = """
+SELECT name, value FROM variables WHERE rowid IN (
+    SELECT max(rowid) FROM variables WHERE instance IN (SELECT it.value FROM json_each(?) it)
+    GROUP BY +name LIMIT 2000)"""
+_IN_PROCESS: Final = "? IN ('', (SELECT process_id FROM instances WHERE key = instance))"
+_MATCHES: Final = f"""
+SELECT i.key AS instance_key, d.name AS process_name, i.state, ? AS variable, ? AS value
+FROM (SELECT DISTINCT instance FROM ({{}}) WHERE {_IN_PROCESS} LIMIT 1000)
+CROSS JOIN instances i ON i.key = instance CROSS JOIN definitions d ON d.key = i.definition
+ORDER BY started_at DESC, i.key DESC LIMIT {_MAX_MATCHES}"""
+_decode_object = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
+_decode_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
+
+route = Router[ViewRequest](FIRST_BUSINESS_KEYS)
+
+
+class VariableNameQuery(Input, kw_only=True):
+    """Whose names are wanted."""
+
+    process: Annotated[str, about("A process id.")] = ""
+    instance: Annotated[Key, about("An instance's key.")] | None = None
+    like: Annotated[str, about("Only this name, in any case. It is also looked for in older instances.")] = ""
+
+
+class VariableNames(TypedDict):
+    """Names of variables, and paths such as `customer.city`."""
+
+    items: list[str]
+
+
+class ValueQuery(Input, kw_only=True):
+    """What to look for."""
+
+    value: Annotated[str, about("A text or a number. It is also tried in upper, lower and title case.")] = ""
+    process: Annotated[str, about("A process id.")] = ""
+
+
+class ValueMatch(TypedDict):
+    """An instance that has a value."""
+
+    instance_key: str
+    business_key: str | None
+    process_name: str
+    state: str
+    variable: Annotated[str | None, about("Null if the value is its business key or id.")]
+    value: str
+
+
+class ValueMatches(TypedDict):
+    """At most ten instances, those with the business key first."""
+
+    items: list[ValueMatch]
+
+
+@route("GET", "variable-names", needs=Scope.READ_VARIABLES)
+def list_variable_names(request: ViewRequest, query: VariableNameQuery) -> VariableNames:
+    """List the names of the latest instances' variables."""
+    database, like = request.database, query.like.casefold()
+    keys = [query.instance] if query.instance is not None else find_latest(database, query.process, _SAMPLED_INSTANCES)
+    names = {path for name, value in database.execute(_SAMPLES, (to_json(keys),)) for path in _list_paths(name, value)}
+    if query.instance is None and (like or not query.process):
+        used = f"SELECT 1 FROM variables WHERE name = ? AND {_IN_PROCESS} LIMIT 1"
+        for (name,) in database.execute(_ALL_NAMES).fetchall():
+            if not like or (name.casefold() == like and database.execute(used, (name, query.process)).fetchone()):
+                names.add(name)
+    wanted = (it for it in names if like in ("", it.casefold()) and len(it) <= _MAX_NAME_LENGTH)
+    return {"items": sorted(wanted, key=lambda it: (it.count("."), it.casefold(), it))[:_MAX_NAMES]}
+
+
+@route("GET", "value-matches", needs=Scope.READ_VARIABLES)
+def list_value_matches(request: ViewRequest, query: ValueQuery) -> ValueMatches:
+    """Find instances by their business key, or by the value of any variable."""
+    found: dict[str, ValueMatch] = {}
+    for variable, text, keys, values in _list_searches(request, query.value) if query.value else ():
+        for row in read_rows(request.database, _MATCHES.format(keys), (variable, text, *values, query.process)):
+            found.setdefault(row["instance_key"], row)
+        if len(found) >= _MAX_MATCHES:
+            break
+    show_business_keys(request, items := list(found.values())[:_MAX_MATCHES])
+    return {"items": items}
+
+
+def _list_searches(request: ViewRequest, value: str) -> Iterator[tuple[str | None, str, str, list[str]]]:
+    names = request.database.execute(_ALL_NAMES).fetchall()
+    for text in dict.fromkeys((value, value.upper(), value.lower(), value.title())):
+        yield None, text, *select_by_business_key(request, text)
+        test, values = compile_key_test(text)
+        for (name,) in names:
+            yield name, text, f"SELECT instance FROM variables WHERE name = ? AND {test}", [name, *values]
+
+
+def find_latest(database: sqlite3.Connection, process_id: str, count: int) -> list[int]:
+    """Return the keys of a process's latest instances, or with "" of any."""
+    variants = [f"state = '{it}'" for it in ("active", "completed", "canceled")]
+    listing = Listing("instances", ("started_at", "key"), is_descending=True, variants=variants)
+    listing.filter("process_id = ?", process_id)
+    return [key for _, key in listing.find(database, PageQuery(), count)]
+
+
+def _list_paths(path: str, value: str | msgspec.Raw) -> Iterator[str]:
+    yield path
+    if path.count(".") < _MAX_DEPTH:
+        with suppress(msgspec.DecodeError, RecursionError):
+            for name, member in islice(_decode_object(value).items(), _MAX_MEMBERS):
+                if name.isidentifier():
+                    yield from _list_paths(f"{path}.{name}", member)
+
+
+def read_column(database: sqlite3.Connection, instance: int, path: str) -> VariableColumn:
+    """Return the value at a clean path. It is not parsed, so numbers keep their digits."""
+    name, *members = split_path(path)
+    try:
+        value = msgspec.Raw(database.execute(OWN_VALUE, (instance, name)).fetchall()[0][0])
+        for member in members:
+            value = _decode_list(value)[member] if isinstance(member, int) else _decode_object(value)[member]
+    except (LookupError, msgspec.ValidationError):
+        return {"name": path, "value": None, "is_cut_off": False}
+    except (msgspec.DecodeError, RecursionError):
+        return {"name": path, "value": None, "is_cut_off": True}
+    text = store_value(value)
+    return {"name": path, "value": text[:_MAX_COLUMN_LENGTH], "is_cut_off": len(text) > _MAX_COLUMN_LENGTH}

@@ -1,0 +1,43 @@
+"""How long history and outside events are kept."""
+
+from typing import Annotated, Final, TypeAlias
+
+import msgspec
+
+from flowplane_engine.protocol.messages import Section
+from flowplane_engine.protocol.types import about
+from flowplane_engine.support.times import DAY
+from flowplane_engine.view.history.retention import COMPLETED_MS, EVENTS_MS, MESSAGES_MS, TROUBLED_MS
+from flowplane_engine.view.settings.store import SettingsStore
+
+_MAX_DAYS: Final = 3650
+_Days: TypeAlias = Annotated[int, msgspec.Meta(ge=1, le=_MAX_DAYS)]
+
+
+class Periods(msgspec.Struct, frozen=True):
+    """The cluster's one entry."""
+
+    completed_days: _Days = COMPLETED_MS // DAY
+    troubled_days: _Days = TROUBLED_MS // DAY
+    message_days: _Days = MESSAGES_MS // DAY
+    event_days: _Days = EVENTS_MS // DAY
+    id: Annotated[str, about(internal=True)] = "retention"
+
+
+class Retention:
+    """The stored periods."""
+
+    def __init__(self, store: SettingsStore) -> None:
+        self._store = store
+        self.reload()
+
+    def reload(self) -> None:
+        """Read the setting again."""
+        self.entries = self._store.open(Section.RETENTION, Periods)
+
+    @property
+    def periods(self) -> Periods:
+        """Those in effect. While the setting cannot be read, the defaults might delete what it keeps."""
+        for periods in self.entries.values():
+            return periods
+        return Periods() if self.entries.is_complete() else Periods(_MAX_DAYS, _MAX_DAYS, _MAX_DAYS, _MAX_DAYS)

@@ -1,0 +1,94 @@
+"""What each kind of source does with its records."""
+
+from __future__ import annotations
+
+import asyncio
+from http import HTTPStatus
+from itertools import groupby
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.protocol.events.records import encode_record, split_events
+from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.view.outbound.errors import RemoteFailed
+from flowplane_engine.view.outbound.rules import SOURCE_BACKOFF
+from flowplane_engine.view.sources.reader import Reader
+from flowplane_engine.view.sources.records import Unusable, to_events, to_messages
+
+if TYPE_CHECKING:
+    from flowplane_engine.protocol.messages import Command
+    from flowplane_engine.view.destinations.kafka.consumer import Record
+    from flowplane_engine.view.sources.reader import Page
+
+_REJECTED: Final = (HTTPStatus.BAD_REQUEST, HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
+
+
+class EventReader(Reader):
+    """Stores a page's offsets after the event log has its events. Their ids make a repetition harmless."""
+
+    PAGE_RECORDS = 1000
+
+    async def _take(self, page: Page) -> None:
+        events, skips = [], []
+        for record in page.records:
+            try:
+                events += to_events(record, self._now)
+            except Unusable as reason:
+                skips.append((record, str(reason)))
+        try:
+            for batch in split_events(events, self._now, self.source.id):
+                await self._view.append_events(encode_record([batch]))
+        except Refused as refusal:
+            raise RemoteFailed(str(refusal)) from None
+        with self.position.advancing(page.offsets) as tally:
+            added = self.position.count_new_events(len(events))
+            tally.taken_count += added
+            tally.repeated_count += len(events) - added
+            for record, why in skips:
+                self._skip(record.partition, record.offset, why)
+
+
+class MessageReader(Reader):
+    """Stores a page's offsets after the engine has its messages. Their ids make a repetition harmless."""
+
+    PAGE_RECORDS = 100
+
+    async def _take(self, page: Page) -> None:
+        outcomes: list[bool] = []
+        skips: list[tuple[Record, str]] = []
+
+        async def publish_in_order(records: list[Record]) -> None:
+            assert self.source.message is not None
+            for record in records:
+                try:
+                    commands = to_messages(record, self.source.message, self._now)
+                    outcomes.extend([await self._publish(command) for command in commands])
+                except Unusable as reason:
+                    skips.append((record, str(reason)))
+
+        try:
+            async with asyncio.TaskGroup() as group:
+                for _, records in groupby(page.records, lambda record: record.partition):
+                    group.create_task(publish_in_order(list(records)))
+        except ExceptionGroup as failures:
+            # The reader tells failures apart by their kind, and logs where one came from.
+            raise failures.exceptions[0] from None
+        with self.position.advancing(page.offsets) as tally:
+            tally.taken_count += outcomes.count(True)
+            tally.repeated_count += outcomes.count(False)
+            for record, reason in skips:
+                self._skip(record.partition, record.offset, reason)
+
+    async def _publish(self, command: Command) -> bool:
+        """Wait until the engine has a message, and return whether it is new there. Raises `Unusable`."""
+        seconds = SOURCE_BACKOFF.pauses()
+        while (answer := await self._view.send_command(command)).status != HTTPStatus.OK:
+            problem = msgspec.json.decode(answer.body)
+            if problem["title"] == "ALREADY_EXISTS":
+                return False
+            if answer.status in _REJECTED:
+                raise Unusable(f"The engine rejects the message. {problem['detail']}")
+            self._note_failure(f"The engine takes no message now. {problem['detail']}")
+            await asyncio.sleep(next(seconds))
+        return True

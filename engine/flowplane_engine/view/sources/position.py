@@ -1,0 +1,131 @@
+"""How far a source has read. This is in the file of events, so that it is never ahead of them."""
+
+from __future__ import annotations
+
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.view.destinations.kafka.client import Partition
+from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.sources.losses import Loss, Skipping
+from flowplane_engine.view.sources.schemas import Skip
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator, Mapping
+
+_SHOWN_SKIPS: Final = 10
+_MAX_REASON_LENGTH: Final = 300
+_TABLES: Final = """
+CREATE TABLE IF NOT EXISTS source_offsets (source TEXT, topic TEXT, partition INT, next_offset INT,
+    PRIMARY KEY (source, topic, partition)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS source_tallies (source TEXT PRIMARY KEY, content BLOB);
+"""
+
+
+class Tally(msgspec.Struct):
+    """What has become of a source's records.
+
+    Attributes:
+        has_begun: it has seen its first partitions. Later ones are read from their beginning.
+        skips: the latest ones, the newest first.
+        behind_since: when it last had everything, or None if it still has.
+        topic_ids: of the topics that the offsets belong to. An earlier release drops them, as it must: it moves the
+            offsets without looking at ids.
+    """
+
+    has_begun: bool = False
+    taken_count: int = 0
+    repeated_count: int = 0
+    skipped_count: int = 0
+    lost_count: int = 0
+    skips: list[Skip] = []
+    behind_since: int | None = None
+    is_failing: bool = False
+    error: str | None = None
+    error_at: int | None = None
+    topic_ids: dict[str, str] = {}
+    loss: Loss | None = None
+    skipping: Skipping | None = None
+
+    @property
+    def used_count(self) -> int:
+        """How many events or messages the source could use."""
+        return self.taken_count + self.repeated_count
+
+    def skip(self, partition: Partition, offset: int, reason: str, count: int = 1) -> None:
+        """Count the records from an offset on that cannot be used."""
+        self.skipped_count += count
+        self.skips = [Skip(*partition, offset, reason[:_MAX_REASON_LENGTH]), *self.skips[: _SHOWN_SKIPS - 1]]
+
+
+class Position:
+    """A source's next offset in each partition, and its tally."""
+
+    def __init__(self, database: sqlite3.Connection, source_id: str, now: int) -> None:
+        database.executescript(_TABLES)
+        self._database = database
+        self._id = source_id
+        query = "SELECT topic, partition, next_offset FROM source_offsets WHERE source = ?"
+        self.offsets = {Partition(*row[:2]): row[2] for row in database.execute(query, (source_id,))}
+        found = database.execute("SELECT content FROM source_tallies WHERE source = ?", (source_id,)).fetchone()
+        try:
+            self.tally = msgspec.json.decode(found[0], type=Tally) if found else Tally()
+        except (msgspec.MsgspecError, UnicodeError):
+            database.execute("REPLACE INTO source_tallies VALUES (? || '.damaged', ?)", (source_id, found[0]))
+            explanation = (
+                "The damaged counts were set aside, and counting restarts at zero. The source still has its offsets."
+            )
+            self.tally = Tally(has_begun=True, loss=Loss(now, "A Kafka source's counts cannot be read", explanation))
+
+    @contextmanager
+    def advancing(self, offsets: Mapping[Partition, int]) -> Iterator[Tally]:
+        """Store these offsets and the tally, in one transaction with what the block writes."""
+        with transaction(self._database):
+            yield self.tally
+            rows = [(self._id, *partition, offset) for partition, offset in offsets.items()]
+            self._database.executemany("REPLACE INTO source_offsets VALUES (?, ?, ?, ?)", rows)
+            self.save()
+        self.offsets.update(offsets)
+
+    def count_new_events(self, at_most: int) -> int:
+        """Return how many events of a page were new. Those that an interrupted attempt has stored count too."""
+        found = self._database.execute("SELECT count FROM uncounted_events WHERE reader = ?", (self._id,)).fetchone()
+        count = min(found[0] if found else 0, at_most)
+        self._database.execute("UPDATE uncounted_events SET count = count - ? WHERE reader = ?", (count, self._id))
+        return count
+
+    def forget_topic(self, topic: str) -> None:
+        """Forget a topic's offsets and id, in one transaction with the tally."""
+        with self.advancing({}) as tally:
+            del tally.topic_ids[topic]
+            self._database.execute("DELETE FROM source_offsets WHERE source = ? AND topic = ?", (self._id, topic))
+        self.offsets = {partition: offset for partition, offset in self.offsets.items() if partition.topic != topic}
+
+    def dump(self) -> bytes:
+        """Return the offsets and the tally, or nothing before the source has begun."""
+        return msgspec.msgpack.encode((sorted(self.offsets.items()), self.tally)) if self.tally.has_begun else b""
+
+    def load(self, content: bytes) -> None:
+        """Store what `dump` has returned."""
+        offsets, self.tally = msgspec.msgpack.decode(content, type=tuple[list[tuple[Partition, int]], Tally])
+        self.offsets = {}
+        with self.advancing(dict(offsets)):
+            self._forget_progress()
+
+    def save(self) -> None:
+        """Store the tally."""
+        content = msgspec.json.encode(self.tally)
+        self._database.execute("REPLACE INTO source_tallies VALUES (?, ?)", (self._id, content))
+
+    def delete(self) -> None:
+        """Forget the source."""
+        with transaction(self._database):
+            self._forget_progress()
+            self._database.execute("DELETE FROM source_tallies WHERE source IN (?1, ?1 || '.damaged')", (self._id,))
+
+    def _forget_progress(self) -> None:
+        self._database.execute("DELETE FROM source_offsets WHERE source = ?", (self._id,))
+        self._database.execute("DELETE FROM uncounted_events WHERE reader = ?", (self._id,))

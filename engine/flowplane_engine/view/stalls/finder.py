@@ -1,0 +1,110 @@
+"""Runs all searches for stalls, and keeps their result for a moment."""
+
+from __future__ import annotations
+
+import time
+from typing import TYPE_CHECKING, Any, Final
+
+from flowplane_engine.support.times import SECOND
+from flowplane_engine.view.history.calls import with_callers
+from flowplane_engine.view.stalls.baselines import Baselines
+from flowplane_engine.view.stalls.callers import add_callers
+from flowplane_engine.view.stalls.incidents import IncidentGroups
+from flowplane_engine.view.stalls.messages import find_unmatched_messages
+from flowplane_engine.view.stalls.rules import RULES
+from flowplane_engine.view.stalls.stall import Reason
+from flowplane_engine.view.stalls.waits import find_long_waits
+from flowplane_engine.view.stalls.workers import find_missing_workers
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Callable
+
+    from flowplane_engine.view.stalls.stall import Stall
+
+# SQLite joins at most 500 queries.
+MAX_STALLS: Final = 400
+_FRESH_MS: Final = SECOND
+_COSTLY_MS: Final = 50
+# A costly result is used for this many times as long as it took to find, so that pages cannot occupy the view.
+_REST: Final = 10
+
+
+class StallFinder:
+    """Finds the stalls in the view's file."""
+
+    def __init__(self, database: sqlite3.Connection, explain: Callable[[list[Stall]], list[Stall]] = list) -> None:
+        """`explain` may replace stalls by what only the node knows."""
+        self.runs_connectors: Callable[[], bool] = lambda: False
+        self._explain = explain
+        self._database = database
+        self._incidents = IncidentGroups(database)
+        self._baselines = Baselines(database)
+        self._stalls: list[Stall] = []
+        self._found_at = self._changes = -1
+        self._rest_ms = 0.0
+
+    def find(self, now: int) -> list[Stall]:
+        """Return the stalls, the most urgent first."""
+        database = self._database
+        lifetime = self._rest_ms or (_FRESH_MS if self._changes == database.total_changes else 0)
+        if not 0 <= now - self._found_at < lifetime:
+            started_at = time.process_time()
+            explained = [stall for rule in RULES for stall in rule(database, now)]
+            explained += find_missing_workers(database, now, self._baselines, runs_connectors=self.runs_connectors())
+            stalls = [
+                *self._incidents.find(),
+                *explained,
+                *find_unmatched_messages(database, now),
+                *find_long_waits(database, now, self._baselines, explained),
+            ]
+            stalls = self._explain(stalls)
+            stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
+            self._stalls = add_callers(database, stalls[:MAX_STALLS])
+            self._found_at, self._changes = now, database.total_changes
+            self._rest_ms = measure_rest(started_at)
+        return self._stalls
+
+    def forget(self) -> None:
+        """Drop the last result, which may quote erased data."""
+        self._stalls, self._found_at = [], -1
+
+    def list_steps(self) -> list[int]:
+        """Return the steps at which the last search has found stuck tokens without an incident."""
+        waiting = (it for it in self._stalls if it.tokens and it.tokens.table != "incidents")
+        return [step for it in waiting if it.place for step in it.place.steps]
+
+    def find_for_token(self, key: int, step: int) -> Stall | None:
+        """Return the stall that holds a token, among those of the last search."""
+        here = (it for it in self._stalls if it.place and step in it.place.steps)
+        return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
+
+    def select_instances(self, now: int, stall_id: str = "", *, include_callers: bool = True) -> tuple[str, list[Any]]:
+        """Return a query of one stall's instances, or of all stuck ones with their callers, and its values."""
+        held = [stall.tokens for stall in self.find(now) if stall.tokens and stall_id in ("", stall.id)]
+        queries = ["SELECT NULL AS instance WHERE 0"]
+        if not stall_id:
+            # Every incident is in some group, so their errors need not be compared.
+            queries = ["SELECT instance FROM incidents WHERE ended_at IS NULL"]
+            held = [tokens for tokens in held if tokens.table != "incidents"]
+        queries += [tokens.select("instance") for tokens in held]
+        query = " UNION ALL ".join(queries)
+        if include_callers and not stall_id:
+            query = with_callers(query)
+        return query, [value for tokens in held for value in tokens.values]
+
+    def list_instances(self, now: int) -> list[int]:
+        """Return the instances that are stuck."""
+        query, values = self.select_instances(now)
+        return [key for (key,) in self._database.execute(f"SELECT DISTINCT instance FROM ({query})", values)]
+
+    def count_instances(self, now: int) -> int:
+        """Return how many instances are stuck."""
+        query, values = self.select_instances(now)
+        return int(self._database.execute(f"SELECT count(DISTINCT instance) FROM ({query})", values).fetchone()[0])
+
+
+def measure_rest(started_at: float) -> float:
+    """Return for how many ms to use the result of a search that began at this CPU time. A cheap one needs no rest."""
+    cost_ms = (time.process_time() - started_at) * 1000
+    return cost_ms * _REST if cost_ms > _COSTLY_MS else 0.0

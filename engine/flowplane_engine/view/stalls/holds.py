@@ -1,0 +1,64 @@
+"""Reports paused processes. What waits in one, or in an instance stopped at its budget, has no other cause."""
+
+from __future__ import annotations
+
+import json
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, find_place
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+    from flowplane_engine.protocol.messages import Progress
+
+_RUNS: Final = """
+SELECT 1 FROM ({}) LEFT JOIN instances i ON i.key = instance LEFT JOIN instances top ON top.key = i.root
+WHERE coalesce(i.root, i.key, 0) NOT IN (SELECT value FROM json_each(?))
+    AND coalesce(top.process_id, '') NOT IN (SELECT value FROM json_each(?))"""
+_WITH_ROOT: Final = (
+    "SELECT key, process_id FROM instances WHERE key IN (?1, (SELECT root FROM instances WHERE key = ?1))"
+)
+
+
+def is_held(database: sqlite3.Connection, progress: Progress, instance_key: int) -> bool:
+    """Return whether an instance stands still, because of a pause or a budget."""
+    rows = database.execute(_WITH_ROOT, (instance_key,)) if progress.paused or progress.stopped else ()
+    return any(key in progress.stopped or process_id in progress.paused for key, process_id in rows)
+
+
+class Holds:
+    """Remembers since when the node has reported each pause."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+        self._since: dict[str, int] = {}
+
+    def explain(self, stalls: list[Stall], progress: Progress) -> list[Stall]:
+        """Return the stalls without those that only follow from a hold, and with one for each paused process."""
+        self._since = {process_id: self._since.get(process_id, progress.now) for process_id in progress.paused}
+        return [*(stall for stall in stalls if not self._follows(stall, progress)), *self._find_pauses()]
+
+    def _follows(self, stall: Stall, progress: Progress) -> bool:
+        if stall.reason is Reason.INCIDENT or stall.place is None or (held := stall.tokens) is None:
+            return False
+        if stall.place.process_id in progress.paused:
+            return True
+        holds = list(progress.stopped), progress.paused
+        query, values = _RUNS.format(held.select("instance")), (*held.values, *map(json.dumps, holds))
+        return any(holds) and not self._database.execute(query, values).fetchone()
+
+    def _find_pauses(self) -> Iterator[Stall]:
+        database = self._database
+        for process_id, since in self._since.items():
+            # The view may not have read its deployment yet.
+            if database.execute("SELECT 1 FROM definitions WHERE process_id = ?", (process_id,)).fetchone():
+                place = find_place(database, process_id, process_id)
+                tokens = Tokens("elements", "key", "started_at", f"step IN {place.step_list} AND ended_at IS NULL", ())
+                texts = (
+                    "The process is paused",
+                    "Its jobs, timers and loops wait.",
+                    "Resume the process when its instances should continue.",
+                )
+                yield Stall(Reason.PAUSED_PROCESS, *texts, tokens.summarize(database)[0], since, "", place, tokens)

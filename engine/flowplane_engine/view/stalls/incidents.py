@@ -1,0 +1,124 @@
+"""Groups the open incidents by their element and their error."""
+
+from __future__ import annotations
+
+import hashlib
+from functools import lru_cache
+from itertools import groupby
+from typing import TYPE_CHECKING, Final, NamedTuple
+
+from flowplane_engine.view.history.tables.database import count_rebuilds
+from flowplane_engine.view.stalls.error_messages import mask_values, strip_frames
+from flowplane_engine.view.stalls.incident_advice import advise
+from flowplane_engine.view.stalls.stall import MIXED, Reason, Stall, Tokens, find_place
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+    from flowplane_engine.view.stalls.stall import Place
+
+_MAX_SUMMARY_LENGTH: Final = 120
+_MAX_GROUPS_AT_ELEMENT: Final = 10
+# Many elements get fewer groups each, so that the list of stalls has room for the other reasons.
+_MAX_GROUPS: Final = 200
+# A search reads so many new messages. After a flood or a restart, the others wait in the mixed stall.
+_READ_AT_ONCE: Final = 5000
+_UNREAD: Final = -1
+# Each message is read once. The table is temporary, so the file stays as earlier releases know it.
+_TABLE: Final = "CREATE TEMP TABLE IF NOT EXISTS incident_errors (incident INTEGER PRIMARY KEY, error INT, wording INT)"
+_ADD: Final = """
+INSERT INTO incident_errors SELECT key, error_of(message), wording_of(message) FROM incidents
+WHERE ended_at IS NULL AND key NOT IN (SELECT incident FROM incident_errors) LIMIT ?"""
+_HAS_ENDED_ONES: Final = """
+SELECT (SELECT count(*) FROM incident_errors) > 2 * (SELECT count(*) FROM incidents WHERE ended_at IS NULL)"""
+_FORGET: Final = "DELETE FROM incident_errors WHERE incident NOT IN (SELECT key FROM incidents WHERE ended_at IS NULL)"
+_ERROR: Final = "coalesce((SELECT error FROM incident_errors WHERE incident = key), {})"
+_GROUPS: Final = f"""
+SELECT s.process_id, s.element_id, reason, error, sum(size), min(since), max(newest), min(low) != max(high) FROM (
+    SELECT step, reason, coalesce(error, {_UNREAD}) AS error, count(*) AS size, min(raised_at) AS since,
+        max(key) AS newest, min(wording) AS low, max(wording) AS high
+    FROM incidents LEFT JOIN incident_errors ON incident = key WHERE ended_at IS NULL GROUP BY 1, 2, 3
+) CROSS JOIN steps s ON s.id = step GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 5 DESC, 6, 7"""
+
+
+class _Group(NamedTuple):
+    error: int
+    size: int
+    since: int
+    newest: int
+    has_several_wordings: bool
+
+
+class IncidentGroups:
+    """Finds a stall for each error at each element. The rarest errors of an element share one."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        database.create_function("error_of", 1, lambda message: _identify(message)[0], deterministic=True)
+        database.create_function("wording_of", 1, lambda message: _identify(message)[1], deterministic=True)
+        database.execute(_TABLE)
+        self._database = database
+        self._rebuilds = -1
+
+    def find(self) -> Iterator[Stall]:
+        """Yield the stalls."""
+        self._read_new_messages()
+        by_place = {
+            where: [_Group(*row[3:]) for row in rows]
+            for where, rows in groupby(self._database.execute(_GROUPS), lambda row: row[:3])
+        }
+        limit = _MAX_GROUPS_AT_ELEMENT
+        while limit > 1 and sum(min(len(groups), limit) for groups in by_place.values()) > _MAX_GROUPS:
+            limit -= 1
+        for (process_id, element_id, kind), groups in by_place.items():
+            place = find_place(self._database, process_id, element_id)
+            read = [group for group in groups if group.error != _UNREAD]
+            named = read if len(groups) <= limit else read[: limit - 1]
+            error = _ERROR.format("error_of(message)" if len(read) == len(groups) else _UNREAD)
+            for group in named:
+                yield self._describe(place, kind, group, _select(place, kind, f"{error} IN", [group]))
+            if rest := [group for group in groups if group not in named]:
+                yield _describe_rest(place, kind, rest, _select(place, kind, f"{error} NOT IN", named))
+
+    def _read_new_messages(self) -> None:
+        database = self._database
+        # After a rebuild, a key may belong to another incident.
+        if self._rebuilds != count_rebuilds(database):
+            database.execute("DELETE FROM incident_errors")
+            self._rebuilds = count_rebuilds(database)
+        elif database.execute(_HAS_ENDED_ONES).fetchone()[0]:
+            database.execute(_FORGET)
+        database.execute(_ADD, (_READ_AT_ONCE,))
+
+    def _describe(self, place: Place, kind: str, group: _Group, tokens: Tokens) -> Stall:
+        (message,) = self._database.execute("SELECT message FROM incidents WHERE key = ?", (group.newest,)).fetchone()
+        text = strip_frames(message) or "An incident"
+        text = mask_values(text) if group.has_several_wordings else text
+        summary = text if len(text) <= _MAX_SUMMARY_LENGTH else f"{text[:_MAX_SUMMARY_LENGTH]}…"
+        advice = advise(kind, message)
+        return Stall(
+            Reason.INCIDENT, summary, message, advice, group.size, group.since, kind, place, tokens, str(group.error)
+        )
+
+
+def _describe_rest(place: Place, kind: str, rest: list[_Group], tokens: Tokens) -> Stall:
+    summary = f"{len(rest):,} different errors"
+    explanation = "This step has too many different errors to list each one."
+    if any(group.error == _UNREAD for group in rest):
+        summary, explanation = "Incidents that are not grouped yet", "The history is still reading their messages."
+    advice = "Filter the instances by their incident's message, and retry those whose cause is fixed."
+    count, since = sum(it.size for it in rest), min(it.since for it in rest)
+    return Stall(Reason.INCIDENT, summary, explanation, advice, count, since, kind, place, tokens, MIXED)
+
+
+def _select(place: Place, kind: str, test: str, groups: list[_Group]) -> Tokens:
+    errors = ", ".join(str(group.error) for group in groups)
+    condition = f"ended_at IS NULL AND step IN {place.step_list} AND reason = ? AND {test} ({errors})"
+    return Tokens("incidents", "owner", "raised_at", condition, (kind,))
+
+
+@lru_cache(maxsize=64)
+def _identify(message: str) -> tuple[int, ...]:
+    """Return a number for a message's error, and one for its exact words."""
+    text = strip_frames(message)
+    return tuple(int.from_bytes(hashlib.sha256(it.encode()).digest()[:6]) for it in (mask_values(text), text))

@@ -1,0 +1,63 @@
+"""Finds messages that nobody waits for, and tells them from duplicates and from those that only come early."""
+
+from __future__ import annotations
+
+from itertools import pairwise
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.protocol.manual_actions import SAMPLE_MESSAGE
+from flowplane_engine.support.times import DAY, HOUR, MINUTE, describe_duration
+from flowplane_engine.view.stalls.baselines import MIN_WAIT_MS, find_limit
+from flowplane_engine.view.stalls.near_misses import are_sent_again, diagnose_messages, list_waiting_keys, pair_keys
+from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterator
+
+_MIN_MESSAGES: Final = 3
+_MAX_NAMES: Final = 200
+# The newest messages of a name that are looked at, in each state.
+_MAX_MESSAGES: Final = 500
+# How long messages may lie unclaimed if none of their name has ever been received.
+_NEVER_RECEIVED_MS: Final = 20 * MINUTE
+_NAMES: Final = f"""
+SELECT DISTINCT name FROM (
+    SELECT * FROM (SELECT name FROM messages WHERE state = 'unmatched' AND published_at > ?1 ORDER BY published_at DESC
+        LIMIT 20000)
+    UNION ALL SELECT * FROM (SELECT name FROM messages WHERE state = 'buffered' AND published_at < ?2 LIMIT 20000)
+) LIMIT {_MAX_NAMES}"""
+_NEWEST: Final = f"""
+SELECT published_at, ended_at, correlation_key,
+    EXISTS (SELECT 1 FROM topics t WHERE t.name = m.name AND t.correlation_key = m.correlation_key)
+FROM messages m WHERE name = ? AND state = ? AND published_at < ? ORDER BY published_at DESC LIMIT {_MAX_MESSAGES}"""
+
+
+def find_unmatched_messages(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
+    """Yield a stall for each name whose messages keep reaching no instance."""
+    for (name,) in database.execute(_NAMES, (now - 7 * DAY, now - MIN_WAIT_MS)).fetchall():
+        received = database.execute(_NEWEST, (name, "received", now + 1)).fetchall()
+        delays = [ended_at - published_at for published_at, ended_at, *_ in received]
+        patience = max(find_limit(delays), MIN_WAIT_MS) if delays else _NEVER_RECEIVED_MS
+        buffered = database.execute(_NEWEST, (name, "buffered", now - patience)).fetchall()
+        unmatched = database.execute(_NEWEST, (name, "unmatched", now + 1)).fetchall()
+        lost = sorted([*unmatched, *(row for row in buffered if not row[3])], reverse=True, key=lambda row: row[0])
+        if len(lost) < _MIN_MESSAGES or are_sent_again(
+            [(it[0], it[2]) for it in lost], [(it[0], it[2]) for it in received]
+        ):
+            continue
+        # The sample has no sender to correct, so its stall ends with its orders.
+        if name == SAMPLE_MESSAGE and not pair_keys([it[2] for it in lost], list_waiting_keys(database, name)):
+            continue
+        newest, oldest = lost[0][0], lost[-1][0]
+        # It is over once the pause since the last one is unusual for them, or many have arrived since.
+        pauses = [later[0] - earlier[0] for later, earlier in pairwise(lost)]
+        waited = patience if not unmatched or unmatched[0][0] != newest else unmatched[0][1] - newest
+        if now - newest - waited > max(find_limit(pauses), HOUR) and any(row[0] > newest for row in received):
+            continue
+        summary, facts, advice = diagnose_messages(database, name, [row[2] for row in lost])
+        explanation = (
+            f"{count_of(len(lost), 'message')} of this name reached no instance in {describe_duration(now - oldest)}. "
+            f"The last had the correlation key “{lost[0][2][:100]}”. {facts}"
+        )
+        yield Stall(Reason.UNMATCHED_MESSAGE, summary, explanation.strip(), advice, len(lost), oldest, name)

@@ -1,0 +1,39 @@
+"""A stall as responses and alerts show it."""
+
+from datetime import datetime
+from typing import Annotated, NotRequired, TypedDict
+
+from flowplane_engine.protocol.types import about
+
+
+class Stall(TypedDict):
+    """What is stuck, why, and what to do."""
+
+    id: str
+    reason: str
+    summary: str
+    explanation: str
+    advice: str
+    subject: str
+    count: int
+    since_at: datetime
+    process_id: str | None
+    process_name: str | None
+    element_id: str | None
+    element_name: str | None
+    is_mixed: NotRequired[Annotated[bool, about("It holds incidents with different errors.")]]
+    caller_process_ids: NotRequired[
+        Annotated[
+            list[str], about("The processes that it holds through call activities, if any. From engine 1.8.0 on.")
+        ]
+    ]
+
+
+class Alert(TypedDict):
+    """A stall that has lasted, as it was last seen."""
+
+    id: int
+    state: str
+    opened_at: datetime
+    closed_at: datetime | None
+    stall: Stall

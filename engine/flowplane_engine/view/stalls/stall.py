@@ -1,0 +1,157 @@
+"""One reason why something is stuck, at one place."""
+
+from __future__ import annotations
+
+import hashlib
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import TYPE_CHECKING, Any, NamedTuple, Self
+
+from flowplane_engine.support.times import to_datetime
+from flowplane_engine.view.stalls import schemas
+
+if TYPE_CHECKING:
+    import sqlite3
+
+
+# The variant of a stall that holds incidents with different errors.
+MIXED = "mixed"
+# This lets SQLite use the index on the owners of open incidents.
+_OWN_ROWS = {"incidents": "AND ended_at IS NULL"}
+
+
+class Reason(StrEnum):
+    """Why something is stuck, in the order of urgency. People choose a webhook's reasons by their labels."""
+
+    label: str
+
+    def __new__(cls, value: str, label: str = "") -> Self:
+        reason = str.__new__(cls, value)
+        reason._value_, reason.label = value, label
+        return reason
+
+    SHORTAGE = "shortage", "A shortage of memory or disk"
+    NODE_DOWN = "node_down", "A node that is down"
+    LAGGING_VIEW = "lagging_view", "A history that lags"
+    INCIDENT = "incident", "Incidents"
+    PAUSED_PROCESS = "paused_process", "A process that is paused"
+    OVERDUE_TIMER = "overdue_timer", "Overdue timers"
+    NO_WORKER = "no_worker", "Jobs without a worker"
+    UNMATCHED_MESSAGE = "unmatched_message", "Messages that reach no instance"
+    LONG_WAIT = "long_wait", "Unusually long waits"
+    WAITING_CASE = "waiting_case", "Stuck cases of monitors"
+    LAGGING_EXPORT = "lagging_export", "An export that lags"
+    LAGGING_SOURCE = "lagging_source", "A Kafka source that lags, or loses or skips records"
+    RESTORED_KEY = "restored_key", "Sender keys that a restore has paused"
+    UNREADABLE_DATA = "unreadable_data", "Stored data that cannot be read"
+
+
+class Place(NamedTuple):
+    """An element in all versions of its process, with its latest names."""
+
+    process_id: str
+    process_name: str
+    element_id: str
+    element_name: str
+    steps: tuple[int, ...]
+
+    @property
+    def step_list(self) -> str:
+        """The steps, for an SQL condition."""
+        return f"({', '.join(map(str, self.steps))})"
+
+
+class Tokens(NamedTuple):
+    """The rows of a table that a stall holds. Each has an `instance`.
+
+    Attributes:
+        token, since: the columns with the element instance's key, and with the time since which it is held.
+    """
+
+    table: str
+    token: str
+    since: str
+    condition: str
+    values: tuple[Any, ...]
+
+    def select(self, columns: str) -> str:
+        """Return a query of these rows."""
+        return f"SELECT {columns} FROM {self.table} WHERE {self.condition}"
+
+    def include(self, database: sqlite3.Connection, key: int) -> bool:
+        """Return whether this element instance is among them."""
+        own = f"SELECT key FROM {self.table} WHERE {self.token} = ? {_OWN_ROWS.get(self.table, '')}"
+        query = f"SELECT 1 FROM {self.table} NOT INDEXED WHERE {self.condition} AND key IN ({own})"
+        return bool(database.execute(query, (*self.values, key)).fetchone())
+
+    def summarize(self, database: sqlite3.Connection) -> tuple[int, int]:
+        """Return how many there are, and since when the first one is held."""
+        count, since = database.execute(self.select(f"count(*), min({self.since})"), self.values).fetchone()
+        return count, since or 0
+
+
+@dataclass(frozen=True, slots=True)
+class Stall:
+    """What is stuck, why, and what to do.
+
+    Attributes:
+        subject: the job type, the message's name, the kind of incident, or the id of the export or monitor.
+        count: the tokens that it holds, or the messages or cases.
+        variant: tells apart the stalls of one subject at one place, such as different errors.
+        caller_process_ids: the other processes whose instances wait for those that it holds.
+    """
+
+    reason: Reason
+    summary: str
+    explanation: str
+    advice: str
+    count: int
+    since: int
+    subject: str = ""
+    place: Place | None = None
+    tokens: Tokens | None = field(default=None, repr=False)
+    variant: str = ""
+    caller_process_ids: tuple[str, ...] = ()
+
+    @property
+    def id(self) -> str:
+        """The same for as long as this reason holds at this place."""
+        place = (self.place.process_id, self.place.element_id) if self.place else ()
+        return hashlib.sha256(repr((self.reason.value, self.subject + self.variant, place)).encode()).hexdigest()[:16]
+
+    def describe(self) -> schemas.Stall:
+        """Return it as JSON."""
+        place = self.place
+        described: schemas.Stall = {
+            "id": self.id,
+            "reason": self.reason,
+            "summary": self.summary,
+            "explanation": self.explanation,
+            "advice": self.advice,
+            "subject": self.subject,
+            "count": self.count,
+            "is_mixed": self.variant == MIXED,
+            "since_at": to_datetime(self.since),
+            "process_id": place.process_id if place else None,
+            "process_name": place.process_name if place else None,
+            "element_id": place.element_id if place else None,
+            "element_name": place.element_name if place else None,
+        }
+        if self.caller_process_ids:
+            described["caller_process_ids"] = list(self.caller_process_ids)
+        return described
+
+
+def find_place(database: sqlite3.Connection, process_id: str, element_id: str) -> Place:
+    """Return an element with its steps."""
+    rows = database.execute(
+        "SELECT s.id, d.name, s.name FROM steps s CROSS JOIN definitions d ON d.key = s.definition "
+        "WHERE s.process_id = ? AND s.element_id = ? ORDER BY d.version",
+        (process_id, element_id),
+    ).fetchall()
+    return Place(process_id, rows[-1][1], element_id, rows[-1][2], tuple(row[0] for row in rows))
+
+
+def count_of(count: int, noun: str) -> str:
+    """Return "1 job" or "1,200 jobs"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"

@@ -1,0 +1,104 @@
+"""Who sees an output collection while it is being filled, who can change it, and what a large one costs."""
+
+import json
+
+import msgspec
+import pytest
+from flowplane_engine.core.engine import CommandRejected
+from flowplane_engine.core.variables import output_collections
+from flowplane_engine.node.gateway.calls.user_task_rows import list_variables
+from tests.conformance.variable_models import keys_of, play, set_local
+from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as b
+from tests.languages.bpmn.build import service_task
+
+EACH = b.loop("=[1, 2]", "item", "votes", "=answer", sequential=True)
+AD_HOC = b.ad_hoc("votes", [service_task("vote")], active='=["vote", "vote"]', results="votes", result="=answer")
+MULTI_INSTANCE = service_task("votes", "vote", loop=EACH)
+
+
+def test_a_user_task_sees_it():
+    scenario, _ = play(b.user_task("vote", native=True, loop=EACH))
+    scenario.do(scenario.engine.complete_job, scenario.all_jobs()[0].key, b'{"answer": 1}')
+    assert [it["value"] for it in list_variables(scenario.all_jobs()[0]) if it["name"] == "votes"] == ["[1,null]"]
+
+
+def test_a_called_process_sees_it_and_cannot_return_an_older_one():
+    scenario, key = play(b.call("call", "called", loop=EACH))
+    scenario.complete("child", {"answer": 1})
+    assert scenario.variables(key) == {}
+    assert scenario.complete("child", {"answer": 2})["votes"] == [1, None]
+    assert scenario.results[key] == {"votes": [1, 2]}
+
+
+def test_a_condition_reacts_to_a_result():
+    scenario, _ = play(
+        MULTI_INSTANCE, [b.boundary("veto", "votes", b.condition('=list contains(votes, "no")')), service_task("stop")]
+    )
+    scenario.complete("vote", {"answer": "no"})
+    assert scenario.jobs() == ["stop"]
+
+
+@pytest.mark.parametrize(("activity", "correction"), [(MULTI_INSTANCE, [7, None]), (AD_HOC, [7])])
+@pytest.mark.parametrize("is_local", [False, True])
+def test_an_operator_can_correct_it(activity, correction, is_local):
+    scenario, key = play(activity)
+    scenario.complete("vote", {"answer": 1})
+    if is_local:
+        set_local(scenario, keys_of(scenario, "votes")[0], votes=correction)
+    else:
+        scenario.set(scenario.all_jobs()[0].owner.key, votes=correction)
+    assert scenario.complete("vote", {"answer": 2})["votes"] == correction
+    assert scenario.results[key] == {"votes": [7, 2]}
+
+
+@pytest.mark.parametrize(("activity", "value"), [(MULTI_INSTANCE, [7]), (MULTI_INSTANCE, None), (AD_HOC, "text")])
+def test_an_impossible_correction_changes_nothing(activity, value):
+    scenario, _ = play(activity)
+    before = scenario.engine.snapshot()
+    with pytest.raises(CommandRejected):
+        scenario.set(scenario.all_jobs()[0].owner.key, other=1, votes=value)
+    assert scenario.engine.snapshot() == before
+
+
+def test_a_modification_can_correct_it():
+    scenario, key = play(AD_HOC)
+    with pytest.raises(CommandRejected):
+        scenario.activate(key, "vote", [("votes", b'{"votes": 7}')])
+    scenario.activate(key, "vote", [("votes", b'{"votes": [7]}')])
+    scenario.complete("vote", {"answer": 1})
+    assert scenario.complete("vote")["votes"] == [7, 1]
+
+
+def test_a_worker_must_name_a_large_one():
+    scenario, _ = play(MULTI_INSTANCE, variables={"votes": "outer"})
+    scenario.complete("vote", {"answer": "x" * 300_000})
+    (job,) = scenario.take("vote")
+    assert "votes" not in scenario.job_variables(job)
+    assert json.loads(scenario.engine.job_variables(job, {"votes"})) == {"votes": ["x" * 300_000, None]}
+
+
+@pytest.mark.parametrize(("inputs", "is_copied"), [({}, False), ({"n": "=count(votes)"}, True)])
+def test_a_large_one_is_copied_only_to_a_process_that_reads_it(inputs, is_copied, monkeypatch):
+    monkeypatch.setattr(output_collections, "MAX_COPIED_BYTES", 1)
+    child = b.process(b.start(), service_task("child", inputs=inputs), process_id="called")
+    scenario = Scenario(child, b.process(b.start(), b.call("call", "called", loop=EACH)))
+    scenario.start()
+    assert ("votes" in scenario.complete("child")) == is_copied
+
+
+def test_the_log_takes_little_for_each_item_of_a_large_activity():
+    each = b.loop("=for i in 1..1000 return i", "item", "votes", "=item")
+    files = b.process(b.start(), process_id="called"), b.process(b.start(), b.call("call", "called", loop=each))
+    scenario = Scenario(*files, checks_each_command=False)
+    key = scenario.start()
+    while scenario.engine.next_due():
+        scenario.wait(1)
+    assert scenario.results[key] == {"votes": list(range(1, 1001))}
+    assert len(msgspec.msgpack.encode(scenario.log)) < 1000 * 1000
+
+
+def test_an_event_subprocess_that_watches_it_adds_no_result():
+    watch = b.event_subprocess("watch", b.start("seen", b.condition("=count(all) > 0"), False))
+    scenario, key = play(b.ad_hoc("tools", [b.task("a")], [watch], active='=["a"]', results="all", result="=1"))
+    assert scenario.results[key] == {"all": [1]}

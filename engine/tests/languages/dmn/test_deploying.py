@@ -1,0 +1,35 @@
+"""A leader that checked a large table on its own thread would be replaced before it could store the table."""
+
+import asyncio
+import threading
+from types import SimpleNamespace
+
+from flowplane_engine.core.engine import Engine
+from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.tables import files
+from flowplane_engine.languages.dmn.reader import read_file, restore_file
+from flowplane_engine.node.gateway.calls.deployments import DeploymentCalls
+from flowplane_engine.node.gateway.protocol import gateway
+from tests.languages.dmn.build import DISCOUNT, decision, decisions, literal
+
+
+def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
+    async def submit(command, *arguments):
+        return command(*arguments)
+
+    threads = []
+    monkeypatch.setattr(files, "read_file", lambda *it: threads.append(threading.get_ident()) or read_file(*it))
+    calls = DeploymentCalls(SimpleNamespace(engine=Engine(), room=Room(), submit=submit))
+    request = gateway.DeployResourceRequest(resources=[gateway.Resource(name="a.dmn", content=DISCOUNT)])
+    for _ in range(2):
+        assert asyncio.run(calls.deploy_resources(request)).deployments[0].decision.version == 1
+    assert [it == threading.get_ident() for it in threads] == [False]
+
+
+def test_versions_of_a_large_file_share_only_their_logic():
+    xml = decisions(decision("a", literal("1")), " " * 200_000, decision("b", literal("a"), ["a"]))
+    first, second = restore_file(xml), restore_file(xml)
+    first.key = first.decisions[0].key = 7
+    required, decided = second.decisions
+    assert (second.key, required.key, decided.required, decided.file) == (0, 0, [required], second)
+    assert required.logic is first.decisions[0].logic

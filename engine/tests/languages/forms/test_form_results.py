@@ -1,0 +1,75 @@
+"""A submission changes only what its form has, and leaves every other digit as it is."""
+
+import json
+
+import pytest
+from flowplane_engine.languages.forms.results import FormFields, NotInForm
+
+COUNT = {"type": "number", "key": "count"}
+LIST = {"type": "dynamiclist", "isRepeating": True, "components": [COUNT]}
+COMPONENTS = [
+    {"type": "text", "text": "The salary of {{ first name }}", "conditional": {"hide": "=level > 2"}},
+    {"type": "group", "path": "order", "components": [COUNT, {"type": "number", "key": "price", "readonly": True}]},
+    {"type": "group", "components": [{"type": "number", "key": "rate", "defaultValue": 7, "readonly": True}]},
+    {**LIST, "path": "lines", "allowAddRemove": True},
+    {**LIST, "path": "fixed"},
+    {"type": "button", "key": "send"},
+]
+FORM = FormFields(json.dumps({"components": COMPONENTS}))
+STORED = b'{"order": {"id":9223372036854775809,"price":1.10}, "lines": [ {"a":1e2}, {"b":2}], "fixed": [{"c":3}]}'
+
+
+@pytest.mark.parametrize(
+    ("given", "written"),
+    [
+        (b'{"order":{"count":0.10,"price":1.1}}', b'{"order":{"id":9223372036854775809,"price":1.10,"count":0.10}}'),
+        (b'{"lines":[{"$row":1,"count":5},{"$row":null}]}', b'{"lines":[{"b":2,"count":5},{}]}'),
+        (b'{"lines":[{},{},{"count":1}]}', b'{"lines":[{"a":1e2},{"b":2},{"count":1}]}'),
+        (b'{"rate":7}', b'{"rate":7}'),
+    ],
+)
+def test_a_submission_is_merged(given, written):
+    assert FORM.merge(STORED, given) == written
+
+
+@pytest.mark.parametrize(
+    ("given", "reason"),
+    [
+        (b'{"send":1}', "no field 'send'"),
+        (b'{"order":{"id":1}}', "no field 'order.id'"),
+        (b'{"order":{"price":0}}', "read-only"),
+        (b'{"rate":8}', "read-only"),
+        (b'{"order":null}', "JSON object"),
+        (b'{"lines":[{"a":0}]}', "no field 'lines.a'"),
+        (b'{"lines":[{"$row":0},{"$row":0}]}', "no row 0"),
+        (b'{"lines":[{"$row":[]}]}', "no row"),
+        (b'{"fixed":[]}', "cannot add or remove"),
+    ],
+)
+def test_anything_else_is_refused(given, reason):
+    with pytest.raises(NotInForm, match=reason):
+        FORM.merge(STORED, given)
+
+
+def test_a_form_shows_only_the_variables_that_it_uses():
+    stored = json.dumps(dict.fromkeys(("salary", "first name", "level", "order", "count"))).encode()
+    assert list(json.loads(FORM.select_used(stored))) == ["first name", "level", "order"]
+    for broken in ("", "[", "[1]", '{"components": [7, {"key": 1, "type": []}]}'):
+        assert FormFields(broken).select_used(stored) == b"{}"
+
+
+@pytest.mark.parametrize(
+    ("text", "used"),
+    [
+        ("{{a.b}}", ["a"]),
+        ('=if a then "this \\" b" else "https://b" + c', ["a", "c"]),
+        ('=a /* 5" b */ + c // b', ["a", "c"]),
+        ("=a in [1..b]", ["a", "b"]),
+        ("{{#loop a}}{{parent.b}}{{/loop}}", ["a", "b"]),
+        ('=get value(this, "b")', ["b"]),
+        ("=`x.y`", ["x.y"]),
+    ],
+)
+def test_a_member_or_a_string_is_no_variable(text, used):
+    form = FormFields(json.dumps({"components": [{"type": "text", "text": text}]}))
+    assert list(json.loads(form.select_used(b'{"a":1,"b":2,"c":3,"x.y":4}'))) == used

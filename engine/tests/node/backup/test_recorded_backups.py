@@ -1,0 +1,43 @@
+"""Backups of every format are restored whole."""
+
+import tarfile
+
+import pytest
+from flowplane_engine.node.backup.contents import BACKUP_FORMAT
+from tests.formats.recorded import assert_orders_finish, program_soon_after
+from tests.formats.recorded_backups import FIRST_RELEASES, archive_of, layout_of
+from tests.node.backup.store import back_up
+from tests.node.cluster.client import Client
+from tests.node.process import ROOT, NodeProcess
+from tests.view.client import ViewClient
+from tests.view.settings import read_files, read_settings
+
+
+@pytest.mark.parametrize(
+    "version", [*(pytest.param(it, marks=pytest.mark.product) for it in range(1, BACKUP_FORMAT)), BACKUP_FORMAT]
+)
+def test_a_backup_of_every_format_is_restored_and_followed_by_a_new_one(version, prefix, tmp_path):
+    with tarfile.open(archive_of(version)) as archive:
+        for member in archive:
+            prefix.write(member.name, archive.extractfile(member).read())
+    assert prefix.manifest(2)["format"] == version
+    view = "yes" if version >= 4 else "no"
+    options = *prefix.restoring(2), *layout_of(version), "--view", view
+
+    with NodeProcess(tmp_path / "data", *options, program=program_soon_after(archive_of(version))) as node:
+        if view == "yes":
+            with ViewClient(node.port) as client:
+                assert (len(read_settings(client)), len(read_files(node))) == (4, 5)
+                assert [it["id"] for it in client.ask("events")["items"]] == ["in the log", "in the checkpoint"]
+                assert {it["is_partial"] for it in client.ask("instances")["items"]} == {False}
+        assert_orders_finish(Client({0: node}))
+
+        assert back_up(node, 3) == "done"
+
+
+def test_the_manual_names_the_release_of_every_backup_format():
+    manual = (ROOT.parent / "docs/admin/engine.md").read_text()
+    table = manual.partition("| backup format |")[2].partition("\n\n")[0]
+
+    for version in range(1, BACKUP_FORMAT + 1):
+        assert f"| {version} | {FIRST_RELEASES[version]} |" in table

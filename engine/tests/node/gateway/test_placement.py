@@ -1,0 +1,46 @@
+"""Where new instances start."""
+
+from types import SimpleNamespace
+
+import pytest
+from flowplane_engine.node.gateway import placement
+from flowplane_engine.node.gateway.placement import FEW_STARTS, SURPLUS, Placement
+from flowplane_engine.node.partitions.node import Member
+
+
+@pytest.fixture
+def choose(monkeypatch):
+    def choose(starts=100, leaders=(0, 1, 2), sizes=(0, 0, 0), loads=(0.5, 0.5, 0.5)):
+        """Return the partitions that node 0 chooses in each of six seconds of steady load."""
+        states = {it: SimpleNamespace(count_elements=lambda size=size: size) for it, size in enumerate(sizes, 1)}
+        node = SimpleNamespace(
+            layout=SimpleNamespace(node_id=0),
+            replicas={it: SimpleNamespace(state=state) for it, state in states.items()},
+            growth=SimpleNamespace(count_open=lambda: len(states)),
+            members=[Member(it, "", 0, load=load) for it, load in enumerate(loads)],
+            find_leader=lambda partition: leaders[partition - 1],
+        )
+        chooser, chosen = Placement(node), []
+        for second in range(7):
+            monkeypatch.setattr(placement, "time", SimpleNamespace(monotonic=lambda second=second: second))
+            chosen.append(tuple(sorted({chooser.choose() for _ in range(starts)})))
+        return set(chosen[1:])
+
+    return choose
+
+
+@pytest.mark.parametrize(
+    ("situation", "expected"),
+    [
+        ({"starts": FEW_STARTS}, {(1, 2, 3)}),
+        ({}, {(1,)}),
+        ({"leaders": (0, 1, 0)}, {(1,), (3,)}),
+        ({"leaders": (None, 1, 2)}, {(2,), (3,)}),
+        ({"sizes": (SURPLUS + 1, 0, 0)}, {(2,), (3,)}),
+        ({"loads": (1, 0.1, 0.8)}, {(1,), (2,)}),
+        ({"loads": (1, 1, 1)}, {(1,)}),
+    ],
+    ids=["few", "many", "leads two", "leads none", "holds far more", "busy beside an idle node", "all busy"],
+)
+def test_many_starts_stay_on_their_node_unless_it_is_far_ahead(choose, situation, expected):
+    assert choose(**situation) == expected

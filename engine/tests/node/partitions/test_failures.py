@@ -1,0 +1,153 @@
+"""Failures that no input causes: a defect in the engine, a system that refuses, another writer in the log."""
+
+import asyncio
+import subprocess
+import sys
+
+import grpc
+import pytest
+from flowplane_engine.storage.log.errors import AnotherWriter
+from flowplane_engine.storage.log.private import PrivateLogs
+from flowplane_engine.storage.log.server import PrivateLogServer
+from tests.languages.bpmn.build import catch, end, process, service_task, start, timer
+
+pytestmark = pytest.mark.faults
+
+DEFECT = """
+from flowplane_engine.core.state.state import State
+create_job = State._create_job
+def fail(state, event):
+    if event.type == "canary":
+        raise KeyError(event.type)
+    create_job(state, event)
+State._create_job = fail
+"""
+NO_FORK = """
+import os
+def fail():
+    raise OSError(12, "Cannot allocate memory")
+os.fork = fail
+"""
+UNWATCHED_FAILURES = """
+import asyncio
+from flowplane_engine.core.state.state import State
+create_job = State._create_job
+async def fail(text):
+    raise KeyError(text)
+def create(state, event):
+    asyncio.create_task(fail(event.type))
+    asyncio.get_running_loop().call_soon(int, event.type)
+    create_job(state, event)
+State._create_job = create
+"""
+LOGGING = """
+import logging, threading
+from flowplane_engine.support.redaction import start_logging
+start_logging()
+TEXT = "canary"
+def fail(*_):
+    raise KeyError(TEXT)
+"""
+
+
+def restart_with(node, change):
+    node.kill()
+    node.start("-c", f"{change}\nfrom flowplane_engine.__main__ import main\nmain()")
+    node.deploy()
+
+
+def test_a_command_that_fails_partway_leaves_nothing(node):
+    restart_with(node, DEFECT)
+    node.deploy(process(start(), service_task("canary"), end(), process_id="broken"))
+    key = node.create()
+
+    with pytest.raises(grpc.RpcError) as failed:
+        node.create(process_id="broken")
+
+    assert failed.value.code() is grpc.StatusCode.INTERNAL
+    node.wait_until(lambda: node.status()["state"] == "serving")
+    assert (node.instances_started(), node.waiting_instances()) == (1, {key})
+    assert node.status()["failed_commands"] == 1
+    assert "KeyError" in node.errors
+    assert "canary" not in node.errors
+
+
+def test_a_failure_that_nothing_waits_for_is_logged_without_its_message(node):
+    restart_with(node, UNWATCHED_FAILURES)
+    node.deploy(process(start(), service_task("canary"), end(), process_id="broken"))
+    node.create(process_id="broken")
+
+    node.wait_until(lambda: "KeyError" in node.errors and "ValueError" in node.errors)
+    assert "canary" not in node.errors
+    assert "task_failed reason=KeyError at <string>:6 fail" in node.errors
+
+
+@pytest.mark.parametrize(
+    "failure",
+    [
+        "fail()",
+        "threading.Thread(target=fail).start()",
+        "type('Lost', (), {'__del__': fail})()",
+        "logging.getLogger('library').error(TEXT, exc_info=KeyError(TEXT))",
+        "raise ExceptionGroup(TEXT, [KeyError(TEXT)])",
+    ],
+)
+def test_no_way_of_reporting_an_exception_shows_its_message(failure):
+    result = subprocess.run([sys.executable, "-c", LOGGING + failure], capture_output=True, text=True, check=False)
+
+    assert "task_failed reason=KeyError" in result.stderr
+    assert "canary" not in result.stderr
+
+
+def test_a_timer_that_always_fails_becomes_an_incident(node):
+    restart_with(node, DEFECT)
+    node.deploy(process(start(), catch("wait", timer("PT0.1S")), service_task("canary"), end(), process_id="broken"))
+
+    node.create(process_id="broken")
+
+    node.wait_until(lambda: b"flowplane_engine_incidents 1.0" in node.request("/metrics")[1])
+    assert {node.create()} == node.waiting_instances()
+
+
+def test_a_node_that_cannot_take_snapshots_continues_serving(node):
+    restart_with(node, NO_FORK)
+
+    for _ in range(12):
+        node.create({"text": "x" * 1_000_000})
+
+    assert node.request("/snapshot", "POST")[0] == 500
+    assert node.instances_started() == 12
+
+
+def test_a_record_of_an_unknown_kind_is_not_skipped(node):
+    node.stop()
+
+    async def write():
+        logs = PrivateLogs(PrivateLogServer(node.folder / "log"), {1: 0})
+        await logs.open()
+        logs.confirm_intact()
+        await logs.logs[1].append(b"of a later release")
+        await logs.close()
+
+    asyncio.run(write())
+
+    assert node.fail_to_start()[0] == 5
+
+
+def test_a_writer_that_has_missed_a_record_writes_nothing(tmp_path):
+    async def write():
+        server = PrivateLogServer(tmp_path)
+        first, second = PrivateLogs(server, {1: 0}), PrivateLogs(server, {1: 0})
+        try:
+            await first.open()
+            await second.open()
+            await first.logs[1].append(b"first")
+            with pytest.raises(AnotherWriter):
+                await second.logs[1].append(b"second")
+            await second.open()
+            return [record async for record in second.logs[1].read(0, second.logs[1].last_position)]
+        finally:
+            await second.close()
+            await first.close()
+
+    assert asyncio.run(write()) == [b"first"]

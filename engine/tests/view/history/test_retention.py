@@ -1,0 +1,42 @@
+"""History goes by age, outcome and size. What is running stays."""
+
+from flowplane_engine.view.history import retention
+from flowplane_engine.view.history.tables.database import measure_bytes
+from tests.languages.bpmn.build import end, process, service_task, start
+from tests.view.scenario import ViewScenario
+
+DAY_SECONDS = 86_400
+
+
+def make_history(completed=1, **variables):
+    scenario = ViewScenario(process(start(), service_task("pay"), end()))
+    keys = {"troubled": scenario.start(), "canceled": scenario.start()}
+    scenario.do(scenario.engine.cancel_instance, keys["canceled"])
+    scenario.do(scenario.engine.fail_job, scenario.take("pay")[0].key, 0)
+    scenario.resolve()
+    scenario.complete("pay")
+    for _ in range(completed):
+        scenario.wait(1)
+        keys["completed"] = scenario.start(variables)
+        scenario.complete("pay")
+    scenario.publish("news", "k")
+    return scenario, keys | {"running": scenario.start()}
+
+
+def test_old_history_is_deleted_by_its_outcome():
+    scenario, keys = make_history(n=1)
+    for days, kept in ((6, set(keys)), (2, {"troubled", "canceled", "running"}), (23, {"running"})):
+        scenario.wait(days * DAY_SECONDS)
+        list(retention.delete_old(scenario.database, scenario.now))
+        assert set(scenario.keys()) == {keys[name] for name in kept}
+    tables = ("elements", "variables", "incidents", "messages", "activity")
+    assert [scenario.database.execute(f"SELECT count(*) FROM {it}").fetchone()[0] for it in tables] == [3, 0, 0, 0, 0]
+
+
+def test_a_full_file_loses_the_oldest_completed_instances_first():
+    scenario, keys = make_history(completed=1200, text="x" * 10_000)
+    list(retention.make_room(scenario.database, 5_000_000, scenario.now, scenario.losses))
+    assert sum(measure_bytes(scenario.database)) < 5_000_000
+    assert set(keys.values()) < set(scenario.keys(limit=1000))
+    list(retention.make_room(scenario.database, 0, scenario.now, scenario.losses))
+    assert scenario.keys() == [keys["running"]]

@@ -1,0 +1,48 @@
+"""Refuse the starts and restarts that would lose a cluster's data or mix two versions of it. Pure."""
+
+from __future__ import annotations
+
+from common.errors import Temporary
+from provisioning.backends.kubernetes.objects.kinds import meta
+from provisioning.backends.kubernetes.workload import Workload
+from provisioning.domain.operator_notes import with_note
+from provisioning.domain.releases import Feature, supports
+from provisioning.domain.spec import DesiredCluster
+from provisioning.errors import DataMissing
+
+
+def require_safe_start(desired: DesiredCluster, workload: Workload) -> None:
+    """Check that new pods may run.
+
+    Raises:
+        Temporary: they would share the clients with running pods, but not their log.
+        DataMissing: most of them would get an empty volume, and their release would serve nevertheless.
+    """
+    copies = desired.size.replication_factor
+    pods = workload.live_pods.values()
+    if any(pod.copies != copies for pod in pods):
+        raise Temporary("A single node cannot run beside others. The nodes start once the old ones have stopped.")
+    if copies > 1 and not all(pod.has_data(desired.data) for pod in pods):
+        raise Temporary("Nodes still run on the previous data. The others start once these have stopped.")
+    resumes_replicas = desired.requires_data and workload.is_stopped and workload.template.copies == copies > 1
+    if not resumes_replicas or supports(desired.release.version, Feature.LOSS_DETECTION):
+        return
+    if sum(node_id not in workload.node_claims for node_id in range(copies)) > copies // 2:
+        raise DataMissing(
+            "The volumes of most nodes are missing, and Flowplane does not start the nodes on empty ones. An operator "
+            "may bring them back. Otherwise restore a backup into this cluster, or delete it."
+        )
+
+
+def require_safe_restart(desired: DesiredCluster, workload: Workload) -> None:
+    """Raise `Temporary` if most volume claims were deleted. Such a claim lasts only as long as its pod."""
+    copies = workload.template.copies
+    claims = (claim for node_id, claim in workload.node_claims.items() if node_id < copies)
+    deleted = sum(bool(meta(claim).get("deletionTimestamp")) for claim in claims)
+    if desired.requires_data and deleted > copies // 2:
+        raise Temporary(
+            with_note(
+                "The engine is not restarted, because its region would then delete its data. An operator must act.",
+                "Its volume claims are being deleted. Follow the runbook: “Lost data”.",
+            )
+        )

@@ -1,0 +1,88 @@
+"""Pods that prove that a region can pull a release's image. They run in a namespace that exists only meanwhile."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Sequence
+from dataclasses import replace
+
+from common.errors import Temporary
+from provisioning.backends.kubernetes.charts import Charts, RenderInput
+from provisioning.backends.kubernetes.checks.preflight import SAMPLE
+from provisioning.backends.kubernetes.client.api import Api
+from provisioning.backends.kubernetes.copies import find_references, read_original
+from provisioning.backends.kubernetes.namespaces import extra_metadata
+from provisioning.backends.kubernetes.objects.kinds import NAMESPACE, POD, SECRET, STATEFUL_SET, Object, meta
+from provisioning.backends.kubernetes.objects.names import ENGINE, MANAGED_BY, MANAGER, POD_SECURITY
+from provisioning.backends.kubernetes.objects.pods import Pod, parse_time
+from provisioning.backends.kubernetes.reservation import WAIT_SECONDS
+from provisioning.backends.kubernetes.settings import KubernetesSettings
+from provisioning.backends.kubernetes.system import digest_of
+from provisioning.domain.spec import DesiredRelease
+
+# Flowplane may write only to namespaces with this prefix.
+CHECKS = "fp-image-checks"
+_CHECK = "flowplane.dev/image-check"
+_RESOURCES = {"cpu": "100m", "memory": "128Mi"}
+_INHERITED = ("imagePullSecrets", "nodeSelector", "tolerations", "affinity", "securityContext", "runtimeClassName")
+
+
+def find_unverified(api: Api, charts: Charts, settings: KubernetesSettings, versions: Sequence[str]) -> list[str]:
+    """Return the releases whose pod has not started yet. The kubelet keeps trying to pull a missing image."""
+    namespace = api.get(NAMESPACE, "", CHECKS)
+    if namespace is None and versions:
+        extra = extra_metadata(settings.values, SAMPLE.cluster_id)
+        metadata = {**extra, "name": CHECKS, "labels": {**extra["labels"], MANAGED_BY: MANAGER, **POD_SECURITY}}
+        namespace = api.create(NAMESPACE, "", {"apiVersion": "v1", "kind": NAMESPACE.name, "metadata": metadata})
+    if namespace is None or meta(namespace).get("deletionTimestamp"):
+        return list(versions)
+    lacking = [version for version in versions if not _has_started(api, settings, _build(charts, version))]
+    if not lacking:
+        api.delete(NAMESPACE, "", CHECKS, uid=str(meta(namespace)["uid"]))
+    elif len(lacking) == len(versions) and _refuses_pods(api, namespace):
+        raise Temporary(f"The region refuses the pod that verifies an image. See the events in the namespace {CHECKS}.")
+    return lacking
+
+
+def _refuses_pods(api: Api, namespace: Object) -> bool:
+    age = api.now - parse_time(str(meta(namespace)["creationTimestamp"]))
+    return age.total_seconds() > WAIT_SECONDS and not api.find(POD, CHECKS, selector=_CHECK).items
+
+
+def _has_started(api: Api, settings: KubernetesSettings, wanted: Object) -> bool:
+    for reference in find_references([wanted]):
+        if original := read_original(api, settings, reference):
+            content = {field: original[field] for field in ("apiVersion", "kind", "type", "data") if field in original}
+            api.apply(SECRET, CHECKS, content | {"metadata": {"name": reference.name}})
+    applied = meta(api.apply(STATEFUL_SET, CHECKS, wanted))
+    pods = [Pod(found) for found in api.find(POD, CHECKS, selector=f"{_CHECK}={applied['name']}").items]
+    if not any(pod.is_engine_up or pod.last_termination for pod in pods):
+        return False
+    api.delete(STATEFUL_SET, CHECKS, applied["name"], uid=str(applied["uid"]))
+    return True
+
+
+def _build(charts: Charts, version: str) -> Object:
+    """Return a StatefulSet, because Flowplane may not create pods. Its pod goes where an engine's would."""
+    rendered = charts.render_stateful_set(RenderInput(replace(SAMPLE, release=DesiredRelease(version))))
+    template = rendered["spec"]["template"]
+    engine = next(container for container in template["spec"]["containers"] if container["name"] == ENGINE)
+    container = {name: engine[name] for name in ("name", "image", "imagePullPolicy", "securityContext")}
+    container |= {"args": ["--version"], "resources": {"requests": _RESOURCES, "limits": _RESOURCES}}
+    spec = {name: value for name, value in template["spec"].items() if name in _INHERITED}
+    spec |= {"containers": [container], "automountServiceAccountToken": False, "terminationGracePeriodSeconds": 0}
+    # A StatefulSet does not replace a pod that is stuck, so corrected values need another.
+    name = f"image-{digest_of(json.dumps([version, spec], sort_keys=True))}"
+    # A platform's admission rules may require the region's labels. Flowplane's own would make it a cluster's pod.
+    labels = {key: it for key, it in meta(template)["labels"].items() if key != MANAGED_BY and "flowplane" not in key}
+    metadata = {"labels": labels | {_CHECK: name}, "annotations": meta(template).get("annotations", {})}
+    return {
+        "apiVersion": STATEFUL_SET.group_version,
+        "kind": STATEFUL_SET.name,
+        "metadata": {**metadata, "name": name},
+        "spec": {
+            "serviceName": name,
+            "selector": {"matchLabels": {_CHECK: name}},
+            "template": {"metadata": metadata, "spec": spec},
+        },
+    }

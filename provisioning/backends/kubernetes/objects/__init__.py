@@ -1,0 +1,1 @@
+"""Names, reads and compares Kubernetes objects. Nothing here sends a request."""

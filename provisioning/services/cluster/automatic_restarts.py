@@ -1,0 +1,88 @@
+"""Restart clusters whose nodes were started with earlier settings of their region, a few at a time."""
+
+from __future__ import annotations
+
+import logging
+from datetime import timedelta
+
+from django.db import transaction
+from django.db.models import Exists, F, OuterRef, Q
+from django.db.models.functions import Now
+
+from common.errors import ControlPlaneError
+from provisioning.conditions import SETTINGS_CHANGED
+from provisioning.domain.enums import OPEN_STATES, ConditionStatus, ConditionType, OperationKind, OperationState
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Cluster, Operation
+from provisioning.services import stale_database, store_folders
+from provisioning.services.cluster import clusters
+from tenants.actor import Actor, PrincipalKind
+from tenants.roles import Permission
+
+logger = logging.getLogger(__name__)
+
+# A setting with which no node starts keeps these slots taken, and so reaches no further clusters of the region.
+PARALLEL_RESTARTS = 5
+RESTART_INTERVAL = timedelta(minutes=30)
+# Operations and the audit trail name one of these as the actor, and so say why.
+NEW_STORE = "Flowplane (new backup store)"
+NEW_SETTINGS = "Flowplane (new region settings)"
+_IS_AUTOMATIC = Q(kind=OperationKind.RESTART, actor_label__in=(NEW_STORE, NEW_SETTINGS))
+_IS_OPEN = Q(state__in=OPEN_STATES)
+# A failed restart keeps its slot until a person retries it or changes the cluster.
+_HAS_STALLED = Q(
+    state=OperationState.FAILED,
+    spec_generation=F("cluster__spec_generation"),
+    cluster__conditions__contains=[{"type": ConditionType.STALLED, "status": ConditionStatus.TRUE}],
+)
+# Workers with different settings must not restart a cluster back and forth.
+_BLOCKS_RESTART = _IS_OPEN | Q(_IS_AUTOMATIC, created_at__gt=Now() - RESTART_INTERVAL)
+_IS_HEALTHY_AND_OUTDATED = [
+    {"type": ConditionType.APPLIED, "reason": SETTINGS_CHANGED},
+    {"type": ConditionType.AVAILABLE, "status": ConditionStatus.TRUE},
+    {"type": ConditionType.UP_TO_DATE, "status": ConditionStatus.TRUE},
+]
+
+
+def restart_outdated() -> None:
+    """Begin rolling restarts. A single node keeps its settings until its next start, because it would be down."""
+    outdated = Cluster.objects.named().filter(
+        ~Exists(Operation.objects.filter(_BLOCKS_RESTART, cluster=OuterRef("pk"))),
+        lifecycle=Lifecycle.RUNNING,
+        size__replication_factor__gt=1,
+        conditions__contains=_IS_HEALTHY_AND_OUTDATED,
+        pause_reason="",
+        region__maintenance_since=None,
+        region__unreachable_since=None,
+    )
+    # Their backups must reach the new store first. `store_upkeep` restarts them afterwards.
+    rows = list(outdated.exclude(store_folders.is_changing_store()).order_by("created_at"))
+    if not rows or stale_database.is_stale():
+        return
+    busy_regions: set[str] = set()
+    for row in rows:
+        if row.region_id in busy_regions or not has_free_slot(row):
+            busy_regions.add(row.region_id)
+            continue
+        try:
+            request_restart(row, NEW_SETTINGS)
+        except ControlPlaneError as error:
+            logger.warning("a restart for new settings was refused: %s", error.message, extra={"cluster_id": row.pk})
+
+
+def has_free_slot(row: Cluster) -> bool:
+    """Return whether the cluster's region may have another automatic restart now."""
+    unfinished = Operation.objects.filter(_IS_AUTOMATIC, _IS_OPEN | _HAS_STALLED, cluster__region=row.region_id)
+    return unfinished.count() < PARALLEL_RESTARTS
+
+
+@transaction.atomic
+def request_restart(row: Cluster, actor_label: str) -> bool:
+    """Restart a cluster that is not changing, and return whether it was. Another operation would be superseded."""
+    row = Cluster.objects.select_for_update(no_key=True).get(pk=row.pk)
+    if row.lifecycle != Lifecycle.RUNNING or row.operations.filter(_BLOCKS_RESTART).exists() or not has_free_slot(row):
+        return False
+    permissions = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE})
+    actor = Actor(PrincipalKind.SYSTEM, "", actor_label, row.organization_id, permissions)
+    clusters.restart_cluster(actor=actor, cluster_id=row.pk)
+    return True

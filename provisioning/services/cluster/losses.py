@@ -1,0 +1,154 @@
+"""What a change deletes, leaves unguarded, or does not bring back. Previews show it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import timedelta
+
+from django.db.models.functions import Now
+
+from provisioning import policy
+from provisioning.domain.enums import BackupState, OperationKind, StepKind
+from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
+from provisioning.models import Backup, Cluster, Operation, Size
+from provisioning.selectors.backups import surplus_backups
+from provisioning.services.moves.warnings import describe_lost_labels, describe_move
+from provisioning.services.validating.validation import Changes
+
+_FIRST_KEEPING = FIRST_RELEASE_WITH[Feature.KEPT_HISTORY]
+_VIEW_DATA = "finished instances, outside events, monitors, webhooks, exports and Kafka sources"
+_RUNNING_INSTANCES = "Running instances lose their earlier timeline. They and their incidents may show a later start."
+_SETTINGS_STAY = (
+    "Monitors, outside events, webhooks, exports and Kafka sources stay as they are now, and do not come back if they "
+    "were deleted. Sources do not read their records again."
+)
+_PAUSED = "A copy’s webhooks, exports and Kafka sources are paused until you resume them."
+_SECRETS_STAY = "The cluster keeps its current secrets. Changed or deleted ones do not come back."
+_SECRETS_COPIED = "The copy gets the backup’s secrets. Its connectors are off until you switch them on."
+_CONVERSION_PAUSE = (
+    "Commands, jobs, timers and the history pause while the data is copied to the new nodes, which takes longer with "
+    "more data."
+)
+_OWN_ADDRESS = "The copy has its own address, and starts without credentials, a backup schedule and alert mails."
+
+
+@dataclass(frozen=True, slots=True)
+class Losses:
+    """The sentences for a preview, and the number of existing backups that the change deletes."""
+
+    warnings: Sequence[str] = ()
+    backups: int = 0
+
+
+def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
+    """Return what an operation that has not begun would lose."""
+    row, changes = operation.cluster, operation.changes
+    if row.drill_of_id is not None:
+        return Losses()
+    match operation.kind:
+        case OperationKind.UPDATE | OperationKind.SET_ARCHIVE:
+            count = count_lost_backups(row, changes)
+            effects = policy.destructive_settings(changes, lost_backups=count).values()
+            return Losses((*effects, *_describe_backups(count, "as new ones complete")), count)
+        case OperationKind.DELETE if StepKind.UNDO_WINDOW not in steps:
+            count = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED).count()
+            return Losses(_describe_backups(count, "with the cluster"), count)
+        case OperationKind.DELETE if supports(row.release_id, Feature.VIEW):
+            return Losses(_describe_deletion(row, steps))
+        case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
+            secrets = (_SECRETS_STAY,) if supports(row.release_id, Feature.CONNECTORS) else ()
+            return Losses((*_describe_restore(row), *secrets))
+        case OperationKind.CREATE if row.data_source_id is not None:
+            lost = (
+                (_PAUSED, _SECRETS_COPIED)
+                if _restores_history(row)
+                else (f"The copy lacks the original’s {_VIEW_DATA}.", _RUNNING_INSTANCES)
+            )
+            return Losses((*lost, *_describe_messages(row), _OWN_ADDRESS))
+        case OperationKind.RESIZE if "plan_type" in changes and supports(row.release_id, Feature.VIEW):
+            return Losses((*_describe_growth(row, changes), *_describe_smaller_disk(*changes["plan_type"])))
+        case OperationKind.MOVE | OperationKind.RECOVER:
+            return Losses(describe_move(row, changes["region"][1], is_recovery=StepKind.FENCE in steps))
+        case _:
+            return Losses()
+
+
+def _restores_history(row: Cluster) -> bool:
+    backup = row.data_source
+    return backup is not None and all(supports(it.release_id, Feature.KEPT_HISTORY) for it in (row, backup))
+
+
+def _describe_restore(row: Cluster) -> tuple[str, ...]:
+    if _restores_history(row):
+        return (
+            "The history goes back to the restored time, with the finished instances that it had then.",
+            _SETTINGS_STAY,
+        )
+    disks = "every node has" if supports(row.release_id, Feature.KEPT_HISTORY) else "node 0 has"
+    return (
+        f"This restore deletes the history, because the backup is from a release before {_FIRST_KEEPING}. No finished "
+        "instances come back, not even those from before the restored time.",
+        _RUNNING_INSTANCES,
+        _SETTINGS_STAY,
+        f"If {disks} lost its disk, outside events and these settings are gone.",
+    )
+
+
+def _describe_deletion(row: Cluster, steps: Sequence[StepKind]) -> tuple[str, ...]:
+    if StepKind.TAKE_BACKUP in steps and supports(row.release_id, Feature.KEPT_HISTORY):
+        return ()
+    backups = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED)
+    if any(supports(release, Feature.KEPT_HISTORY) for release in backups.values_list("release", flat=True)):
+        return ()
+    return (f"No backup has the cluster’s {_VIEW_DATA}. They are lost once the deletion is final.",)
+
+
+def _describe_growth(row: Cluster, changes: Changes) -> tuple[str, ...]:
+    pause = (_CONVERSION_PAUSE,) if "replication_factor" in changes else ()
+    return (*pause, *(_describe_messages(row) if "partitions" in changes else ()))
+
+
+def _describe_messages(row: Cluster) -> tuple[str, ...]:
+    homes = "partition 1" if row.message_partitions == 1 else f"partitions 1 to {row.message_partitions}"
+    warning = (
+        f"Only new instances use the added partitions. Messages, and the instances that they start, stay on {homes}."
+    )
+    return (warning,) if row.desired_partitions > row.message_partitions else ()
+
+
+def _describe_smaller_disk(*sizes: str) -> tuple[str, ...]:
+    old, new = (Size.objects.get(pk=slug).disk_mib for slug in sizes)
+    warning = (
+        f"The disk shrinks from {old:,} to {new:,} MiB. The oldest finished instances and outside events are deleted "
+        "if they no longer fit into a quarter of it."
+    )
+    return (warning,) if new < old else ()
+
+
+def count_lost_backups(row: Cluster, changes: Changes) -> int:
+    """Return how many scheduled backups lie beyond the number, or the time, that a changed schedule keeps."""
+    kept_before, kept = changes.get("backups_kept", (row.backups_kept,) * 2)
+    hours_before, hours = changes.get("backup_every_hours", (row.backup_every_hours,) * 2)
+    is_faster = hours > 0 and (not hours_before or (hours < hours_before and kept * hours < kept_before * hours_before))
+    if not is_faster:
+        return len(surplus_backups(row, kept=kept)) if kept < kept_before else 0
+    # The previous settings say nothing about the backups' ages, because they may be only a moment old.
+    too_old = Backup.objects.filter(
+        pk__in=surplus_backups(row, kept=0), created_at__lt=Now() - timedelta(hours=kept * hours)
+    )
+    # Such a schedule takes its first backup at once.
+    return len(surplus_backups(row, kept=kept - 1).union(too_old.values_list("pk", flat=True)))
+
+
+def warn_of_backup_labels(operation: Operation) -> tuple[str, ...]:
+    """Warn if a backup's data goes to a region with fewer labels. Older clusters have not stored what they require."""
+    row = operation.cluster
+    if operation.kind not in (OperationKind.CREATE, OperationKind.RESTORE_BACKUP) or row.data_source is None:
+        return ()
+    warning = describe_lost_labels(row.data_source.cluster.region, row.region)
+    return (warning,) if warning else ()
+
+
+def _describe_backups(count: int, when: str) -> tuple[str, ...]:
+    return (f"{count} {'backup is' if count == 1 else 'backups are'} permanently deleted {when}.",) if count else ()

@@ -1,0 +1,162 @@
+"""Cancel, force or retry an operation."""
+
+from __future__ import annotations
+
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models.functions import Now
+
+from common.errors import NotFound
+from provisioning import policy, workqueue
+from provisioning import selectors as read
+from provisioning.domain.enums import (
+    RELEASE_CHANGES,
+    BackupReason,
+    OperationKind,
+    OperationState,
+    StepKind,
+    StepState,
+)
+from provisioning.models import Cluster, Operation
+from provisioning.policy import Change, Control
+from provisioning.services import drills, orphans
+from provisioning.services.backups import purge_backups, request_backup
+from provisioning.services.changes import apply_change
+from provisioning.services.cluster.clusters import request_deletion, resume_cluster, suspend_cluster, undo_deletion
+from provisioning.services.cluster.undo import (
+    REVERTIBLE_KINDS,
+    soft_delete_cluster,
+    validate_rollback,
+)
+from provisioning.services.notifications.webhook_events import announce_operation
+from provisioning.services.operations import make_due, supersede_operations
+from provisioning.services.rollouts import ROLLOUT_TIMEOUT
+from tenants import audit
+from tenants.actor import Actor
+from tenants.roles import Permission
+
+
+@transaction.atomic
+def cancel_operation(*, actor: Actor, operation_id: UUID) -> Operation:
+    """Cancel an operation by requesting the opposite change.
+
+    Returns the operation that undoes it, or the cancelled operation if there is nothing to undo.
+
+    Raises:
+        NotCancellable: the operation has finished, or is past the point where it can be rolled back.
+    """
+    operation = _lock_operation(actor, operation_id, Control.CANCEL)
+    kind, cluster_id = OperationKind(operation.kind), operation.cluster_id
+    if operation.cluster.drill_of_id is not None:
+        audit.record(actor, action="operation.cancelled", target=operation)
+        return drills.delete_copy(operation.cluster, error_code="cancelled", message="The restore test was cancelled.")
+    if kind is OperationKind.CREATE:
+        return request_deletion(actor=actor, cluster_id=cluster_id, purge=True)
+    if kind is OperationKind.BACK_UP:
+        return _abandon(actor, operation, "The backup was cancelled.")
+    if kind is OperationKind.MOVE:
+        make_due(operation.cluster)
+        workqueue.notify_on_commit(cluster_id)
+        return _abandon(actor, operation, "The move was cancelled.")
+    if kind in REVERTIBLE_KINDS:
+        validator = validate_rollback(operation, read.operation_situation_of(operation).started_steps)
+        return apply_change(actor, cluster_id, None, Change.ROLL_BACK, validator)
+    opposite = {
+        OperationKind.SUSPEND: resume_cluster,
+        OperationKind.RESUME: suspend_cluster,
+        OperationKind.DELETE: undo_deletion,
+    }[kind]
+    return opposite(actor=actor, cluster_id=cluster_id)
+
+
+def _abandon(actor: Actor, operation: Operation, message: str) -> Operation:
+    """Cancel an operation that has not changed the desired state. The clock process removes its partial results."""
+    supersede_operations(operation.cluster, error_code="cancelled", message=message)
+    audit.record(actor, action="operation.cancelled", target=operation)
+    operation.refresh_from_db()
+    return operation
+
+
+@transaction.atomic
+def force_operation(*, actor: Actor, operation_id: UUID) -> Operation:
+    """Finish a deletion without the region's confirmation. Any remaining resources go on the orphan list.
+
+    Raises:
+        NotForceable: the operation is not a deletion, or is still making progress.
+    """
+    actor.require(Permission.CLUSTERS_DELETE)
+    operation = _lock_operation(actor, operation_id, Control.FORCE)
+    row = operation.cluster
+    orphans.record_force_delete(row, by=actor.label)
+    # This locks the region row to update its cluster count. Lock it before the backups, as cluster creation does.
+    soft_delete_cluster(row)
+    if row.drill_of_id is None and not operation.steps.filter(kind=StepKind.UNDO_WINDOW).exists():
+        purge_backups(row)
+    message = "Force deleted. Any remaining resources are recorded, and removed when the region allows."
+    operation.steps.exclude(state=StepState.DONE).update(state=StepState.SKIPPED, waits_for="")
+    operation.state = OperationState.SUCCEEDED
+    operation.finished_at = Now()
+    operation.error_code, operation.error_message = "forced", message
+    operation.save()
+    announce_operation(row, operation)
+    audit.record(actor, action="cluster.deletion_forced", target=row)
+    operation.refresh_from_db()
+    return operation
+
+
+@transaction.atomic
+def retry_operation(*, actor: Actor, operation_id: UUID) -> Operation:
+    """Retry a failed operation, or skip the backoff of one that is waiting to retry.
+
+    Raises:
+        NotRetryable: the operation did not fail, or a later change superseded it.
+    """
+    operation = _lock_operation(actor, operation_id, Control.RETRY)
+    row = operation.cluster
+    if operation.state == OperationState.FAILED and _lacks_backup(operation):
+        request_backup(row, RELEASE_CHANGES.get(OperationKind(operation.kind), BackupReason.MANUAL))
+    had_deadline = row.rollout_deadline is not None
+    make_due(row)
+    if had_deadline:
+        Cluster.objects.filter(pk=row.pk).update(rollout_deadline=Now() + ROLLOUT_TIMEOUT)
+    retried_steps = operation.steps.filter(state__in=(StepState.FAILED, StepState.RUNNING))
+    # A rolling restart keeps its attempts: they say whether cancelling has a node to put back.
+    retried_steps.exclude(kind=StepKind.ROLLING_RESTART).update(attempts=0)
+    retried_steps.update(state=StepState.PENDING)
+    operation.state = OperationState.RUNNING
+    operation.attempts += 1
+    operation.error_code = operation.error_message = ""
+    operation.finished_at = None
+    operation.save()
+    audit.record(
+        actor, action="operation.retry_requested", target=operation, changes={"attempts": [None, operation.attempts]}
+    )
+    workqueue.notify_on_commit(operation.cluster_id)
+    return operation
+
+
+def _lacks_backup(operation: Operation) -> bool:
+    """Return whether the operation has a backup step that did not complete."""
+    return operation.steps.filter(kind=StepKind.TAKE_BACKUP).exclude(state=StepState.DONE).exists()
+
+
+def _lock_operation(actor: Actor, operation_id: UUID, control: Control) -> Operation:
+    """Lock and return an operation on which the actor may use this control now.
+
+    Its cluster is locked first, in the same order as changes and reconciliations.
+
+    Raises:
+        NotFound: no such operation in the organization.
+    """
+    actor.require(Permission.CLUSTERS_WRITE)
+    rows = Operation.objects.for_actor(actor).filter(pk=operation_id)
+    clusters = Cluster.objects.for_actor(actor).filter(pk__in=rows.values("cluster_id"))
+    if not clusters.select_for_update(of=("self",), no_key=True).values_list("pk", flat=True):
+        raise NotFound("There is no such operation in this organization.")
+    locked = rows.select_for_update(of=("self",), no_key=True)
+    operation = locked.select_related("cluster__audience", "cluster__region").get()
+    progress, situation = read.operation_situation_of(operation), read.load_situation(operation.cluster)
+    actor.require(policy.permission_for_control(control, progress, situation))
+    policy.enforce(policy.control_refusal(control, progress, situation))
+    return operation

@@ -1,0 +1,147 @@
+"""Preview a change: run it, describe its effect, and roll it back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextvars import ContextVar
+from dataclasses import dataclass
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+
+from provisioning import policy
+from provisioning import selectors as read
+from provisioning.domain.enums import (
+    OperationKind,
+    StepKind,
+)
+from provisioning.domain.releases import is_managed
+from provisioning.models import Backup, Operation
+from provisioning.selectors.costs import CostChange, estimate_change, load_footprint
+from provisioning.services.backups import delete_backup
+from provisioning.services.cluster.losses import find_losses, warn_of_backup_labels
+from provisioning.services.cluster.undo import (
+    DRILL_UNDO_TEXT,
+    describe_undo,
+    is_partly_reversible,
+    is_reversible,
+)
+from provisioning.services.operations import Changes
+from provisioning.services.validating.release_changes import can_change_back
+from tenants.actor import Actor
+
+# Steps during which clients cannot reach the engine.
+INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE, StepKind.SEAL})
+
+_is_previewing = ContextVar("is_previewing", default=False)
+
+
+@dataclass(frozen=True, slots=True)
+class Preview:
+    """The result of a dry run.
+
+    Attributes:
+        is_partly_reversible: whether the log archive can bring back most of what an irreversible change replaces.
+        interrupts_engine: whether clients will be disconnected.
+        expected_seconds: the sum of the steps' typical durations.
+        how_to_undo: how the change can be undone and until when; "" if nothing would change.
+        waits_for: what would delay the steps.
+        cost: the cluster's month before and after, if there are prices and the change affects what is charged.
+        warnings: what the change deletes, leaves unguarded, or does not bring back.
+        backups_deleted: how many of the existing backups it deletes, at once or later.
+    """
+
+    steps: Sequence[StepKind]
+    changes: Changes
+    is_reversible: bool
+    is_partly_reversible: bool = False
+    interrupts_engine: bool = False
+    expected_seconds: float = 0.0
+    how_to_undo: str = ""
+    waits_for: str = ""
+    cost: CostChange | None = None
+
+    warnings: Sequence[str] = ()
+    backups_deleted: int = 0
+
+
+def is_previewing() -> bool:
+    """Return whether `preview` runs the current change, which must then write nothing outside the database."""
+    return _is_previewing.get()
+
+
+def _run_as_preview(change: Callable[..., Operation], arguments: dict[str, Any]) -> Operation:
+    token = _is_previewing.set(True)
+    try:
+        return change(**arguments)
+    finally:
+        _is_previewing.reset(token)
+
+
+def preview(change: Callable[..., Operation], /, **arguments: Any) -> Preview:
+    """Run a change in a transaction, roll it back, and describe its effect. Raises the same errors as the change."""
+    with transaction.atomic():
+        operation = _run_as_preview(change, arguments)
+        steps = [StepKind(step.kind) for step in operation.steps.all()]
+        is_drill = operation.cluster.drill_of_id is not None and is_managed(operation.cluster.release_id)
+        can_undo_release = can_change_back(operation.cluster)
+        footprint = load_footprint(operation.cluster_id)
+        lost_labels = warn_of_backup_labels(operation)  # the rollback removes a pinned backup
+        transaction.set_rollback(True)
+    kind = OperationKind(operation.kind)
+    if (stored := Operation.objects.filter(pk=operation.pk).first()) is not None:
+        if stored.state == operation.state:
+            # A no-op may return an earlier operation, whose steps do not belong in this preview.
+            return Preview((), {}, is_reversible=True)
+        state_change = {"state": [stored.state, operation.state]}
+        return Preview(
+            (),
+            state_change,
+            is_reversible=False,
+            how_to_undo="Request the operation again. Its partial results are deleted.",
+        )
+    if not steps and not operation.changes:
+        return Preview((), {}, is_reversible=True)
+    usual = read.baselines_of(operation.organization_id)
+    baselines = [usual[step] for step in steps]
+    is_archiving = operation.cluster.archive_days > 0
+    how_to_undo = describe_undo(
+        kind, steps, operation.changes, is_archiving=is_archiving, can_undo_release=can_undo_release
+    )
+    losses = find_losses(operation, steps)
+    can_undo = is_reversible(kind, steps, operation.changes, can_undo_release=can_undo_release)
+    if can_undo and losses.backups:
+        can_undo, how_to_undo = False, "You can change the settings back, but that brings back no deleted backup."
+    return Preview(
+        steps=steps,
+        changes=_without_unsaved_backup(operation.changes),
+        is_reversible=can_undo,
+        is_partly_reversible=is_partly_reversible(kind, is_archiving=is_archiving),
+        interrupts_engine=not is_drill and not INTERRUPTING_STEPS.isdisjoint(steps),
+        expected_seconds=sum(baseline.median for baseline in baselines if baseline),
+        how_to_undo=DRILL_UNDO_TEXT if is_drill else how_to_undo,
+        waits_for=policy.waiting_reason(read.load_situation(operation.cluster)) if steps else "",
+        cost=estimate_change(operation.cluster, load_footprint(operation.cluster_id), footprint),
+        warnings=(*lost_labels, *losses.warnings),
+        backups_deleted=losses.backups,
+    )
+
+
+def _without_unsaved_backup(changes: Changes) -> Changes:
+    """Drop the id of a backup that the preview has pinned. The real change will pin another."""
+    backup_id = changes.get("data_source", (None, None))[1]
+    if "as_of" not in changes or backup_id is None or Backup.objects.filter(pk=backup_id).exists():
+        return changes
+    return {name: pair for name, pair in changes.items() if name != "data_source"}
+
+
+def preview_backup_deletion(*, actor: Actor, backup_id: UUID) -> Preview:
+    """Preview a backup's deletion, which has no operation. Raises the same errors as `delete_backup`."""
+    with transaction.atomic():
+        backup = delete_backup(actor=actor, backup_id=backup_id)
+        transaction.set_rollback(True)
+    changes = {"backup": [backup.number, None]}
+    return Preview(
+        (), changes, is_reversible=False, how_to_undo="The backup’s data is permanently deleted.", backups_deleted=1
+    )

@@ -1,0 +1,137 @@
+"""Start scheduled backups and restore tests. Each run is claimed in the database, so that it starts only once."""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable
+from datetime import timedelta
+from typing import Any
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import Exists, F, OuterRef, QuerySet
+from django.db.models.functions import Now
+
+from common.errors import ControlPlaneError
+from provisioning.domain.enums import OPEN_STATES, BackupReason, BackupState
+from provisioning.domain.spec import Lifecycle
+from provisioning.errors import InMaintenance, NoRegionAvailable, OperationInProgress
+from provisioning.models import IS_MANAGED, Backup, Cluster, Operation
+from provisioning.services import drills
+from provisioning.services.cluster.clusters import back_up_cluster
+from provisioning.sql import is_unavailable
+from tenants.actor import Actor, PrincipalKind
+from tenants.roles import Permission
+
+logger = logging.getLogger(__name__)
+
+BATCH = 50
+
+# The delay before retrying a scheduled run that could not start.
+RETRY_DELAY = timedelta(hours=1)
+
+# A restore test fails if its copy gets no capacity or is not healthy within this time.
+DRILL_TIMEOUT = timedelta(hours=1)
+
+
+def start_due_backups() -> int:
+    """Start the backups that are due, and return how many started. A rejected backup is retried an hour later."""
+    due = _idle_and_due("backup_due_at").values("pk", "organization_id", "backup_every_hours", "backup_due_at")
+    return sum(_try_start(_start_backup, row, "backup_due_at") for row in due[:BATCH])
+
+
+def _try_start(start: Callable[[dict[str, Any]], bool], row: dict[str, Any], field: str) -> bool:
+    """Start one cluster's scheduled run. On an error, postpone it by an hour without affecting other clusters."""
+    try:
+        return start(row)
+    except Exception as error:  # error boundary: one cluster must not block the rest of the batch
+        if is_unavailable(error):
+            raise
+        logger.exception("scheduled run failed to start", extra={"cluster_id": row["pk"]})
+        Cluster.objects.filter(pk=row["pk"], **{field: row[field]}).update(**{field: Now() + RETRY_DELAY})
+        return False
+
+
+@transaction.atomic
+def _start_backup(row: dict[str, Any]) -> bool:
+    """Claim the run and request the backup atomically. A crash between the two would skip a backup."""
+    next_due = Now() + timedelta(hours=row["backup_every_hours"])
+    claimed = Cluster.objects.filter(pk=row["pk"], backup_due_at=row["backup_due_at"])
+    if not claimed.update(backup_due_at=next_due):
+        return False
+    try:
+        with transaction.atomic():
+            back_up_cluster(actor=_schedule_actor(row), cluster_id=row["pk"], reason=BackupReason.SCHEDULED)
+    except ControlPlaneError as error:
+        logger.warning("scheduled backup not started: %s", error.code, extra={"cluster_id": row["pk"]})
+        Cluster.objects.filter(pk=row["pk"]).update(backup_due_at=Now() + RETRY_DELAY)
+        return False
+    return True
+
+
+def start_due_drills() -> int:
+    """Start the restore tests that are due, each on its cluster's newest backup. Return how many started."""
+    due = _idle_and_due("drill_due_at").values("pk", "organization_id", "drill_every_days", "drill_due_at")
+    return sum(_try_start(_start_drill, row, "drill_due_at") for row in due[:BATCH])
+
+
+@transaction.atomic
+def _start_drill(row: dict[str, Any]) -> bool:
+    """Claim the run and request the restore test atomically.
+
+    If another test is in progress, retry in an hour rather than at the next interval. Clusters come due in the same
+    order each interval, so the last ones would otherwise never be tested.
+    """
+    next_due = Now() + timedelta(days=row["drill_every_days"])
+    claimed = Cluster.objects.filter(pk=row["pk"], drill_due_at=row["drill_due_at"])
+    usable = Backup.objects.taken().undamaged().filter(IS_MANAGED, cluster=row["pk"], state=BackupState.COMPLETED)
+    newest = usable.order_by("-number").first()
+    if not claimed.update(drill_due_at=next_due) or newest is None:
+        return False
+    try:
+        with transaction.atomic():
+            drills.drill_backup(actor=_schedule_actor(row), backup_id=newest.pk)
+    except ControlPlaneError as error:
+        logger.warning("scheduled restore test not started: %s", error.code, extra={"cluster_id": row["pk"]})
+        if isinstance(error, OperationInProgress | NoRegionAvailable | InMaintenance):
+            Cluster.objects.filter(pk=row["pk"]).update(drill_due_at=Now() + DRILL_TIMEOUT)
+        return False
+    return True
+
+
+def fail_timed_out_drills() -> int:
+    """Fail the restore tests whose copy was not healthy in time, and return their number."""
+    return sum(_fail_if_timed_out(cluster_id) for cluster_id in list(_timed_out_copies().values_list("pk", flat=True)))
+
+
+@transaction.atomic
+def _fail_if_timed_out(cluster_id: UUID) -> bool:
+    """Fail one restore test. Recheck under the row lock, because a worker may just have found the copy healthy."""
+    row = _timed_out_copies().select_for_update(of=("self",), no_key=True).filter(pk=cluster_id).first()
+    if row is None:
+        return False
+    drills.record_failure(row, "The temporary copy was not healthy within an hour.")
+    return True
+
+
+def _timed_out_copies() -> QuerySet[Cluster]:
+    return drills.in_progress().filter(created_at__lt=Now() - DRILL_TIMEOUT, region__maintenance_since=None)
+
+
+def _idle_and_due(field: str) -> Any:
+    """Return idle running clusters whose `field` is due, most overdue first. Skips regions in maintenance."""
+    busy = Operation.objects.filter(cluster=OuterRef("pk"), state__in=OPEN_STATES)
+    rows = Cluster.objects.managed().filter(lifecycle=Lifecycle.RUNNING, pause_reason="", drill_of=None)
+    rows = rows.filter(region__maintenance_since=None)
+    return rows.filter(~Exists(busy), **{f"{field}__lte": Now()}).order_by(F(field))
+
+
+def _schedule_actor(row: dict[str, Any]) -> Actor:
+    """Return the system actor that runs schedules in a cluster's organization."""
+    return Actor(
+        kind=PrincipalKind.SYSTEM,
+        principal_id="",
+        label="Schedule",
+        organization_id=row["organization_id"],
+        permissions=frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE}),
+    )

@@ -1,0 +1,160 @@
+"""Suspends and resumes clusters for their calendars and budgets. Several clock processes may do so at once.
+
+Each check compares what is wanted now with the cluster, so one that is late, repeated or cut off does no harm.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Callable, Iterable, Iterator
+from datetime import datetime, timedelta
+from uuid import UUID
+
+from django.db import transaction
+from django.db.models import F, Q, QuerySet
+
+from billing.enums import BudgetAction
+from billing.selectors.budgets import list_armed_budgets, list_sleep_orders
+from billing.services import budget_evaluation
+from common.errors import ControlPlaneError
+from provisioning.domain.enums import OPEN_STATES, OperationKind, SleepReason
+from provisioning.domain.spec import Lifecycle
+from provisioning.models import Cluster, Operation, SleepState
+from provisioning.policy.sleep import Sleep, choose_sleep, needs_confirmation
+from provisioning.selectors import sleep as read
+from provisioning.services import stale_database
+from provisioning.services.cluster.clusters import resume_cluster, suspend_cluster
+from provisioning.sql import is_unavailable
+from tenants.actor import Actor, PrincipalKind
+from tenants.db_time import database_now
+from tenants.roles import Permission
+
+logger = logging.getLogger(__name__)
+
+BATCH = 500
+RETRY_DELAY = timedelta(minutes=1)
+
+_BUDGET_REASONS = {BudgetAction.SUSPEND_AT_NIGHT: SleepReason.BUDGET_AT_NIGHT, BudgetAction.SUSPEND: SleepReason.BUDGET}
+# Operations and the audit trail name these as the actor, and so say why.
+_ACTOR_LABELS = {
+    SleepReason.CALENDAR: "Sleep calendar",
+    SleepReason.BUDGET_AT_NIGHT: "Budget’s night rule",
+    SleepReason.BUDGET: "Budget",
+}
+
+
+def has_due() -> bool:
+    """Return whether `run_due` has work. Three statements."""
+    now = database_now()
+    return budget_evaluation.list_due(now).exists() or _list_due(now).exists()
+
+
+def run_due() -> None:
+    """Evaluate a batch of budgets and check a batch of clusters, unless the database is stale."""
+    if not stale_database.is_stale():
+        try:
+            evaluate_due_budgets(now=database_now())
+        finally:  # a budget that fails must not keep clusters asleep
+            check_due_clusters(now=database_now())
+
+
+def evaluate_due_budgets(*, now: datetime) -> None:
+    """Evaluate a batch of budgets, and make the clusters due that they want suspended."""
+    if claimed := budget_evaluation.claim_due(now=now):
+        with transaction.atomic():
+            suspending = budget_evaluation.evaluate_budgets(organization_ids=claimed, now=now)
+            clusters = Cluster.objects.counted().filter(read.IS_DEVELOPMENT, organization_id__in=suspending)
+            request_checks(clusters.order_by("pk").only("organization_id"), now=now)
+            # A budget may have been changed and armed again before anything saw it disarmed.
+            asleep = SleepState.objects.filter(organization_id__in=claimed, reason__in=_BUDGET_REASONS.values())
+            asleep.update(due_at=now)
+
+
+def request_checks(clusters: Iterable[Cluster], *, now: datetime) -> None:
+    """Make these clusters due for a check."""
+    states = [SleepState(organization_id=row.organization_id, cluster=row, due_at=now) for row in clusters]
+    SleepState.objects.bulk_create(states, update_conflicts=True, unique_fields=["cluster"], update_fields=["due_at"])
+
+
+def check_due_clusters(*, now: datetime) -> None:
+    """Suspend or resume a batch of due clusters. A refused change is tried again a minute later."""
+    for cluster_id in list(_list_due(now).order_by("due_at").values_list("pk", flat=True)[:BATCH]):
+        try:
+            _check_cluster(cluster_id, now)
+        except Exception as error:  # error boundary: one cluster must not block the rest of the batch
+            if is_unavailable(error):
+                raise
+            logger.exception("sleep check failed", extra={"cluster_id": cluster_id})
+
+
+def _list_due(now: datetime) -> QuerySet[SleepState]:
+    has_changed = ~Q(checked_generation=F("cluster__spec_generation"))
+    is_disarmed = Q(reason__in=_BUDGET_REASONS.values()) & ~Q(
+        organization__in=list_armed_budgets().values("organization")
+    )
+    return SleepState.objects.filter(Q(due_at__lte=now) | has_changed | is_disarmed, cluster__deleted_at=None).exclude(
+        cluster__lifecycle=Lifecycle.DELETED
+    )
+
+
+@transaction.atomic
+def _check_cluster(cluster_id: UUID, now: datetime) -> None:
+    # The cluster is locked first, as for any change. Its stage and protection then hold until it is suspended.
+    cluster = Cluster.objects.select_for_update(no_key=True, skip_locked=True).filter(pk=cluster_id).first()
+    due = _list_due(now).select_for_update(of=("self",)).filter(pk=cluster_id)
+    if cluster is None or (state := due.first()) is None:
+        return
+    overruled_at = read.find_overruled_at(cluster)
+    if not read.is_asleep(state, cluster, overruled_at):
+        _describe_sleep(state, None, now)
+    sleep, state.due_at = choose_sleep(_list_wanted(cluster, now), overruled_at=overruled_at, now=now)
+    if not _follow(cluster, state, sleep, now):
+        state.due_at = now + RETRY_DELAY
+    state.checked_generation = Cluster.objects.values_list("spec_generation", flat=True).get(pk=cluster_id)
+    state.save()
+
+
+def _list_wanted(cluster: Cluster, now: datetime) -> Iterator[Sleep]:
+    calendar = read.find_calendar(cluster)
+    if calendar and read.is_calendar_active(calendar, cluster):
+        since, until = calendar.hours.find_pause(now)
+        yield Sleep(SleepReason.CALENDAR, max(since, calendar.saved_at), until)
+    if not needs_confirmation(cluster.stage, is_protected=cluster.is_protected):
+        for order in list_sleep_orders(cluster.organization_id, now):
+            yield Sleep(_BUDGET_REASONS[order.action], order.since, order.until)
+
+
+def _follow(cluster: Cluster, state: SleepState, sleep: Sleep | None, now: datetime) -> bool:
+    """Bring the cluster and its state in line with `sleep`. Return False if that must wait."""
+    if state.reason in read.TEMPORARY_REASONS:
+        if sleep is None and not _try_change(resume_cluster, cluster, SleepReason(state.reason)):
+            return False
+        _describe_sleep(state, sleep, now)
+    elif sleep and cluster.lifecycle == Lifecycle.RUNNING:
+        if _must_keep_running(cluster) or not _try_change(suspend_cluster, cluster, sleep.reason):
+            return False
+        _describe_sleep(state, sleep, now)
+    return True
+
+
+def _must_keep_running(cluster: Cluster) -> bool:
+    """Return whether a suspension would cancel a backup or a decision, or stop the nodes that survived a loss."""
+    kinds = (OperationKind.BACK_UP, OperationKind.CONTINUE)
+    return cluster.data_loss is not None or cluster.operations.filter(kind__in=kinds, state__in=OPEN_STATES).exists()
+
+
+def _describe_sleep(state: SleepState, sleep: Sleep | None, now: datetime) -> None:
+    state.reason, state.since, state.until = (sleep.reason, now, sleep.until) if sleep else ("", None, None)
+
+
+def _try_change(change: Callable[..., Operation], cluster: Cluster, reason: SleepReason) -> bool:
+    if cluster.pause_reason:  # its row may be outdated
+        return False
+    permissions = frozenset({Permission.CLUSTERS_READ, Permission.CLUSTERS_WRITE})
+    actor = Actor(PrincipalKind.SYSTEM, "", _ACTOR_LABELS[reason], cluster.organization_id, permissions)
+    try:
+        change(actor=actor, cluster_id=cluster.pk)
+    except ControlPlaneError as error:
+        logger.info("sleep change postponed: %s", error.code, extra={"cluster_id": cluster.pk})
+        return False
+    return True

@@ -1,0 +1,1 @@
+"""Tells an organization's members and webhooks about its clusters."""

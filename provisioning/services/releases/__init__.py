@@ -1,0 +1,1 @@
+"""Adds engine releases to the catalogue, and offers them in the regions."""

@@ -1,0 +1,1 @@
+"""The periodic work on backup stores: keys, copies, checks and cleanup."""

@@ -1,0 +1,102 @@
+"""Mark the backups that cannot be restored, as the store's listing, an engine or a failed restore shows.
+
+A marked backup stays completed and may still be tried, because an operator can put its objects back.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Iterable
+from datetime import timedelta
+from uuid import UUID
+
+from django.db.models import Q, QuerySet
+from django.db.models.functions import Now
+
+from common.errors import Permanent, Temporary
+from provisioning import executor
+from provisioning.backends.engine.node import UNUSABLE_BACKUP_MESSAGES
+from provisioning.backends.engine.stores.backup_check import BackupCheck
+from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
+from provisioning.domain.enums import BackupDamage, BackupState
+from provisioning.models import IS_MANAGED, Backup, Cluster
+from provisioning.services import stale_database, store_folders
+
+logger = logging.getLogger(__name__)
+
+CHECK_INTERVAL = timedelta(hours=6)
+# For a damaged backup, and after a check that has failed.
+RECHECK_INTERVAL = timedelta(minutes=10)
+CLUSTERS_PER_PASS = 200
+
+
+def record_reported(row: Cluster, damaged_backups: Iterable[tuple[int, int]]) -> None:
+    """Mark the backups that the cluster's engine has found damaged. It repeats each report, which counts only once."""
+    for number, found_at_ms in damaged_backups:
+        found_at = EPOCH + found_at_ms * MILLISECOND
+        is_new = Q(damage_found_at=None) | Q(damage_found_at__lt=found_at)
+        backup = _completed().filter(is_new, cluster=row, number=number)
+        backup.update(damage=BackupDamage.UNREADABLE, damage_found_at=found_at, check_due_at=Now())
+
+
+def record_failed_restore(backup_id: UUID, message: str) -> None:
+    """Mark a backup if the engine blames it, and have those checked that may share its segments."""
+    if any(known in message for known in UNUSABLE_BACKUP_MESSAGES):
+        unmarked = _completed().filter(pk=backup_id, damage=BackupDamage.NONE)
+        unmarked.update(damage=BackupDamage.UNREADABLE, damage_found_at=Now(), check_due_at=Now())
+
+
+def record_restored(backup_id: UUID) -> None:
+    """Remove the mark of a backup from which an engine has started."""
+    Backup.objects.filter(pk=backup_id).exclude(damage=BackupDamage.NONE).update(damage=BackupDamage.NONE)
+
+
+def has_due() -> bool:
+    """Return whether any backup is due for a check. One query."""
+    return _due().exists()
+
+
+def check_due() -> None:
+    """Check all backups of each cluster that has a due one. A region whose store fails is skipped in this pass."""
+    failed: set[str] = set()
+    for _ in range(CLUSTERS_PER_PASS):
+        due = _due().exclude(cluster__region__in=failed).select_related("cluster__region").order_by("check_due_at")
+        if stale_database.is_stale() or (backup := due.first()) is None:
+            return
+        try:
+            _check_cluster(backup.cluster)
+        except (Temporary, Permanent) as error:
+            # A store's outage says nothing about the backups in it.
+            logger.warning("checking backups failed for cluster %s: %s", backup.cluster_id, error.message)
+            failed.add(backup.cluster.region_id)
+
+
+def _check_cluster(row: Cluster) -> None:
+    backups = _completed().filter(cluster=row)
+    backups.update(check_due_at=Now() + RECHECK_INTERVAL)
+    if not _has_settled_store(row):
+        return
+    check = BackupCheck(executor.backend_of(row.region_id, row.region.backend).bucket(), row.pk)
+    numbers = set(backups.values_list("number", flat=True))
+    complete = set(filter(check.is_complete, numbers))
+    if not _has_settled_store(row):
+        return
+    incomplete = backups.filter(number__in=numbers - complete).exclude(damage=BackupDamage.INCOMPLETE)
+    incomplete.update(damage=BackupDamage.INCOMPLETE, damage_found_at=Now())
+    # A listing cannot show that an unreadable backup was repaired. Only a restore or a restore test does.
+    backups.filter(number__in=complete, damage=BackupDamage.INCOMPLETE).update(damage=BackupDamage.NONE)
+    backups.filter(number__in=complete).update(check_due_at=Now() + CHECK_INTERVAL)
+
+
+def _has_settled_store(row: Cluster) -> bool:
+    """Return whether the region's store must have all of the cluster's backups, because none is being copied there."""
+    rows = Cluster.objects.filter(pk=row.pk, region=row.region_id, pause_reason="", region__maintenance_since=None)
+    return rows.exclude(moves__needs_copy=True).exclude(store_folders.is_changing_store()).exists()
+
+
+def _completed() -> QuerySet[Backup]:
+    return Backup.objects.filter(IS_MANAGED, state=BackupState.COMPLETED)
+
+
+def _due() -> QuerySet[Backup]:
+    return _completed().filter(check_due_at__lte=Now())

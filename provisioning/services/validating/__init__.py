@@ -1,0 +1,1 @@
+"""Checks the arguments of a cluster's change against the catalogue, the plan and the region."""

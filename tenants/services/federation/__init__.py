@@ -1,0 +1,1 @@
+"""Connects an organization to its identity provider and its directory."""

@@ -1,0 +1,159 @@
+"""From the claims of an organization's identity provider to a membership of that organization."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Callable
+from contextlib import suppress
+
+from django.db import transaction
+
+from tenants import audit, tokens
+from tenants.actor import Actor
+from tenants.errors import InvalidName, SignInRefused
+from tenants.federation.claims import Claims, address_in, claims_refusal, name_in, omission_refusal, values_of
+from tenants.limits import summarize
+from tenants.models import GroupMember, IdentityProvider, MailKind, MemberGroup, Membership, ScimUser, User
+from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_name
+from tenants.roles import Role
+from tenants.scoping import scope
+from tenants.services import accounts, invitations
+from tenants.services.federation.domains import is_verified_address
+from tenants.services.federation.identity_providers import find_provider
+from tenants.services.former_members import is_barred
+from tenants.services.groups import MAX_GROUPS_OF_MEMBER
+from tenants.services.invitations import MemberLimit
+from tenants.services.limits import starting_limits
+from tenants.services.mails import queue_mail
+from tenants.services.organizations import lock_organization
+
+ActorFor = Callable[[User], Actor]
+
+
+@transaction.atomic
+def admit(
+    *, provider: IdentityProvider, claims: Claims, sign_up_refusal: str, actor_for: ActorFor, member_limit: MemberLimit
+) -> Membership:
+    """Return the membership that checked claims open, with its groups up to date. A first sign-in may create it.
+
+    Raises:
+        Conflict, EntitlementExceeded, NotPermitted: with a message for the visitor.
+    """
+    scope(organization_id=provider.organization_id)
+    lock_organization(provider.organization_id)
+    subject, current = _subject_digest(provider, claims), find_provider(provider.organization_id)
+    if current is None or _subject_digest(current, claims) != subject:
+        raise SignInRefused("The organization has just changed its provider. Try again.")
+    address = _accepted_address(current, claims)
+    members = Membership.objects.for_organization(current.organization_id).select_for_update(of=("self",))
+    member = members.filter(subject_digest=subject).first()
+    # The directory's new address for a member changes no account.
+    listed = ScimUser.objects.for_organization(current.organization_id).filter(address=address, is_active=True)
+    known = member or members.filter(user__in=listed.values("user")).exclude(role=Role.OWNER).first()
+    user = known.user if known else _account_of(address, sign_up_refusal, actor_for)
+    if not user.is_active or user.closes_at:
+        raise SignInRefused("Your account is deactivated or being closed.")
+    actor = actor_for(user)
+    scope(user_id=user.pk)
+    if member is None:
+        if not members.filter(user=user).first():
+            _join(actor, current, user, subject, member_limit)
+        member = members.get(user=user)
+        _link(actor, member, subject, name_in(claims))
+    _update_groups(actor, current, member, claims)
+    audit.record(actor, action="member.signed_in", target=member, changes={"provider": (None, current.name)})
+    return member
+
+
+def _subject_digest(provider: IdentityProvider, claims: Claims) -> str:
+    return hashlib.sha256(json.dumps([provider.issuer, provider.client_id, claims["sub"]]).encode()).hexdigest()
+
+
+def _accepted_address(provider: IdentityProvider, claims: Claims) -> str:
+    if not (address := address_in(claims)):
+        raise SignInRefused("The provider sent no valid e-mail address. Ask its administrators to share it as “email”.")
+    if not is_verified_address(provider.organization_id, address):
+        raise SignInRefused(f"The organization has not verified the domain of {address}. Tell its owner.")
+    if refusal := claims_refusal(claims, provider.required_claims):
+        raise SignInRefused(refusal)
+    return address
+
+
+def _account_of(address: str, sign_up_refusal: str, actor_for: ActorFor) -> User:
+    user = accounts.find_owner(address=address)
+    if user is None:
+        if sign_up_refusal:
+            raise SignInRefused(f"{address} has no account. {sign_up_refusal}")
+        if User.objects.filter(email__iexact=address, is_staff=True).exists():
+            raise SignInRefused(f"Confirm {address} by mail first.")
+        user = accounts.claim_address(address=address)
+        changes = {"email": (None, address)}
+        accounts.record_account_change(actor=actor_for(user), user=user, action="account.created", changes=changes)
+    if user.email.lower() != address:
+        raise SignInRefused(
+            f"{address} is a secondary address of an account. "
+            "Sign in to that account, and make it primary or remove it."
+        )
+    return user
+
+
+def _join(actor: Actor, provider: IdentityProvider, user: User, subject: str, member_limit: MemberLimit) -> None:
+    organization = provider.organization
+    pending = invitations.pending_invitations(organization.pk)
+    if invitation := pending.filter(email__iexact=user.email).first():
+        token = tokens.invitation_token(invitation.pk, invitation.expires_at)
+        invitations.accept_invitation(actor=actor, token=token, member_limit=member_limit)
+        return
+    if not provider.default_role or is_barred(organization.pk, user.email, subject):
+        raise SignInRefused(f"{user.email} is not a member of this organization. Ask an admin for an invitation.")
+    if organization.suspension_reason or organization.closes_at:
+        raise SignInRefused("This organization is suspended or being closed, and takes no new members.")
+    invitations.require_seat(organization, member_limit, pending=pending.count())
+    member = Membership.objects.create(
+        organization=organization,
+        user=user,
+        role=provider.default_role,
+        limits=starting_limits(organization.pk, user.pk, provider.default_limits),
+    )
+    changes = {"email": (None, user.email), "role": (None, member.role)}
+    if limits := member.effective_limits:
+        changes["limits"] = (None, summarize(limits))
+    audit.record(actor, action="member.joined", target=member, changes=changes)
+
+
+def _link(actor: Actor, member: Membership, subject: str, name: str) -> None:
+    user = member.user
+    if member.subject_digest:
+        raise SignInRefused(
+            f"The member {user.email} is linked to another user at the provider, who may have had this address before. "
+            "Ask an admin to remove that member and to invite you."
+        )
+    member.subject_digest = subject
+    with suppress(InvalidName):
+        member.display_name = member.display_name or clean_name(name, max_length=MAX_MEMBER_NAME_LENGTH)
+    member.save(update_fields=["subject_digest", "display_name"])
+    accounts.record_account_change(actor=actor, user=user, action="account.provider_linked")
+    if user.last_login:
+        queue_mail(kind=MailKind.SECURITY_NOTICE, address=user.email, user=user, subject_id="provider_linked")
+
+
+def _update_groups(actor: Actor, provider: IdentityProvider, member: Membership, claims: Claims) -> None:
+    """Follow the claim for the mapped groups only. Providers leave the claim out for a user without groups."""
+    if provider.group_mappings and (refusal := omission_refusal(claims, provider.groups_claim)):
+        raise SignInRefused(refusal)
+    values = values_of(claims, provider.groups_claim)
+    mapped = {it["group_id"] for it in provider.group_mappings}
+    joined = set(map(str, member.places.values_list("group", flat=True)))
+    wanted = joined - mapped | {it["group_id"] for it in provider.group_mappings if it["value"] in values}
+    if len(wanted) > MAX_GROUPS_OF_MEMBER:
+        raise SignInRefused(f"A member can be in {MAX_GROUPS_OF_MEMBER} groups. Ask the owner to map fewer of yours.")
+    for group in MemberGroup.objects.for_organization(member.organization_id).filter(pk__in=wanted ^ joined):
+        changes = {"group": [None, group.name], "email": [None, member.user.email]}
+        if str(group.pk) in wanted:
+            GroupMember.objects.create(organization_id=member.organization_id, group=group, membership=member)
+            audit.record(actor, action="group.member_added", target=group, changes=changes)
+        else:
+            member.places.filter(group=group).delete()
+            changes = {name: pair[::-1] for name, pair in changes.items()}
+            audit.record(actor, action="group.member_removed", target=group, changes=changes)

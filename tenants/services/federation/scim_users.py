@@ -1,0 +1,234 @@
+"""Turns a directory's users into memberships. The caller has locked the organization. No existing account changes."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import Any
+
+from allauth.account.models import EmailAddress
+from django.contrib.auth.hashers import make_password
+from django.db.models import Exists, OuterRef, Q, QuerySet
+
+from common.errors import Conflict, InvalidRequest, NotPermitted
+from tenants import audit
+from tenants.actor import Actor
+from tenants.errors import InvalidMember, NameTaken
+from tenants.limits import Limits, StoredLimits, summarize
+from tenants.models import AuditEvent, Invitation, MemberGroup, Membership, ScimUser, User
+from tenants.naming import MAX_MEMBER_NAME_LENGTH, clean_line
+from tenants.roles import Permission, Role, permissions_of
+from tenants.services.accounts import find_owner
+from tenants.services.federation.domains import domain_of, is_verified_address, verified_domains
+from tenants.services.former_members import bar_address, find_former_member
+from tenants.services.groups import add_to_group
+from tenants.services.invitations import (
+    MemberLimit,
+    clean_address,
+    pending_invitations,
+    require_seat,
+    revoke_invitation,
+)
+from tenants.services.limits import starting_limits
+from tenants.services.organizations import remove_member
+
+MAX_USERS = 10_000
+MAX_ATTRIBUTE_CHARACTERS = 4000
+
+
+@dataclass(frozen=True, slots=True)
+class Directory:
+    """Who sends the changes, and the rules for new members. `sign_up_refusal` says why an address gets no account."""
+
+    actor: Actor
+    role: Role
+    limits: StoredLimits | None
+    member_limit: MemberLimit
+    sign_up_refusal: Callable[[str], str]
+
+
+def users_of(actor: Actor) -> QuerySet[Any]:
+    """Return the directory's users with `.is_member`."""
+    actor.require(Permission.MEMBERS_READ)
+    is_member = Exists(_members(actor).filter(user=OuterRef("user")))
+    return ScimUser.objects.for_organization(actor.organization).annotate(is_member=is_member)
+
+
+def save_user(*, directory: Directory, row: ScimUser | None, attributes: dict[str, Any]) -> ScimUser:
+    """Store a new or changed user from its SCIM attributes, and begin or end the membership.
+
+    Raises:
+        Conflict: the name or the account is another user's, or this would deactivate the owner.
+        EntitlementExceeded, InvalidRequest, NotPermitted.
+    """
+    actor, is_new = directory.actor, row is None
+    row = row or ScimUser(organization_id=actor.organization)
+    was_active, old_address, is_changed = row.is_active, row.address, attributes != row.attributes
+    row.is_active = attributes.get("active", is_new or was_active)
+    (actor if row.is_active else actor.for_revoking()).require(Permission.MEMBERS_WRITE)
+    _store(row, attributes)
+    if is_changed:
+        pairs = {"email": (old_address or None, row.address or None), "active": (was_active, row.is_active)}
+        changes = {name: pair for name, pair in pairs.items() if pair[0] != pair[1]}
+        audit.record(actor, action="scim_user.created" if is_new else "scim_user.changed", target=row, changes=changes)
+    if not row.is_active:
+        _leave(actor, row, old_address)
+        return row
+    member = _members(actor).filter(user=row.user_id)
+    unused = member.filter(user__last_login=None, subject_digest="").exclude(role=Role.OWNER)
+    if row.address != old_address and (misaddressed := unused.first()):
+        # Nobody has used this account, and its address may have been a mistake.
+        remove_member(actor=actor, membership_id=misaddressed.pk)
+        row.refresh_from_db()
+        _join(directory, row)
+    # A mere change of attributes does not bring back somebody whom an admin has removed.
+    elif row.address and not (was_active and old_address) and not member.exists():
+        _join(directory, row)
+    if old_address and row.address != old_address:
+        # A first sign-in with the new address would create a second member, without this one's role and limits.
+        bar_address(actor.organization, row.address)
+    _copy_name(actor, row)
+    return row
+
+
+def delete_user(*, actor: Actor, row: ScimUser) -> None:
+    """End the membership, and forget the user. Raises `LastOwner`."""
+    _leave(actor, row, row.address)
+    audit.record(actor, action="scim_user.deleted", target=row, changes={"email": (row.address or None, None)})
+    row.delete()
+
+
+def _members(actor: Actor) -> QuerySet[Membership]:
+    return Membership.objects.for_organization(actor.organization)
+
+
+def _store(row: ScimUser, attributes: dict[str, Any]) -> None:
+    if len(json.dumps(attributes, ensure_ascii=False)) > MAX_ATTRIBUTE_CHARACTERS:
+        raise InvalidRequest(f"A user’s attributes can have {MAX_ATTRIBUTE_CHARACTERS:,} characters. Send fewer.")
+    others = ScimUser.objects.for_organization(row.organization_id).exclude(pk=row.pk)
+    if row._state.adding and others.count() >= MAX_USERS:
+        raise NotPermitted(f"A directory can have {MAX_USERS:,} users. Delete inactive ones first.")
+    row.user_name = clean_line(attributes.get("userName", ""), field="userName", max_length=254)
+    emails = sorted(attributes.get("emails", ()), key=lambda it: (not it.get("primary"), it.get("type") != "work"))
+    address = _first_verified(row, [*(it.get("value", "") for it in emails), row.user_name])
+    # Directories rename users as they deactivate them, and that must never fail for the address.
+    if not address and "@" in row.user_name and (row.is_active or row._state.adding):
+        raise _outside_domains(row.user_name)
+    if others.filter(user_name__iexact=row.user_name).exists():
+        raise NameTaken(f"Another user has the userName {row.user_name}.")
+    if address and row.is_active and others.filter(address=address, is_active=True).exists():
+        raise NameTaken(f"Another user has the address {address}.")
+    row.address, row.attributes = address or row.address, attributes
+    row.save()
+
+
+def _first_verified(row: ScimUser, candidates: Sequence[str]) -> str:
+    domains = verified_domains(row.organization_id)
+    for candidate in candidates:
+        with suppress(InvalidMember):
+            if domain_of(address := clean_address(candidate)) in domains and len(address) <= 254:
+                return address
+    return ""
+
+
+def _outside_domains(address: str) -> InvalidMember:
+    return InvalidMember(f"{address} is not an address in a domain that the organization’s owner has verified.")
+
+
+def _copy_name(actor: Actor, row: ScimUser) -> None:
+    parts = row.attributes.get("name", {})
+    name = row.attributes.get("displayName") or parts.get("formatted")
+    name = name or f"{parts.get('givenName', '')} {parts.get('familyName', '')}"
+    # A name that cannot be shown must not keep a person out.
+    with suppress(InvalidRequest):
+        name = clean_line(name[:MAX_MEMBER_NAME_LENGTH], field="name", max_length=MAX_MEMBER_NAME_LENGTH)
+        _members(actor).filter(user=row.user_id).update(display_name=name)
+
+
+def _leave(actor: Actor, row: ScimUser, old_address: str) -> None:
+    """Close every way in: the memberships under these addresses, open invitations, and the first sign-in."""
+    addresses = {row.address, old_address} - {""}
+    accounts = EmailAddress.objects.filter(email__in=addresses, verified=True).values("user")
+    # An address may have passed to another of the directory's users.
+    others = users_of(actor).filter(is_active=True, user__isnull=False).exclude(pk=row.pk).values("user")
+    is_theirs = Q(user=row.user_id) | Q(user__in=accounts) & ~Q(role=Role.OWNER)
+    for member in _members(actor).filter(is_theirs).exclude(user__in=others):
+        remove_member(actor=actor, membership_id=member.pk)
+    invitations = Invitation.objects.for_organization(actor.organization).filter(accepted_at=None, revoked_at=None)
+    own = EmailAddress.objects.filter(user=row.user_id, verified=True).values("email")
+    for invitation in invitations.filter(Q(email__in=addresses) | Q(email__in=own)):
+        revoke_invitation(actor=actor, invitation_id=invitation.pk)
+    for address in addresses:
+        bar_address(actor.organization, address)
+
+
+def _join(directory: Directory, row: ScimUser) -> None:
+    actor = directory.actor
+    if not is_verified_address(actor.organization, row.address):
+        raise _outside_domains(row.address)
+    user = _account_for(directory, row)
+    earlier = users_of(actor).filter(user=user).exclude(pk=row.pk)
+    if earlier.filter(is_active=True).exists():
+        raise NameTaken(f"The account of {row.address} belongs to another user. Deactivate that one first.")
+    earlier.update(user=None)
+    access = row.former_access or _first_access(directory, user)
+    member = _members(actor).filter(user=user).first()
+    if is_new := member is None:
+        require_seat(row.organization, directory.member_limit, pending=pending_invitations(actor.organization).count())
+    member = member or Membership.objects.create(
+        organization_id=actor.organization, user=user, role=access["role"], limits=access["limits"]
+    )
+    groups = MemberGroup.objects.for_organization(actor.organization).filter(pk__in=row.group_ids)
+    for group in groups:
+        add_to_group(actor=actor, group_id=group.pk, membership_id=member.pk)
+    if is_new:
+        # The database computes this column again, and leaves no cluster to a member whose limited groups are gone.
+        _members(actor).filter(pk=member.pk).update(group_limits=access["group_limits"])
+        changes = {"email": (None, user.email), "role": (None, member.role)}
+        if limits := Limits.from_json(member.limits):
+            changes["limits"] = (None, summarize(limits))
+        audit.record(actor, action="member.provisioned", target=member, changes=changes)
+    row.user, row.former_access, row.group_ids = user, None, []
+    row.save()
+
+
+def _first_access(directory: Directory, user: User) -> dict[str, Any]:
+    """Return what a new user gets: what their invitation offers, and otherwise no more than they once had."""
+    organization_id, role = directory.actor.organization, directory.role
+    if invitation := pending_invitations(organization_id).filter(email__iexact=user.email).first():
+        revoke_invitation(actor=directory.actor, invitation_id=invitation.pk)
+        return {"role": invitation.role, "limits": invitation.limits, "group_limits": None}
+    removals = AuditEvent.objects.for_organization(organization_id).filter(action="member.removed")
+    former, limits = role, starting_limits(organization_id, user.pk, directory.limits)
+    # A directory creates a user again who has closed their account, and the audit trail no longer names them.
+    if known := find_former_member(organization_id, user.email):
+        former, limits = Role(known.role), Limits().to_json() if known.was_limited else limits
+    elif removal := removals.filter(changes__email__0=user.email).order_by("at").last():
+        former = Role(removal.changes["role"][0])
+    role = role if permissions_of(role) <= permissions_of(former) else former
+    return {"role": role.value, "limits": limits, "group_limits": None}
+
+
+def _account_for(directory: Directory, row: ScimUser) -> User:
+    """Return the account that has confirmed the address, or a new one without a password."""
+    address = row.address
+    if user := find_owner(address=address):
+        is_known = user.pk == row.user_id or _members(directory.actor).filter(user=user).exists()
+        if not is_known and user.email.lower() != address:
+            raise Conflict(
+                f"{address} is a secondary address of an account. Invite it, or have it made the primary one."
+            )
+        if user.closes_at:
+            raise Conflict(f"The account of {address} is being closed. Try again afterwards.")
+        return user
+    if refusal := directory.sign_up_refusal(address):
+        raise NotPermitted(f"{address} has no account. {refusal}")
+    defaults = {"email": address, "password": make_password(None)}
+    user, is_new = User.objects.get_or_create(email__iexact=address, defaults=defaults)
+    if not is_new:
+        # Anybody may have registered it, and would know its password.
+        raise Conflict(f"An account has not confirmed {address}. Its user must sign in once. Then try again.")
+    EmailAddress.objects.create(user=user, email=address, verified=True, primary=True)
+    return user
