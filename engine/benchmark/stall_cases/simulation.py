@@ -10,7 +10,7 @@ from itertools import count
 from random import Random
 
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tables.instances import ElementInstance, Job, MessageSubscription
 from flowplane_engine.storage.records import StoredBatch
@@ -27,7 +27,7 @@ class Simulation:
         self.start = self.time = start
         self.end = end
         self.engine = Engine()
-        self._room = Room()
+        self._room = MemoryLimits()
         self.engine.take_over(self._room)
         self.spans: list[WorkerSpan] = []
         self.faults: list[Fault] = []

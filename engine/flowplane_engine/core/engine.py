@@ -28,12 +28,12 @@ from flowplane_engine.core.flow.job_results import NO_RESULT, JobResult, Pending
 from flowplane_engine.core.flow.tokens import FinishedInstance
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.records.events import (
+    FreezeChanged,
     MessageExpired,
-    SealChanged,
     SignalBroadcast,
     Step,
 )
-from flowplane_engine.core.records.freeze import Seal
+from flowplane_engine.core.records.freeze import Freeze
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, LATEST_FORMAT, require_format
 from flowplane_engine.core.tables.instances import (
@@ -106,10 +106,10 @@ class Engine(EngineBase):
         """Change some of `room.Limits`; 0 restores a default."""
         change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
-    def change_seal(self, seal: Seal, max_format: int = LATEST_FORMAT) -> None:
+    def change_freeze(self, seal: Freeze, max_format: int = LATEST_FORMAT) -> None:
         """Record a seal or its lifting. The node runs no other command in between."""
         require_format(self._tokens, CONTROLS_FORMAT, max_format)
-        self._tokens.emit(SealChanged(seal))
+        self._tokens.emit(FreezeChanged(seal))
 
     def purge_log(self, padding: bytes, max_format: int = LATEST_FORMAT) -> None:
         """Pad the log or, without padding, have every replica take a snapshot."""
@@ -276,7 +276,7 @@ class Engine(EngineBase):
         if names:
             visible = join(documents.select_visible(self.state.documents, job.owner, names))
         else:
-            visible = documents.visible_document(job.owner, fits_in_job)
+            visible = documents.visible_json(job.owner, fits_in_job)
         if job.listener_event and (listening := job.owner.listening) and listening.variables != NO_VARIABLES:
             # A task listener decides about these.
             return merge(visible, documents.select(listening.variables, names))

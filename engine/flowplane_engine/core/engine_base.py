@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence
 
     from flowplane_engine.core.flow.tracing import Tracer
-    from flowplane_engine.core.limits.memory_limits import Room
+    from flowplane_engine.core.limits.memory_limits import MemoryLimits
     from flowplane_engine.core.records.events import Event
 
 
@@ -85,7 +85,7 @@ class EngineBase:
         """How many bytes of variables this engine has emitted."""
         return self._tokens.written_bytes
 
-    def take_over(self, room: Room) -> None:
+    def take_over(self, room: MemoryLimits) -> None:
         """Begin to lead. The node keeps `room` up to date."""
         self._tokens.budgets.take_over(room)
 

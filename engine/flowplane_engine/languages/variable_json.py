@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 NO_VARIABLES: Final = b"{}"
-LARGE_DOCUMENT: Final = 1000
+LARGE_JSON_BYTES: Final = 1000
 
 # Only the top level is read: the values stay bytes.
 split = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
@@ -39,7 +39,7 @@ def measure_growth(fields: Mapping[str, msgspec.Raw], patch: Mapping[str, msgspe
     )
 
 
-class OpenDocument:
+class OpenVariables:
     """A document as its variables. It has the same bytes and length as the text would have after `merge`."""
 
     __slots__ = ("_changed", "_size", "_unchanged", "_values", "fields")

@@ -21,9 +21,9 @@ from flowplane_engine.node.management_server import ManagementServer
 from flowplane_engine.node.monitoring.status import NodeStatus
 from flowplane_engine.node.moves.client_port import GRACE_SECONDS, ClientPort
 from flowplane_engine.node.moves.fence import Fence
-from flowplane_engine.node.moves.freeze_keeper import SealKeeper
+from flowplane_engine.node.moves.freeze_keeper import FreezeKeeper
 from flowplane_engine.node.partitions.capacity import Capacity
-from flowplane_engine.node.partitions.entries import DocumentStore
+from flowplane_engine.node.partitions.entries import EntryStore
 from flowplane_engine.node.partitions.event_log import EventLog
 from flowplane_engine.node.partitions.single import SingleNode
 from flowplane_engine.node.rest import RestService
@@ -47,7 +47,7 @@ from flowplane_engine.storage.disk import DataDisk
 from flowplane_engine.storage.log.program import warn_if_outdated
 from flowplane_engine.storage.versions import DataVersions
 from flowplane_engine.support.clock import EngineClock
-from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.support.encryption import Cipher
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ class NodeParts(NamedTuple):
     erasures: ErasureCopy
     archiver: Archiver
     backups: BackupRoutes
-    seal: SealKeeper
+    seal: FreezeKeeper
     fence: Fence
     sharing: AccessSharing
 
@@ -99,7 +99,7 @@ def connect_parts(
     """Build a node. Only a single one uses the clock: a cluster agrees on its time."""
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server, clock)
-    documents = DocumentStore(node, Sealer(settings.sealing_keys), folder.path)
+    documents = EntryStore(node, Cipher(settings.sealing_keys), folder.path)
     interval = settings.archive_interval_seconds
     revocations, journal = Revocations(folder.path), ChangeJournal(folder.path)
     verifier, handlers = _make_verifier(settings, revocations), StartThrottle(node).wrap(node_handlers(node))
@@ -145,7 +145,7 @@ def connect_parts(
     sharing = AccessSharing(node, revocations, journal, access)
     fence = Fence(node, settings)
     writer.on_replaced = fence.ask_now
-    seal = SealKeeper(node, ClientPort(server, node, settings), keeper, settings)
+    seal = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
     status = NodeStatus(node, versions, archiver, view, seal, access)
     management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **access.routes, **node.routes})
     return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing)

@@ -277,7 +277,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         requires_data=args.require_data,
         is_from_single_node=args.from_single_node,
         salvage=args.salvage,
-        sealing_keys=_read_sealing_keys(environment, store, cluster),
+        sealing_keys=_read_encryption_keys(environment, store, cluster),
         is_test=args.test,
     )
 
@@ -358,7 +358,7 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
     )
 
 
-def _read_sealing_keys(
+def _read_encryption_keys(
     environment: Mapping[str, str], store: StoreSettings | None, cluster: ClusterSettings | None
 ) -> tuple[str, ...]:
     """Fall back on the node's other secrets. It has none only if its settings never leave its folder."""

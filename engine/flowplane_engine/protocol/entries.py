@@ -18,7 +18,7 @@ EXPORTED: Final = "exported"
 LEASE: Final = "lease"
 
 
-class Document(msgspec.Struct):
+class Entry(msgspec.Struct):
     """Its name is KIND/ID. Its content is empty if it was deleted, and None if no sealing key opens it."""
 
     name: str
@@ -42,7 +42,7 @@ class Replica(msgspec.Struct):
 
     id: str = ""
     revision: int = 0
-    documents: list[Document] = []
+    documents: list[Entry] = []
     has_loss: bool = False
 
     @property
@@ -52,7 +52,7 @@ class Replica(msgspec.Struct):
         return msgspec.msgpack.decode(contents[-1], type=Lease) if contents else None
 
 
-class ReadDocuments(msgspec.Struct, tag="ReadDocuments"):
+class ReadEntries(msgspec.Struct, tag="ReadDocuments"):
     """Asks for the `Replica`, which `creates` makes if there is none. An empty reply says that this has failed.
 
     The reply leaves out the documents up to `after`, unless that names another bucket.
@@ -62,7 +62,7 @@ class ReadDocuments(msgspec.Struct, tag="ReadDocuments"):
     after: Mark | None = None
 
 
-class WriteDocuments(msgspec.Struct, tag="WriteDocuments"):
+class WriteEntries(msgspec.Struct, tag="WriteDocuments"):
     """Stores documents as the revisions after this one. An empty reply says that the outcome is not known."""
 
     contents: dict[str, bytes]
@@ -72,7 +72,7 @@ class WriteDocuments(msgspec.Struct, tag="WriteDocuments"):
 class Restored(msgspec.Struct):
     """A backup's documents. `is_copy`: they are another cluster's. `is_move`: nothing has happened since."""
 
-    documents: list[Document]
+    documents: list[Entry]
     is_copy: bool
     is_move: bool = False
 

@@ -9,8 +9,8 @@ from typing import Final, TypeAlias
 import msgspec
 
 from flowplane_engine.protocol.connectors import ReadModels
-from flowplane_engine.protocol.entries import Mark, ReadDocuments, Replica, WriteDocuments
-from flowplane_engine.protocol.events.event_log import Appended, AppendEvents
+from flowplane_engine.protocol.entries import Mark, ReadEntries, Replica, WriteEntries
+from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.history import EVENTS_COPY, ORIGINALS, ReadCheckpoint
 from flowplane_engine.protocol.losses import Loss
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
@@ -314,7 +314,7 @@ NodeRequest: TypeAlias = (
 _requests: msgspec.msgpack.Decoder[NodeRequest] = msgspec.msgpack.Decoder(NodeRequest)
 read_request = _requests.decode
 read_stored = msgspec.msgpack.Decoder(Stored).decode
-ViewRequest: TypeAlias = Command | ReadDocuments | WriteDocuments | AppendEvents | ReadModels | ReadProgress
+ViewRequest: TypeAlias = Command | ReadEntries | WriteEntries | AppendEvents | ReadModels | ReadProgress
 _view_requests: msgspec.msgpack.Decoder[ViewRequest] = msgspec.msgpack.Decoder(ViewRequest)
 read_view_request = _view_requests.decode
 read_replica = msgspec.msgpack.Decoder(Replica).decode

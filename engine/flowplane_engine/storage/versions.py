@@ -32,7 +32,7 @@ RESTORED_ERASURES: Final = "restored-erasures.json"
 # The history that belongs to this version, until the view has taken it.
 RESTORED_HISTORY: Final = "history"
 # A copy of the seal in the logs, which a node needs before it has read them.
-SEAL_FILE: Final = "seal.json"
+FREEZE_FILE: Final = "seal.json"
 # What one version consists of.
 _ENTRIES: Final = (
     _ORIGIN,
@@ -47,7 +47,7 @@ _ENTRIES: Final = (
     DECIDED_FILE,
     PREPARED_FILE,
     INHERITED_FILE,
-    SEAL_FILE,
+    FREEZE_FILE,
     RESTORED_SETTINGS,
     RESTORED_ERASURES,
     RESTORED_HISTORY,

@@ -13,26 +13,26 @@ _ID_BYTES: Final = 8
 _HEADER_BYTES: Final = _ID_BYTES + 12
 
 
-class Sealer:
-    """A sealed value is its key's id, a nonce, and the output of AES-256-GCM. The cipher is loaded at its first use.
+class Cipher:
+    """An encrypted value is its key's id, a nonce, and the output of AES-256-GCM. The library is loaded at first use.
 
     Attributes:
-        key_id: of the first key, which seals. All keys open.
+        key_id: the id of the first key, which encrypts. All keys can decrypt.
     """
 
     def __init__(self, secrets: Sequence[str]) -> None:
         self._keys = {_derive(it, b"key id")[:_ID_BYTES]: _derive(it, b"sealing key") for it in secrets}
         self.key_id = next(iter(self._keys))
 
-    def seal(self, name: str, content: bytes) -> bytes:
-        """Return a value that opens only under this name."""
+    def encrypt(self, name: str, content: bytes) -> bytes:
+        """Return a value that can be decrypted only under this name."""
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # noqa: PLC0415
 
         nonce = os.urandom(_HEADER_BYTES - _ID_BYTES)
         return self.key_id + nonce + AESGCM(self._keys[self.key_id]).encrypt(nonce, content, name.encode())
 
-    def open(self, name: str, value: bytes) -> bytes | None:
-        """Return a value's content, or None if it was changed or another key has sealed it."""
+    def decrypt(self, name: str, value: bytes) -> bytes | None:
+        """Return a value's content, or None if it was changed or another key has encrypted it."""
         from cryptography.exceptions import InvalidTag  # noqa: PLC0415
         from cryptography.hazmat.primitives.ciphers.aead import AESGCM  # noqa: PLC0415
 
@@ -43,7 +43,7 @@ class Sealer:
             return None
 
     def is_current(self, value: bytes) -> bool:
-        """Return whether the first key has sealed a value."""
+        """Return whether the first key has encrypted a value."""
         return value.startswith(self.key_id)
 
 

@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
     from flowplane_engine.protocol.connectors import Models
-    from flowplane_engine.protocol.events.event_log import Appended
+    from flowplane_engine.protocol.event_log import Appended
     from flowplane_engine.protocol.messages import Command, Progress, Response, ViewSettings
     from flowplane_engine.view.settings.replication.replicator import Replicator
     from flowplane_engine.view.stalls.stall import Stall

@@ -15,7 +15,7 @@ from urllib.parse import parse_qs, unquote
 
 import msgspec
 
-from flowplane_engine.protocol.events.event_log import Appended, Counted
+from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, REST_TARGET, Response
 from flowplane_engine.protocol.requests import Refused
 from flowplane_engine.protocol.routes.declaration import Route, match_path

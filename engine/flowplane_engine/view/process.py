@@ -11,10 +11,10 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.records.freeze import SEALED_REASON
+from flowplane_engine.core.records.freeze import FROZEN_REASON
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import Models, ReadModels
-from flowplane_engine.protocol.events.event_log import Appended, AppendEvents
+from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.messages import ClientRequest, Command, Presence, Progress, Response, Stored
 from flowplane_engine.protocol.requests import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
@@ -37,7 +37,7 @@ if TYPE_CHECKING:
     import socket
     from collections.abc import Iterator
 
-    from flowplane_engine.protocol.entries import ReadDocuments, Replica, WriteDocuments
+    from flowplane_engine.protocol.entries import ReadEntries, Replica, WriteEntries
     from flowplane_engine.view.settings.replication.replicator import Replicator
 
 # A request waits this long for the view to read what was acknowledged before it.
@@ -80,20 +80,20 @@ class ViewProcess:
         await self._has_progress.wait()
         self._database = await open_history(self._settings, self._progress)
         view, self._replicator = await start_view(
-            self._settings, self._database, self._ask_for_documents, self._make_view
+            self._settings, self._database, self._ask_for_entries, self._make_view
         )
         await view.erasures.prepare()
         view.follower.follow(self._progress)
         self._started.set_result(view)
         following = view.follower.run(), view.exports.run(), view.monitors.run()
-        await asyncio.gather(*following, self._keep_up(view), self._stand_by(), self._follow_seal(view))
+        await asyncio.gather(*following, self._keep_up(view), self._stand_by(), self._follow_freeze(view))
 
-    async def _follow_seal(self, view: View) -> None:
+    async def _follow_freeze(self, view: View) -> None:
         """Stop all that changes settings or reaches the outside while the cluster is sealed."""
         while True:
             self._quiet_for, number = 0, self._progress.sealed_for
             work = [self._become_quiet(number)] if number else [view.alerts.watch(), self._erase(view), self._act(view)]
-            changed = asyncio.create_task(self._wait_for_other_seal(number))
+            changed = asyncio.create_task(self._wait_for_other_freeze(number))
             tasks = {changed, *map(asyncio.create_task, work)}
             while changed in tasks:
                 done, tasks = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
@@ -106,7 +106,7 @@ class ViewProcess:
                 await asyncio.sleep(_POLL_SECONDS)
             await cancel_all(tasks)
 
-    async def _wait_for_other_seal(self, number: int) -> None:
+    async def _wait_for_other_freeze(self, number: int) -> None:
         while self._progress.sealed_for == number:
             self._has_progress.clear()
             await self._has_progress.wait()
@@ -253,7 +253,7 @@ class ViewProcess:
                 if not self._replicator.is_replicated:
                     await self._replicator.confirm()
                 if self._progress.sealed_for:
-                    return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=SEALED_REASON, title="UNAVAILABLE")
+                    return Response(HTTPStatus.SERVICE_UNAVAILABLE, detail=FROZEN_REASON, title="UNAVAILABLE")
                 if is_command := sends_commands(request):
                     problem = _UNCONFIRMED
                 response = await respond_later(view, request)
@@ -281,7 +281,7 @@ class ViewProcess:
         self._follow(msgspec.msgpack.decode(reply, type=Progress))
         await self._started.result().follower.catch_up()
 
-    async def _ask_for_documents(self, request: ReadDocuments | WriteDocuments) -> Replica | None:
+    async def _ask_for_entries(self, request: ReadEntries | WriteEntries) -> Replica | None:
         reply = await self._channel.request(messages.encode(request))
         return messages.read_replica(reply) if reply else None
 

@@ -35,7 +35,7 @@ from flowplane_engine.view.history.tables import database as tables
 from flowplane_engine.view.history.tables.database import HISTORY_TABLES, open_database, read_origin, transaction
 from flowplane_engine.view.history.tables.gaps import add_gap
 from flowplane_engine.view.settings.replication.files import Files
-from flowplane_engine.view.settings.replication.part import Origin, write_documents
+from flowplane_engine.view.settings.replication.part import Origin, write_entries
 from flowplane_engine.view.settings.replication.positions import Positions
 from flowplane_engine.view.settings.store import SettingsStore
 from flowplane_engine.view.startup import REPLICATED_TABLES, read_restored
@@ -110,9 +110,9 @@ def _replay_exported(
 ) -> Iterator[None]:
     """Have the journals follow the replay, as on a standby, and skip what each export has sent before the move."""
     documents = read_restored(restored.parent).documents
-    write_documents(Files(restored), documents, Origin.NEWER_REPLICA)
+    write_entries(Files(restored), documents, Origin.NEWER_REPLICA)
     exporters = Exports(database, Follower(database, progress), settings, SettingsStore(restored)).exporters
-    write_documents(Positions(EXPORTED, lambda: exporters), documents, Origin.NEWER_REPLICA)
+    write_entries(Positions(EXPORTED, lambda: exporters), documents, Origin.NEWER_REPLICA)
     for exporter in sorted(exporters.values(), key=lambda it: it.sent):
         for (partition, steps), sent in zip(plan.partitions.items(), exporter.sent, strict=False):
             yield from _replay(Projection(database, partition), restored, steps, min(sent, steps.end))

@@ -12,11 +12,11 @@ import msgspec
 from flowplane_engine.protocol.entries import (
     EXPORTED,
     OFFSETS,
-    Document,
-    ReadDocuments,
+    Entry,
+    ReadEntries,
     Replica,
     Restored,
-    WriteDocuments,
+    WriteEntries,
 )
 from flowplane_engine.storage.versions import RESTORED_SETTINGS
 from flowplane_engine.support.files import sync
@@ -25,7 +25,7 @@ from flowplane_engine.view.pausing import pause_outbound
 from flowplane_engine.view.sender_keys.keys import SenderKeys
 from flowplane_engine.view.settings.damaged_files import set_aside
 from flowplane_engine.view.settings.replication.files import Files
-from flowplane_engine.view.settings.replication.part import Origin, Part, write_documents
+from flowplane_engine.view.settings.replication.part import Origin, Part, write_entries
 from flowplane_engine.view.settings.replication.positions import Positions
 from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS, Replicator
 from flowplane_engine.view.settings.replication.rows import Rows, Table
@@ -62,20 +62,20 @@ REPLICATED_TABLES: Final = (
 async def start_view(
     settings: ViewSettings,
     database: sqlite3.Connection,
-    ask: Callable[[ReadDocuments | WriteDocuments], Awaitable[Replica | None]],
+    ask: Callable[[ReadEntries | WriteEntries], Awaitable[Replica | None]],
     make_view: Callable[[Replicator], View],
 ) -> tuple[View, Replicator]:
     """Return a view that has all settings. One that may lack any waits, because an empty list would be a lie."""
     data = Path(settings.data)
     is_whole = not (data / RESTORED_SETTINGS).exists() and _has_read_log(database)
     deadline = time.monotonic() + PATIENCE_SECONDS
-    while (replica := await ask(ReadDocuments())) is None and (not is_whole or time.monotonic() < deadline):
+    while (replica := await ask(ReadEntries())) is None and (not is_whole or time.monotonic() < deadline):
         await asyncio.sleep(RETRY_SECONDS)
     # A node that has lost its folder restores again, but the cluster has moved on.
     restored = Restored([], is_copy=False) if replica and replica.id else read_restored(data)
     origin = Origin.OTHER_CLUSTER if restored.is_copy else Origin.NEWER_REPLICA if restored.is_move else Origin.BACKUP
     replicator, files = Replicator(data, ask, settings.generation), Files(data)
-    write_documents(files, restored.documents, origin)
+    write_entries(files, restored.documents, origin)
     if restored.is_copy:
         pause_outbound(SettingsStore(data))
     if restored.documents and origin is not Origin.NEWER_REPLICA:
@@ -85,7 +85,7 @@ async def start_view(
     view.store.on_change, files.on_reload = files.note_change, view.reload
     parts = _list_other_parts(view)
     for part in parts:
-        write_documents(part, restored.documents, origin)
+        write_entries(part, restored.documents, origin)
     replicator.add(parts, replica)
     _finish_restore(data, restored.documents)
     return view, replicator
@@ -118,7 +118,7 @@ def read_restored(data: Path) -> Restored:
     return Restored([], is_copy=False)
 
 
-def _finish_restore(data: Path, documents: list[Document]) -> None:
+def _finish_restore(data: Path, documents: list[Entry]) -> None:
     file = data / RESTORED_SETTINGS
     if any(document.content is None for document in documents):
         set_aside(file)

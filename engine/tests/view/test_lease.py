@@ -4,14 +4,14 @@ import asyncio
 from types import SimpleNamespace
 
 import pytest
-from flowplane_engine.node.partitions.entries import DocumentStore
-from flowplane_engine.protocol.entries import ReadDocuments, WriteDocuments
+from flowplane_engine.node.partitions.entries import EntryStore
+from flowplane_engine.protocol.entries import ReadEntries, WriteEntries
 from flowplane_engine.protocol.messages import read_replica
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.private import PrivateLogs
 from flowplane_engine.storage.log.server import PrivateLogServer
-from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.support.encryption import Cipher
 from flowplane_engine.view.settings.replication.files import Files
 from flowplane_engine.view.settings.replication.replicator import Outdated, Replicator
 from tests.view.settings import drop_record
@@ -27,7 +27,7 @@ class Settings:
         self.ask = ask
 
     async def start(self):
-        self.replicator.add([self.files], await self.ask(ReadDocuments()))
+        self.replicator.add([self.files], await self.ask(ReadEntries()))
         return self
 
     def write(self, name):
@@ -44,7 +44,7 @@ def run(folder, play):
         node = SimpleNamespace(layout=Layout(), is_ready=True, connect_for_view=lambda **_: logs.connect())
         try:
             await logs.open()
-            await play(DocumentStore(node, Sealer(["key"]), folder))
+            await play(EntryStore(node, Cipher(["key"]), folder))
         finally:
             await logs.close()
 
@@ -100,10 +100,10 @@ def test_a_purge_takes_replaced_documents_off_the_disk_and_changes_no_other(tmp_
         return any(entry.value in it.read_bytes() for it in tmp_path.rglob("*.blk"))
 
     async def play(store):
-        await store.serve(ReadDocuments(creates=True))
-        await store.serve(WriteDocuments({"a/1": b"erased", "a/2": b"kept", "a/3": b""}, 0))
+        await store.serve(ReadEntries(creates=True))
+        await store.serve(WriteEntries({"a/1": b"erased", "a/2": b"kept", "a/3": b""}, 0))
         old, *_ = (await store.read_changes()).entries
-        await store.serve(WriteDocuments({"a/1": b"new"}, 3))
+        await store.serve(WriteEntries({"a/1": b"new"}, 3))
         before = (await store.read_changes()).entries
         assert is_on_disk(old)
         await store.purge()

@@ -313,9 +313,7 @@ class Execution:
             self._tokens.budgets.require_growth(instance, documents.visible_size(instance) + collected_bytes)
 
         def start() -> None:
-            variables = (
-                documents.visible_document(instance, is_copied) if call.passes_all_variables else instance.variables
-            )
+            variables = documents.visible_json(instance, is_copied) if call.passes_all_variables else instance.variables
             traceparent = instance.process_instance.traceparent
             self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
 

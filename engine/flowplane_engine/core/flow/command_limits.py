@@ -13,7 +13,7 @@ from flowplane_engine.core.limits.memory_limits import MEGABYTE
 from flowplane_engine.core.paging.pages import MAX_LOADED_BYTES
 from flowplane_engine.core.records.events import IncidentReason
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.variables.values import select_visible, visible_document, visible_size
+from flowplane_engine.core.variables.values import select_visible, visible_json, visible_size
 from flowplane_engine.languages.variable_json import NO_VARIABLES, measure_growth, merge, split
 
 if TYPE_CHECKING:
@@ -79,7 +79,7 @@ def has_room(instance: ElementInstance, variables: bytes) -> bool:
     if size + len(variables) <= MAX_VISIBLE_BYTES:
         return True
     # An output collection has a limit of its own.
-    return len(merge(visible_document(instance, lambda _: False), variables)) <= max(size, MAX_VISIBLE_BYTES)
+    return len(merge(visible_json(instance, lambda _: False), variables)) <= max(size, MAX_VISIBLE_BYTES)
 
 
 def require_room(tokens: Tokens, instance: ElementInstance, variables: bytes) -> None:

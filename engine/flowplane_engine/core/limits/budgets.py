@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.limits.memory_limits import MEGABYTE, Room
+from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import IncidentReason, Step
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 
@@ -50,7 +50,7 @@ class Budgets:
     def __init__(
         self, state: State, raise_incident: Callable[[ElementInstance, IncidentReason, str, Step, int], None]
     ) -> None:
-        self.room = Room()
+        self.room = MemoryLimits()
         self.just_stopped: set[int] = set()
         # By the keys of trees: their own budgets, and their sizes at which the shared one is checked next.
         self._allowed_bytes: dict[int, int] = {}
@@ -65,7 +65,7 @@ class Budgets:
         self.limits = self.room.find_limits(self._state.controls)
         self.instance_bytes = self.limits.instance_megabytes * MEGABYTE
 
-    def take_over(self, room: Room) -> None:
+    def take_over(self, room: MemoryLimits) -> None:
         """Begin to lead. A large tree gets a new budget: an earlier release or a person may have allowed its size."""
         self.room = room
         self.read_limits()

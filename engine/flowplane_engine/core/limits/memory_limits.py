@@ -41,7 +41,7 @@ class Limits(NamedTuple):
 
 
 @dataclass(slots=True)
-class Room:
+class MemoryLimits:
     """Only a leader's decisions depend on this, so nodes need not agree on it.
 
     Attributes:

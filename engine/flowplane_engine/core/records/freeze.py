@@ -6,10 +6,10 @@ from typing import Final
 
 import msgspec
 
-SEALED_REASON: Final = "The cluster is moving, and nothing was done. Try again soon."
+FROZEN_REASON: Final = "The cluster is moving, and nothing was done. Try again soon."
 
 
-class Seal(msgspec.Struct, frozen=True):
+class Freeze(msgspec.Struct, frozen=True):
     """The newest seal. It is kept after it was lifted, so that a late request cannot bring it back.
 
     Attributes:
@@ -27,11 +27,11 @@ class Seal(msgspec.Struct, frozen=True):
         """The number while the seal is in force, and else 0."""
         return 0 if self.is_lifted else self.number
 
-    def merge(self, other: Seal) -> Seal:
+    def merge(self, other: Freeze) -> Freeze:
         """Return what follows from both. Nodes reach the same result in any order."""
         number, is_lifted = max((it.number, it.is_lifted) for it in (self, other))
         first = min(self, other, key=lambda it: (not it.number, it.timeline, not it.folder, it.folder))
-        return Seal(number, is_lifted, first.timeline, first.folder)
+        return Freeze(number, is_lifted, first.timeline, first.folder)
 
 
-NO_SEAL: Final = Seal()
+NO_FREEZE: Final = Freeze()

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from flowplane_engine.core.records.event_base import Event
-from flowplane_engine.core.records.freeze import Seal
+from flowplane_engine.core.records.freeze import Freeze
 from flowplane_engine.core.records.requests import AddResource, Controls, DeliverSignal, PartitionRequest, Subscribe
 
 # Only data with several partitions has the following events.
@@ -124,10 +124,10 @@ class PartitionAdded(Event, tag=45):
     last_key: int
 
 
-class SealChanged(Event, tag=46):
+class FreezeChanged(Event, tag=46):
     """The partition was sealed, or its seal was lifted."""
 
-    seal: Seal
+    seal: Freeze
 
 
 class ResourceDeleted(Event, tag=47):

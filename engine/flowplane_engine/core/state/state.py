@@ -21,7 +21,7 @@ from flowplane_engine.core.partitioning import (
     partition_of_message,
 )
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.records.freeze import NO_SEAL
+from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.core.records.requests import DeleteResource
 from flowplane_engine.core.state.attachment_table import AttachmentTable
 from flowplane_engine.core.state.wait_tables import WaitTables
@@ -36,7 +36,7 @@ from flowplane_engine.core.tables.snapshot_rows import ProcessRow
 from flowplane_engine.core.tables.start_keys import FirstStart, StartKeys
 from flowplane_engine.core.tables.topics import FEW_ENTRIES, Subscriptions, Topic
 from flowplane_engine.core.variables import values as documents
-from flowplane_engine.core.variables.open_variables import OpenDocuments
+from flowplane_engine.core.variables.open_variables import OpenScopes
 from flowplane_engine.languages.bpmn.graph import Behavior, ResourceKind
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
@@ -69,7 +69,7 @@ class State(WaitTables):
         self.now = 1
         # The lowest data format that can hold this state, apart from the layout.
         self.format = 1
-        self.seal = NO_SEAL
+        self.seal = NO_FREEZE
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
         self.catalogue = VersionCatalogue()
@@ -77,7 +77,7 @@ class State(WaitTables):
         self.processes = ProcessVersions(self.catalogue)
         self.attachments = AttachmentTable(self)
         self.latest: dict[str, Process] = {}
-        self.documents = OpenDocuments()
+        self.documents = OpenScopes()
         # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
         self.start_keys = StartKeys()
@@ -183,7 +183,7 @@ class State(WaitTables):
             e.ResourceDeployed: self._deploy_resource,
             e.ResourceDeleted: self._delete_resource,
             e.ControlsChanged: self._change_controls,
-            e.SealChanged: self._change_seal,
+            e.FreezeChanged: self._change_freeze,
             e.LogPurged: self._purge_log,
             e.SignalPostponed: self.signals.append,
             e.SignalContinued: self._continue_signal,
@@ -207,7 +207,7 @@ class State(WaitTables):
     def _raise_format(self, event: e.FormatRaised) -> None:
         self.format = event.format
 
-    def _change_seal(self, event: e.SealChanged) -> None:
+    def _change_freeze(self, event: e.FreezeChanged) -> None:
         self.seal = event.seal
 
     def _purge_log(self, event: e.LogPurged) -> None:

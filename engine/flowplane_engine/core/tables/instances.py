@@ -11,7 +11,7 @@ from flowplane_engine.core.tables.loop_progress import ITEM_BYTES, LoopProgress
 from flowplane_engine.core.tables.topics import discard
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
-from flowplane_engine.languages.variable_json import NO_VARIABLES, OpenDocument
+from flowplane_engine.languages.variable_json import NO_VARIABLES, OpenVariables
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
@@ -115,7 +115,7 @@ class ElementInstance:
         self.next_sibling: ElementInstance | None = None
         self.child_count = 0
         self.entered_children = 0
-        self.document: bytes | OpenDocument = NO_VARIABLES
+        self.document: bytes | OpenVariables = NO_VARIABLES
         self.waits: tuple[Wait, ...] = ()
         self.is_compensating = False
         self.rare_fields: dict[object, Any] | None = None

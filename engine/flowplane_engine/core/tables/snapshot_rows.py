@@ -16,7 +16,7 @@ from msgspec.structs import astuple
 
 from flowplane_engine.core.records.attachment_rows import Attachment, AttachmentPiece
 from flowplane_engine.core.records.events import BacklogPostponed, IncidentReason, SignalPostponed, Step
-from flowplane_engine.core.records.freeze import NO_SEAL, Seal
+from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import AddResource, Controls, PartitionRequest, Subscribe
 from flowplane_engine.core.tables.start_keys import StartKeys
@@ -198,7 +198,7 @@ class Tables(_Row):
     # Before release 1.7.0, both followed from `other_partitions`.
     partitions: int = 0
     message_partitions: int = 0
-    seal: Seal = NO_SEAL
+    seal: Freeze = NO_FREEZE
     start_keys: StartKeys = msgspec.field(default_factory=StartKeys)
     deleted: dict[int, list[tuple[ResourceKind, str, int]]] = {}
     attachments: list[memoryview] = []

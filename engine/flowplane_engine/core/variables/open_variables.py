@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.languages.variable_json import LARGE_DOCUMENT, NO_VARIABLES, OpenDocument, merge, split
+from flowplane_engine.languages.variable_json import LARGE_JSON_BYTES, NO_VARIABLES, OpenVariables, merge, split
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -17,26 +17,26 @@ if TYPE_CHECKING:
 
 # Each variable of an open document takes about 150 bytes more.
 _MAX_OPEN_VARIABLES: Final = 20_000
-_MAX_OPEN_DOCUMENTS: Final = 256
+_MAX_OPEN_SCOPES: Final = 256
 # One step may need those of several nested scopes, however many variables they have.
-_MIN_OPEN_DOCUMENTS: Final = 3
+_MIN_OPEN_SCOPES: Final = 3
 
 
-class OpenDocuments:
+class OpenScopes:
     """Keeps the documents open that were used last. Which ones these are has no effect on the state."""
 
     def __init__(self) -> None:
         self._scopes: OrderedDict[ElementInstance, int] = OrderedDict()
         self._variables = 0
 
-    def open(self, scope: ElementInstance) -> OpenDocument:
+    def open(self, scope: ElementInstance) -> OpenVariables:
         """Return an active scope's document. It can be written until the next call."""
         document, scopes = scope.document, self._scopes
         if isinstance(document, bytes):
-            document = scope.document = OpenDocument(document)
+            document = scope.document = OpenVariables(document)
         self._variables += len(document.fields) - scopes.pop(scope, 0)
         scopes[scope] = len(document.fields)
-        while len(scopes) > (_MIN_OPEN_DOCUMENTS if self._variables > _MAX_OPEN_VARIABLES else _MAX_OPEN_DOCUMENTS):
+        while len(scopes) > (_MIN_OPEN_SCOPES if self._variables > _MAX_OPEN_VARIABLES else _MAX_OPEN_SCOPES):
             self.close(next(iter(scopes)))
         return document
 
@@ -48,7 +48,7 @@ class OpenDocuments:
     def read_fields(self, scope: ElementInstance) -> Mapping[str, msgspec.Raw]:
         """Return a scope's own variables."""
         document = scope.document
-        is_small = isinstance(document, bytes) and len(document) <= LARGE_DOCUMENT
+        is_small = isinstance(document, bytes) and len(document) <= LARGE_JSON_BYTES
         return split(scope.variables) if is_small else self.open(scope).fields
 
     def write(self, scope: ElementInstance, patch: bytes) -> None:
@@ -57,7 +57,7 @@ class OpenDocuments:
         if document == NO_VARIABLES:
             # A copy, as after a restart. If scopes shared their bytes, a node could accept more than it can load.
             scope.document = bytes(memoryview(patch))
-        elif isinstance(document, bytes) and len(document) <= LARGE_DOCUMENT:
+        elif isinstance(document, bytes) and len(document) <= LARGE_JSON_BYTES:
             scope.document = merge(document, patch)
         else:
             self.open(scope).write(patch)

@@ -16,14 +16,14 @@ if TYPE_CHECKING:
     import msgspec
 
     from flowplane_engine.core.tables.instances import ElementInstance
-    from flowplane_engine.core.variables.open_variables import OpenDocuments
+    from flowplane_engine.core.variables.open_variables import OpenScopes
 
 # In Python 3.11, reading an enum's member costs as much as a call.
 _AD_HOC = Behavior.AD_HOC
 
 
 def distribute(
-    documents: OpenDocuments,
+    documents: OpenScopes,
     instance: ElementInstance,
     patch: bytes,
     source: int,
@@ -64,7 +64,7 @@ def _list_result_names(scope: ElementInstance) -> Collection[str]:
     return {*around.ad_hoc.local_names, around.ad_hoc.own_result_name} - {""}
 
 
-def check_collections(documents: OpenDocuments, instance: ElementInstance, patch: bytes, *, is_local: bool) -> None:
+def check_collections(documents: OpenScopes, instance: ElementInstance, patch: bytes, *, is_local: bool) -> None:
     """Raise `CommandRejected` if a client's variables would give an output collection an impossible value."""
     for scope, variables in [(instance, patch)] if is_local else distribute(documents, instance, patch, FROM_CLIENT):
         if (name := name_collection(scope)) and (value := split(variables).get(name)) is not None:

@@ -9,11 +9,11 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from flowplane_engine.core.variables.open_variables import OpenDocuments
+from flowplane_engine.core.variables.open_variables import OpenScopes
 from flowplane_engine.core.variables.output_collections import list_results, name_collection
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.languages.feel import decode_json, encode_json
-from flowplane_engine.languages.variable_json import LARGE_DOCUMENT, NO_VARIABLES, OpenDocument, join, merge, split
+from flowplane_engine.languages.variable_json import LARGE_JSON_BYTES, NO_VARIABLES, OpenVariables, join, merge, split
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Collection
@@ -40,13 +40,13 @@ def split_list(document: bytes) -> list[bytes]:
     return [bytes(item) for item in _split_list(document)]
 
 
-def own_document(scope: ElementInstance) -> bytes:
+def own_json(scope: ElementInstance) -> bytes:
     """Return a scope's own variables as JSON, with its output collection."""
     name = name_collection(scope)
     return merge(scope.variables, join({name: list_results(scope)})) if name else scope.variables
 
 
-def visible_document(
+def visible_json(
     instance: ElementInstance, includes_collection: Callable[[ElementInstance], bool] = lambda _: True
 ) -> bytes:
     """Return the variables visible to an instance as JSON, without decoding the values.
@@ -69,9 +69,7 @@ def visible_document(
     return join(fields)
 
 
-def select_visible(
-    documents: OpenDocuments, instance: ElementInstance, names: Collection[str]
-) -> dict[str, msgspec.Raw]:
+def select_visible(documents: OpenScopes, instance: ElementInstance, names: Collection[str]) -> dict[str, msgspec.Raw]:
     """Return those of the visible variables that have these names."""
     selected: dict[str, msgspec.Raw] = {}
     for scope in reversed(list(scopes_of(instance))):
@@ -94,11 +92,11 @@ def visible_size(instance: ElementInstance) -> int:
 class VariableReader:
     """Decodes the variables visible to an instance, for expressions."""
 
-    def __init__(self, documents: OpenDocuments) -> None:
+    def __init__(self, documents: OpenScopes) -> None:
         # The bytes of all large documents that were read so far.
         self.read_bytes = 0
         self._documents = documents
-        self._decoded: OrderedDict[OpenDocument | LoopProgress, int] = OrderedDict()
+        self._decoded: OrderedDict[OpenVariables | LoopProgress, int] = OrderedDict()
         self._decoded_bytes = 0
 
     def read(self, instance: ElementInstance) -> dict[str, Any]:
@@ -106,7 +104,7 @@ class VariableReader:
         values: dict[str, Any] = {}
         needed_bytes = 0
         for scope in reversed(list(scopes_of(instance))):
-            if len(scope.document) > LARGE_DOCUMENT:
+            if len(scope.document) > LARGE_JSON_BYTES:
                 values.update(self._decode(self._documents.open(scope), len(scope.document)))
                 needed_bytes += len(scope.document)
             elif scope.document != NO_VARIABLES:
@@ -121,7 +119,7 @@ class VariableReader:
             self._decoded_bytes -= size
         return values
 
-    def _decode(self, document: OpenDocument | LoopProgress, size: int) -> Any:
+    def _decode(self, document: OpenVariables | LoopProgress, size: int) -> Any:
         values, read_bytes = document.decode()
         self.read_bytes += read_bytes
         self._decoded_bytes += size - self._decoded.pop(document, 0)

@@ -21,7 +21,7 @@ MANIFEST: Final = "manifest.json"
 BACKUP_FORMAT: Final = 4
 # Earlier releases can restore a chain without the view's data.
 _WITHOUT_VIEW: Final = 3
-DOCUMENTS_FILE: Final = "documents"
+ENTRIES_FILE: Final = "documents"
 ERASURES_FILE: Final = "erasures"
 # Where a transfer leaves the numbers of the backups that it has found damaged.
 DAMAGED_BACKUPS: Final = "damaged-backups"
@@ -176,7 +176,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     def file_names(self) -> list[str]:
         """The files that belong to the backup, besides the manifest."""
         names = [name for partition in self.partitions for name in file_names(partition)]
-        of_view = [DOCUMENTS_FILE, EVENT_RECORDS, *ORIGINALS, *map(name_earlier_log, self.partitions)]
+        of_view = [ENTRIES_FILE, EVENT_RECORDS, *ORIGINALS, *map(name_earlier_log, self.partitions)]
         return names + of_view if self.archive and self.archive.has_view_data else names
 
     @classmethod

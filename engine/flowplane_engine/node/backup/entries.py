@@ -6,36 +6,36 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from flowplane_engine.node.backup.contents import DOCUMENTS_FILE, Reason, TransferFailed
+from flowplane_engine.node.backup.contents import ENTRIES_FILE, Reason, TransferFailed
 from flowplane_engine.node.partitions.entries import Changes, open_entry
-from flowplane_engine.protocol.entries import OFFSETS, Document
+from flowplane_engine.protocol.entries import OFFSETS, Entry
 
 if TYPE_CHECKING:
     from pathlib import Path
 
     from flowplane_engine.node.backup.contents import Chain
-    from flowplane_engine.storage.log.key_values import Entry
-    from flowplane_engine.support.encryption import Sealer
+    from flowplane_engine.storage.log.key_values import KeyValue
+    from flowplane_engine.support.encryption import Cipher
 
 
 def write_changes(changes: Changes, chain: Chain, folder: Path) -> None:
     """Write the changes that a chain lacks into the folder of its next segment, and note them in the chain."""
     # A bucket that is gone says nothing about the settings: the view is about to fill a new one.
     if changes.origin and (changes.origin, changes.revision) != chain.documents:
-        (folder / DOCUMENTS_FILE).write_bytes(msgspec.json.encode(changes) + b"\n")
+        (folder / ENTRIES_FILE).write_bytes(msgspec.json.encode(changes) + b"\n")
         chain.documents = changes.origin, changes.revision
 
 
-def read_documents(folder: Path, until: int | None, sealer: Sealer) -> list[Document]:
+def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]:
     """Return the documents of a downloaded backup or restore point. Raises `TransferFailed`.
 
     Only the last value before each restore point is known. So a time gets those of the following point, which has all
     that was acknowledged. It keeps a document that was deleted later, and earlier offsets: a source would skip records.
     """
-    entries: dict[str, Entry] = {}
+    entries: dict[str, KeyValue] = {}
     origin = ""
     try:
-        with (folder / DOCUMENTS_FILE).open("rb") as file:
+        with (folder / ENTRIES_FILE).open("rb") as file:
             for changes in map(msgspec.json.Decoder(Changes).decode, file):
                 if changes.origin != origin:
                     origin, entries = changes.origin, {}
@@ -47,4 +47,4 @@ def read_documents(folder: Path, until: int | None, sealer: Sealer) -> list[Docu
         return []
     except (msgspec.MsgspecError, UnicodeError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
-    return [open_entry(sealer, entry) for entry in entries.values() if entry.value]
+    return [open_entry(cipher, entry) for entry in entries.values() if entry.value]

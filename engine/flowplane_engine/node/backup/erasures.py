@@ -15,7 +15,7 @@ from flowplane_engine.node.backup.transfer import DownloadErasures, StoreErasure
 from flowplane_engine.protocol.erasures import Erasure
 from flowplane_engine.protocol.messages import Section
 from flowplane_engine.storage.versions import RESTORED_ERASURES
-from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.support.encryption import Cipher
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -87,7 +87,7 @@ class ErasureCopy:
             return
         folder = self._versions.make_scratch_folder()
         try:
-            sealed = Sealer(settings.sealing_keys).seal(ERASURES_FILE, msgspec.json.encode(erasures))
+            sealed = Cipher(settings.sealing_keys).encrypt(ERASURES_FILE, msgspec.json.encode(erasures))
             (folder / ERASURES_FILE).write_bytes(sealed)
             await Transfer(StoreErasures(), settings.store, str(folder), settings.placement).run()
         finally:
@@ -117,7 +117,7 @@ def open_erasures(fetched: Path, settings: Settings, prefix: str) -> bytes | Non
     """Return the erasures from a store's prefix. Raises `TransferFailed` if the view could not apply them."""
     if not (settings.layout.has_log_server and (fetched / ERASURES_FILE).exists()):
         return None
-    content = Sealer(settings.sealing_keys).open(ERASURES_FILE, (fetched / ERASURES_FILE).read_bytes())
+    content = Cipher(settings.sealing_keys).decrypt(ERASURES_FILE, (fetched / ERASURES_FILE).read_bytes())
     is_own = settings.store is not None and settings.store.prefix == prefix
     if content is None and not (is_own and _read(settings.data / _LOCAL_FILE)):
         raise TransferFailed(Reason.ERASURES_LOCKED)

@@ -11,15 +11,15 @@ import msgspec
 
 from flowplane_engine.core.commands.added_partitions import make_addition
 from flowplane_engine.core.partitioning import FIRST_PARTITION
-from flowplane_engine.core.records.freeze import NO_SEAL
+from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.node.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.node.backup.cut import find_position, read_batches, replay_together
-from flowplane_engine.node.backup.entries import read_documents
+from flowplane_engine.node.backup.entries import read_entries
 from flowplane_engine.node.backup.erasures import fetch_own_erasures, open_erasures
 from flowplane_engine.node.backup.transfer import Download, Transfer
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
-from flowplane_engine.protocol.entries import Document, Restored
-from flowplane_engine.protocol.events.event_log import SPARE_BYTES_FOR_EVENTS
+from flowplane_engine.protocol.entries import Entry, Restored
+from flowplane_engine.protocol.event_log import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.protocol.history import REPLAY_PLAN, PartitionPlan, ReplayPlan
 from flowplane_engine.protocol.messages import FOLDER, has_settings
 from flowplane_engine.storage.backup_location import Source
@@ -33,8 +33,14 @@ from flowplane_engine.storage.replay import Replay
 from flowplane_engine.storage.salvage import count_keys_since
 from flowplane_engine.storage.snapshots import SnapshotDamaged, read_snapshot
 from flowplane_engine.storage.usage import count_started, write_inherited
-from flowplane_engine.storage.versions import RESTORED_ERASURES, RESTORED_HISTORY, RESTORED_SETTINGS, SEAL_FILE, Origin
-from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.storage.versions import (
+    FREEZE_FILE,
+    RESTORED_ERASURES,
+    RESTORED_HISTORY,
+    RESTORED_SETTINGS,
+    Origin,
+)
+from flowplane_engine.support.encryption import Cipher
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, write_durably, write_privately
 
@@ -77,7 +83,7 @@ class _Backup(NamedTuple):
     manifest: Manifest
     replays: dict[int, Replay]
     pagings: dict[int, Paging]
-    documents: list[Document]
+    documents: list[Entry]
     erasures: bytes | None = None
 
     def is_sealed_for(self, number: int) -> bool:
@@ -177,7 +183,7 @@ async def restore(
                 folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy, is_move))
             )
         if is_move:
-            write_privately(folder.path / SEAL_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.seal))
+            write_privately(folder.path / FREEZE_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.seal))
         if backup.erasures:
             write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
@@ -259,7 +265,7 @@ def _begin_timeline(backup: _Backup) -> None:
     skipped_keys = count_keys_since(backup.manifest.until or backup.manifest.taken_at)
     for replay in backup.replays.values():
         replay.engine.state.last_key += skipped_keys
-        replay.engine.state.seal = NO_SEAL
+        replay.engine.state.seal = NO_FREEZE
 
 
 def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
@@ -283,7 +289,7 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
         pagings.pop(partition).close()
     if (newest := replays[first.partitions].engine.state).partitions < newest.partition:
         newest.last_key = make_addition(first, newest.partition).last_key
-    return _Backup(manifest, replays, pagings, read_documents(folder, manifest.until, Sealer(settings.sealing_keys)))
+    return _Backup(manifest, replays, pagings, read_entries(folder, manifest.until, Cipher(settings.sealing_keys)))
 
 
 def _select_batches(folder: Path, manifest: Manifest, partition: int) -> Iterator[tuple[int, StoredBatch]]:

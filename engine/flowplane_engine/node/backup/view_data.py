@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from flowplane_engine.node.backup.contents import Chain
-    from flowplane_engine.node.partitions.entries import Changes, DocumentStore
+    from flowplane_engine.node.partitions.entries import Changes, EntryStore
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.storage.log.stream import Log
@@ -46,7 +46,7 @@ class Views(Protocol):
 class ViewData:
     """Every coroutine raises `RequestFailed`."""
 
-    def __init__(self, node: Node, documents: DocumentStore, events: EventLog, views: Views) -> None:
+    def __init__(self, node: Node, documents: EntryStore, events: EventLog, views: Views) -> None:
         self.views = views
         self._node = node
         self._documents = documents

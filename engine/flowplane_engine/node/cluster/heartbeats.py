@@ -10,7 +10,7 @@ from typing import Final
 
 import msgspec
 
-from flowplane_engine.core.records.freeze import NO_SEAL, Seal
+from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.node.cluster.census import DataReport
 from flowplane_engine.protocol.messages import Tracing
 from flowplane_engine.protocol.roles import ViewReport
@@ -59,7 +59,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         tracing: how it traces instances. The others follow the active view's node.
         load: the share of a core that it has used lately.
         served_jobs: see `ReadyJobs.list_served`.
-        seal, quiet_for: see `SealSwitch`.
+        seal, quiet_for: see `FreezeSwitch`.
         replaced_by: see `Node`.
         shares_access: it has `Node.serve_access`.
     """
@@ -83,7 +83,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     holes: dict[int, int] = {}
     load: float = 0.0
     served_jobs: frozenset[int] = frozenset()
-    seal: Seal = NO_SEAL
+    seal: Freeze = NO_FREEZE
     quiet_for: int = 0
     replaced_by: int = 0
     shares_access: bool = False

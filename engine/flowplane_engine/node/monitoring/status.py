@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.audit.access_routes import AccessRoutes
     from flowplane_engine.node.backup.archiving import Archiver
     from flowplane_engine.node.management_server import Query, Routes
-    from flowplane_engine.node.moves.freeze_keeper import SealKeeper
+    from flowplane_engine.node.moves.freeze_keeper import FreezeKeeper
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.view_host.host import ViewHost
     from flowplane_engine.storage.versions import DataVersions
@@ -35,7 +35,7 @@ class NodeStatus:
         versions: DataVersions,
         archiver: Archiver,
         view: ViewHost,
-        seal: SealKeeper,
+        seal: FreezeKeeper,
         access: AccessRoutes,
     ) -> None:
         self._seal = seal

@@ -26,11 +26,11 @@ logger = logging.getLogger(__name__)
 
 _POLL_SECONDS: Final = 0.05
 _LOGGING_SECONDS: Final = 2.0
-_OTHER_SEAL: Final = json_response({"error": "other_seal"}, HTTPStatus.CONFLICT)
+_OTHER_FREEZE: Final = json_response({"error": "other_seal"}, HTTPStatus.CONFLICT)
 _LIFTED: Final = json_response({"error": "seal_lifted"}, HTTPStatus.CONFLICT)
 
 
-class SealKeeper:
+class FreezeKeeper:
     """Keeps the clients' port in line with the seal."""
 
     def __init__(self, node: Node, port: ClientPort, views: ViewKeeper, settings: Settings) -> None:
@@ -64,9 +64,9 @@ class SealKeeper:
     async def start(self) -> None:
         """Listen before the logs are read, unless they may have a seal. Raises `CannotRun`."""
         settings, seal = self._settings, self._seal.current
-        may_be_sealed = seal.sealed_for or (settings.layout.is_cluster and settings.may_move)
+        may_be_frozen = seal.sealed_for or (settings.layout.is_cluster and settings.may_move)
         # Connections to a shared port must go to the nodes that can answer them.
-        if not may_be_sealed and not settings.shares_port:
+        if not may_be_frozen and not settings.shares_port:
             await self._listen()
 
     async def run(self) -> None:
@@ -106,13 +106,13 @@ class SealKeeper:
         if not await self._request(number, is_lifted=False):
             return NOT_READY
         if (sealed_for := self._seal.current.sealed_for) != number:
-            return _OTHER_SEAL if sealed_for else _LIFTED
+            return _OTHER_FREEZE if sealed_for else _LIFTED
         return json_response(self.describe())
 
     async def _lift(self, query: Query) -> HttpResponse:
         number = read_number(query, "for", lowest=1)
         if self._seal.current.sealed_for not in (0, number):
-            return _OTHER_SEAL
+            return _OTHER_FREEZE
         return json_response(self.describe()) if await self._request(number, is_lifted=True) else NOT_READY
 
     async def _request(self, number: int, *, is_lifted: bool) -> bool:

@@ -7,9 +7,9 @@ import logging
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.protocol import messages
-from flowplane_engine.protocol.entries import LEASE, Document, Mark, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.protocol.entries import LEASE, Entry, Mark, ReadEntries, Replica, WriteEntries
 from flowplane_engine.storage.log.client import RequestFailed
-from flowplane_engine.storage.log.key_values import Entry, Found, KeyValues
+from flowplane_engine.storage.log.key_values import Found, KeyValue, KeyValues
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.storage.log.heads import Head
-    from flowplane_engine.support.encryption import Sealer
+    from flowplane_engine.support.encryption import Cipher
 
 logger = logging.getLogger(__name__)
 
@@ -29,23 +29,23 @@ class Changes(NamedTuple):
 
     origin: str
     revision: int
-    entries: list[Entry]
+    entries: list[KeyValue]
 
 
-class DocumentStore:
+class EntryStore:
     """Any node reads the documents, and the active view's node writes them. The bucket is created for the first one.
 
     Attributes:
         on_loss: restarts the view, which then writes the documents that the log servers have lost.
     """
 
-    def __init__(self, node: Node, sealer: Sealer, data: Path) -> None:
+    def __init__(self, node: Node, cipher: Cipher, data: Path) -> None:
         self.on_loss: Callable[[], None] = lambda: None
         self._bucket = KeyValues(_BUCKET, node.layout.replicas, data)
         self._writing = asyncio.Lock()
         self._had_loss = False
         self._node = node
-        self._sealer = sealer
+        self._cipher = cipher
         self._failure = ""
 
     async def read_head(self) -> Head:
@@ -57,10 +57,10 @@ class DocumentStore:
         if not (head := await self.read_head()).id:
             return Changes("", 0, [])
         # After a change of the key, a backup must not depend on what the old one has sealed.
-        current = f"{head.id}-{self._sealer.key_id.hex()}"
+        current = f"{head.id}-{self._cipher.key_id.hex()}"
         after = revision if origin == current and revision <= head.last else 0
         found = await self._read_without_loss(head.id, after)
-        entries = [self._seal_again(entry) for entry in found.entries if entry.key != LEASE]
+        entries = [self._encrypt_again(entry) for entry in found.entries if entry.key != LEASE]
         return Changes(current, max([head.last, *(entry.revision for entry in entries)]), entries)
 
     async def purge(self) -> None:
@@ -69,10 +69,10 @@ class DocumentStore:
             if (found := await self._read_without_loss()).head.id:
                 await self._bucket.rewrite(await self._node.connect_for_view(writes=True), found)
 
-    async def serve(self, request: ReadDocuments | WriteDocuments) -> bytes:
+    async def serve(self, request: ReadEntries | WriteEntries) -> bytes:
         """Answer the view."""
         try:
-            replica = await (self._read(request) if isinstance(request, ReadDocuments) else self._write(request))
+            replica = await (self._read(request) if isinstance(request, ReadEntries) else self._write(request))
         except RequestFailed as error:
             if self._node.is_ready and self._failure != str(error):
                 logger.warning("settings_not_replicated reason=%s", error)
@@ -81,12 +81,12 @@ class DocumentStore:
         self._failure = ""
         return messages.encode(replica)
 
-    async def _read(self, request: ReadDocuments) -> Replica:
+    async def _read(self, request: ReadEntries) -> Replica:
         client, seen = await self._node.connect_for_view(writes=request.creates), request.after or Mark()
         head, entries, has_loss = await self._bucket.read(client, seen.id, seen.revision)
         if not head.id:
             return Replica((await self._bucket.create(client)).id if request.creates else "")
-        return Replica(head.id, head.last, [open_entry(self._sealer, entry) for entry in entries], has_loss)
+        return Replica(head.id, head.last, [open_entry(self._cipher, entry) for entry in entries], has_loss)
 
     async def _read_without_loss(self, bucket_id: str = "", after: int = 0) -> Found:
         found = await self._bucket.read(await self._node.connect_for_view(), bucket_id, after)
@@ -97,22 +97,22 @@ class DocumentStore:
             raise RequestFailed("the log servers have lost settings")
         return found
 
-    async def _write(self, request: WriteDocuments) -> Replica:
+    async def _write(self, request: WriteEntries) -> Replica:
         async with self._writing:
             client = await self._node.connect_for_view(writes=True)
             for after, (name, content) in enumerate(request.contents.items(), request.after):
-                value = self._sealer.seal(name, content) if content and name != LEASE else content
+                value = self._cipher.encrypt(name, content) if content and name != LEASE else content
                 await self._bucket.put(client, name, value, after)
         return Replica()
 
-    def _seal_again(self, entry: Entry) -> Entry:
-        if self._sealer.is_current(entry.value) or not (content := self._sealer.open(entry.key, entry.value)):
+    def _encrypt_again(self, entry: KeyValue) -> KeyValue:
+        if self._cipher.is_current(entry.value) or not (content := self._cipher.decrypt(entry.key, entry.value)):
             return entry
-        return entry._replace(value=self._sealer.seal(entry.key, content))
+        return entry._replace(value=self._cipher.encrypt(entry.key, content))
 
 
-def open_entry(sealer: Sealer, entry: Entry) -> Document:
+def open_entry(cipher: Cipher, entry: KeyValue) -> Entry:
     """Return the document in a sealed entry."""
     if not entry.value or entry.key == LEASE:
-        return Document(entry.key, entry.value, entry.revision)
-    return Document(entry.key, sealer.open(entry.key, entry.value), entry.revision, not sealer.is_current(entry.value))
+        return Entry(entry.key, entry.value, entry.revision)
+    return Entry(entry.key, cipher.decrypt(entry.key, entry.value), entry.revision, not cipher.is_current(entry.value))

@@ -14,7 +14,7 @@ from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.events.event_log import EVENT_STREAM, SPARE_BYTES_FOR_EVENTS, Appended
+from flowplane_engine.protocol.event_log import EVENT_STREAM, SPARE_BYTES_FOR_EVENTS, Appended
 from flowplane_engine.protocol.requests import Refused
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.heads import Head, create_stream, read_head
@@ -85,7 +85,7 @@ class EventLog:
         headers, deadline = {"Nats-Msg-Id": secrets.token_hex(8)}, time.monotonic() + _APPEND_SECONDS
         known = self.head
         while time.monotonic() < deadline:
-            self._check_seal()
+            self._check_freeze()
             try:
                 client = await self._node.connect_for_view(writes=True)
                 head = known if known and known.id else await self._open()
@@ -100,7 +100,7 @@ class EventLog:
             # The others do not wait for a node that was cut off, so the move's backup may lack this record.
             if self._node.layout.is_cluster and not self._node.list_peer_views():
                 await asyncio.sleep(_HEARING_SECONDS)
-            self._check_seal()
+            self._check_freeze()
             return Appended(head.id, position, record)
         raise Refused("The log servers cannot store events now.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
 
@@ -135,7 +135,7 @@ class EventLog:
         # Archiving needs room for two copies.
         return min(MAX_BYTES, (self._node.capacity.disk.spare_bytes + (self.head.size if self.head else 0)) // 4)
 
-    def _check_seal(self) -> None:
+    def _check_freeze(self) -> None:
         if self._node.is_held:
             raise Refused("The cluster is moving.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
 

@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from flowplane_engine.core.records.freeze import NO_SEAL, Seal
+from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.protocol.roles import Generation
-from flowplane_engine.storage.versions import SEAL_FILE, Origin
+from flowplane_engine.storage.versions import FREEZE_FILE, Origin
 from flowplane_engine.support.files import write_durably
 
 if TYPE_CHECKING:
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 
-class SealSwitch:
+class FreezeSwitch:
     """Has the partitions that this node leads log that seal. So one that any of them has reaches all.
 
     Attributes:
@@ -32,7 +32,7 @@ class SealSwitch:
     """
 
     def __init__(self, replicas: Collection[Replica], folder: DataFolder, tracing: TracingSwitch) -> None:
-        self.current = NO_SEAL
+        self.current = NO_FREEZE
         self.quiet_for = 0
         self.listeners: list[Callable[[], None]] = []
         self._replicas = replicas
@@ -41,7 +41,7 @@ class SealSwitch:
         self._own_timeline = Origin.read(folder.path).timeline
         # The logs have it too.
         with suppress(OSError, ValueError):
-            self._use(msgspec.json.decode((folder.path / SEAL_FILE).read_bytes(), type=Seal))
+            self._use(msgspec.json.decode((folder.path / FREEZE_FILE).read_bytes(), type=Freeze))
         for replica in replicas:
             replica.listeners.append(lambda it: self.follow(it.seal))
 
@@ -65,18 +65,18 @@ class SealSwitch:
         return sum(it.seal != self.current for it in self._replicas)
 
     def request(self, number: int, *, is_lifted: bool = False) -> None:
-        """Seal the cluster or lift the seal, unless it is past that."""
+        """Freeze the cluster or lift the seal, unless it is past that."""
         path = self._folder.path
         name = Generation.read(path).folder or ("" if self._folder.layout.is_cluster else str(path.resolve()))
-        self.follow(Seal(number, is_lifted, self._own_timeline, name))
+        self.follow(Freeze(number, is_lifted, self._own_timeline, name))
 
-    def follow(self, seal: Seal) -> None:
+    def follow(self, seal: Freeze) -> None:
         """Take what is new in a seal."""
         if not seal.number or seal == self.current or (merged := self.current.merge(seal)) == self.current:
             return
         logger.info("%s number=%d", "seal_lifted" if merged.is_lifted else "sealed", merged.number)
         try:
-            write_durably(self._folder.path / SEAL_FILE, msgspec.json.encode(merged))
+            write_durably(self._folder.path / FREEZE_FILE, msgspec.json.encode(merged))
         except OSError as error:
             logger.warning("seal_not_stored reason=%s", error.strerror)
         self._use(merged)
@@ -84,9 +84,9 @@ class SealSwitch:
     def tell_partitions(self) -> None:
         """Repeat this while a partition lacks the seal, because a full disk takes no record."""
         for replica in self._replicas:
-            replica.partition.follow_seal(self.current)
+            replica.partition.follow_freeze(self.current)
 
-    def _use(self, seal: Seal) -> None:
+    def _use(self, seal: Freeze) -> None:
         self.current, self.quiet_for = seal, 0
         self._tracing.use_timeline(self.timeline)
         self.tell_partitions()

@@ -125,7 +125,7 @@ class JobDispatcher:
                     if has_served and ready[job_type].paged and self._loading_seconds > _LOADING_SECONDS:
                         self._host.request_commit()
                         break
-                    room = waiter.find_room(self.find_waited_seconds(job_type) if waiter.pace else 0)
+                    room = waiter.find_memory_limits(self.find_waited_seconds(job_type) if waiter.pace else 0)
                     share = -(-ready[job_type].total // (len(line) - place))
                     self._hand_out_to(waiter, min(room, share) if waiter.is_stream else room, waiters)
                     has_served |= room > 0

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import NotLeader, Unavailable
 from flowplane_engine.node.partitions.capacity import Shortage
-from flowplane_engine.node.partitions.freeze_switch import SealSwitch
+from flowplane_engine.node.partitions.freeze_switch import FreezeSwitch
 from flowplane_engine.node.partitions.growth import PartitionGrowth
 from flowplane_engine.node.partitions.ready_jobs import ReadyJobs
 from flowplane_engine.node.partitions.relay import Relay
@@ -79,7 +79,7 @@ class Node(ABC):
         self.relay = Relay(replicas) if len(replicas) > 1 else None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
-        self.seal = SealSwitch(replicas.values(), folder, self.tracing)
+        self.seal = FreezeSwitch(replicas.values(), folder, self.tracing)
         self.replaced_by = 0
         self.hear_of_owner: Callable[[int], None] = lambda _: None
         self.address = ("", 0)

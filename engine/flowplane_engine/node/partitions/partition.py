@@ -16,10 +16,10 @@ from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import Engine, FinishedInstance
 from flowplane_engine.core.flow.tracing import Tracer
-from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.records.events import Event
-from flowplane_engine.core.records.freeze import NO_SEAL, SEALED_REASON, Seal
+from flowplane_engine.core.records.freeze import FROZEN_REASON, NO_FREEZE, Freeze
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.state import State
 from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
@@ -110,12 +110,12 @@ class Partition:
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.tracer: Tracer | None = None
         self.is_sealed = self._is_halted = False
-        self._seal = NO_SEAL
+        self._seal = NO_FREEZE
         self._is_replicated = is_replicated
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
-        self.room = Room(capacity.memory_limit_bytes)
+        self.room = MemoryLimits(capacity.memory_limit_bytes)
         self._clock = clock
         self._capacity = capacity
         self._is_leading = False
@@ -245,7 +245,7 @@ class Partition:
         """
         self.check_leading()
         if self.is_sealed:
-            raise Unavailable(SEALED_REASON)
+            raise Unavailable(FROZEN_REASON)
         engine = self.engine
         engine.set_time(self._clock.read_ms())
         engine.set_tracer(self.tracer)
@@ -308,7 +308,7 @@ class Partition:
         self._is_leading = True
         batch = Batch()
         try:
-            self._log_seal()
+            self._log_freeze()
             if failed_item is not None and not self.is_sealed:
                 self.counts.set_aside += 1
                 self.execute(engine.set_aside, failed_item)
@@ -345,10 +345,10 @@ class Partition:
         self._unavailable_reason = reason
         self._wake.set()
 
-    def follow_seal(self, seal: Seal) -> None:
+    def follow_freeze(self, seal: Freeze) -> None:
         """Log a seal or its lifting now, or else before the first command that this node runs as the leader."""
         self._seal = seal
-        self._log_seal()
+        self._log_freeze()
 
     def follow_clock(self) -> None:
         """Process what is due, and set the timer again, because the clock has been moved."""
@@ -370,7 +370,7 @@ class Partition:
 
     # Internals --------------------------------------------------------------------------------------------------------
 
-    def _log_seal(self) -> None:
+    def _log_freeze(self) -> None:
         """A seal holds even before it can be logged. Its lifting counts only once it precedes the next events."""
         engine = self.engine
         seal = self._seal.merge(engine.state.seal)
@@ -378,7 +378,7 @@ class Partition:
             with suppress(Overloaded, CommandRejected):
                 self.check_room()
                 engine.set_time(self._clock.read_ms())
-                engine.change_seal(seal, self.room.find_common_format())
+                engine.change_freeze(seal, self.room.find_common_format())
                 self._wake.set()
         self.is_sealed = self._is_halted or bool(seal.sealed_for or engine.state.seal.sealed_for)
 

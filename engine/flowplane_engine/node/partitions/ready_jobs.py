@@ -125,7 +125,7 @@ class ReadyJobs:
         job_type = waiter.request.type
         last = self._last_asked.get(job_type, 0)
         for replica in sorted(replicas, key=lambda it: (it.id <= last, it.id)):
-            if (room := waiter.find_room(replica.partition.jobs.find_waited_seconds(job_type))) <= 0:
+            if (room := waiter.find_memory_limits(replica.partition.jobs.find_waited_seconds(job_type))) <= 0:
                 continue
             self._last_asked[job_type] = replica.id
             if replica.partition.accepts_commands:

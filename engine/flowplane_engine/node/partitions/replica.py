@@ -10,7 +10,7 @@ from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.records.freeze import NO_SEAL, Seal
+from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.core.state.state import State
 from flowplane_engine.node.partitions.capacity import Shortage, return_free_memory
 from flowplane_engine.node.partitions.failed_commands import FailedItem, MemoryInvalid
@@ -58,7 +58,7 @@ class Replica:
         self.sent: dict[int, int] = {}
         self.received: dict[int, int] = {}
         self.known_partitions = folder.layout.message_partitions
-        self.seal = NO_SEAL
+        self.seal = NO_FREEZE
         self.listeners: list[Callable[[Replica], None]] = []
         self._folder = folder
         self._layout = folder.layout
@@ -134,18 +134,18 @@ class Replica:
                 loop = asyncio.get_running_loop()
                 self._snapshot_retry = loop.call_later(_SNAPSHOT_RETRY_SECONDS, self.request_snapshot_check)
 
-    def _count_requests(self) -> tuple[dict[int, int], dict[int, int], int, Seal]:
+    def _count_requests(self) -> tuple[dict[int, int], dict[int, int], int, Freeze]:
         state = self.state
         sent = {other: outbox.sent for other, outbox in state.outboxes.items()}
         return sent, dict(state.received), state.partitions, state.seal
 
-    def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Seal) -> None:
+    def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Freeze) -> None:
         """Record that the log is on disk up to its last position, and tell the listeners."""
         self._last_record.advance(self.log.last_position, self.log.last_checksum)
         self.paging.confirm(self.log.last_position)
         self._notify(sent, received, partitions, seal)
 
-    def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Seal) -> None:
+    def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Freeze) -> None:
         self.sent, self.received, self.known_partitions, self.seal = sent, received, partitions, seal
         for listener in self.listeners:
             listener(self)

@@ -39,14 +39,14 @@ class StreamWatch:
 
     Attributes:
         room: how many jobs it may get at a time. Once it has answered none, that is 0, or 1 for a trial.
-        on_room: called when it may get jobs again.
+        on_memory_limits: called when it may get jobs again.
     """
 
     def __init__(
         self, job_type: str, room: int, list_states: Callable[[], Iterable[State]], read_ms: Callable[[], int]
     ) -> None:
-        self.room = self._full_room = room
-        self.on_room: Callable[[], None] = lambda: None
+        self.room = self._full_limits = room
+        self.on_memory_limits: Callable[[], None] = lambda: None
         self._type = job_type
         self._list_states = list_states
         self._read_ms = read_ms
@@ -80,7 +80,7 @@ class StreamWatch:
         now = self._read_ms()
         if any(map(self._is_answered, self._sent)):
             self._sent, self._marked, self._timer, self._pause_ms, self._marked_at = [], [], None, 0, 0
-            self.room = self._full_room
+            self.room = self._full_limits
         else:
             self._pause_ms = self._pause_ms or _FIRST_PAUSE_MS
             if not 0 <= now - self._marked_at < self._pause_ms:
@@ -89,7 +89,7 @@ class StreamWatch:
                 self._marked, self._marked_at = [next(reversed(jobs)) for jobs in queues if jobs], now
             self._check_in(_SILENT_CHECK_MS)
         if self.room:
-            self.on_room()
+            self.on_memory_limits()
 
     def _is_answered(self, sent: _SentJob) -> bool:
         job = self._find(sent.key)

@@ -90,7 +90,7 @@ class Waiter:
         """Whether other partitions must leave it alone."""
         return self.promised is not None and self.promised.can_serve(self.request.type)
 
-    def find_room(self, waited_seconds: float) -> int:
+    def find_memory_limits(self, waited_seconds: float) -> int:
         """Count the jobs that the worker can be given from a queue whose first job has waited this long."""
         limit = self.request.limit if self.watch is None else self.watch.room
         room = limit - self.pending_jobs if self.pending_bytes < MAX_RESPONSE_BYTES else 0
@@ -158,14 +158,14 @@ class Waiters:
     async def stream(self, waiter: Waiter) -> AsyncGenerator[Any]:
         """Yield jobs as they appear, until the iterator is closed. The job in hand and later ones are released."""
         assert waiter.watch is not None
-        waiter.watch.on_room = partial(self._offer, waiter.request.type)
+        waiter.watch.on_memory_limits = partial(self._offer, waiter.request.type)
         try:
             self.add(waiter)
             while True:
                 while waiter.arrived:
                     waiter.forget(job := waiter.arrived[0])
                     if len(waiter.arrived) == 1:
-                        waiter.watch.on_room()
+                        waiter.watch.on_memory_limits()
                     yield job.description
                     waiter.arrived.popleft()
                 if waiter.error is not None:

@@ -25,7 +25,7 @@ from flowplane_engine.node.server.http import (
 from flowplane_engine.node.server.limits import ByteBudget, Limits
 from flowplane_engine.node.server.messages import check_length
 from flowplane_engine.node.server.method import Method
-from flowplane_engine.node.server.sender import Sender
+from flowplane_engine.node.server.sender import FrameWriter
 from flowplane_engine.node.server.status import RpcError, RpcStatus
 
 # How many closed streams are remembered, to distinguish late frames from invalid ones.
@@ -40,7 +40,7 @@ class Calls:
         methods: Mapping[str, Method],
         service: HttpService,
         limits: Limits,
-        sender: Sender,
+        sender: FrameWriter,
         budget: ByteBudget,
         on_idle: Callable[[], None],
     ) -> None:

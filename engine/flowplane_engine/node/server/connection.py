@@ -14,7 +14,7 @@ from flowplane_engine.node.server.headers import DECODED_LISTS
 from flowplane_engine.node.server.http import HttpService
 from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits, RateLimit
 from flowplane_engine.node.server.method import Method
-from flowplane_engine.node.server.sender import Sender
+from flowplane_engine.node.server.sender import FrameWriter
 from flowplane_engine.node.server.status import RpcStatus
 
 LOG = logging.getLogger(__name__)
@@ -54,7 +54,7 @@ class Connection(asyncio.Protocol):
         self._on_lost = on_lost
         self._on_http1 = on_http1
         budget = ByteBudget(limits.buffered_bytes_per_connection, server_budget)
-        self._sender = Sender(self._loop, budget, limits.buffered_bytes_per_connection)
+        self._sender = FrameWriter(self._loop, budget, limits.buffered_bytes_per_connection)
         self._calls = Calls(methods, service, limits, self._sender, budget, self._on_idle)
         self._frames = FrameReader()
         self._transport: asyncio.Transport | None = None

@@ -11,7 +11,7 @@ from flowplane_engine.node.server.call import Call
 from flowplane_engine.node.server.headers import RESPONSE_HEADERS, encode_fields, encode_http_response
 from flowplane_engine.node.server.http import fit_response
 from flowplane_engine.node.server.messages import parse_request
-from flowplane_engine.node.server.sender import Sender
+from flowplane_engine.node.server.sender import FrameWriter
 from flowplane_engine.node.server.status import RpcError, RpcStatus
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 
@@ -20,7 +20,7 @@ LOG = logging.getLogger(__name__)
 _LOGGED_PLACES: Final = 5
 
 
-async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
+async def dispatch_call(call: Call, sender: FrameWriter, limit_bytes: int) -> None:
     """Respond to a complete request and send the status. Stop early if something else ends the call.
 
     Raises:
@@ -55,7 +55,7 @@ async def dispatch_call(call: Call, sender: Sender, limit_bytes: int) -> None:
         sender.send_status(call, RpcStatus.OK)
 
 
-async def _send_responses(call: Call, sender: Sender, responses: Any) -> None:
+async def _send_responses(call: Call, sender: FrameWriter, responses: Any) -> None:
     try:
         async for response in responses:
             if call.has_ended:
@@ -67,7 +67,7 @@ async def _send_responses(call: Call, sender: Sender, responses: Any) -> None:
             await responses.aclose()
 
 
-async def _respond_http(call: Call, sender: Sender) -> None:
+async def _respond_http(call: Call, sender: FrameWriter) -> None:
     head = call.head.http
     assert head is not None
     if call.refusal is not None:

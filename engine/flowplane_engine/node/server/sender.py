@@ -31,7 +31,7 @@ _END: Final = frames.END_HEADERS | frames.END_STREAM
 _NO_TABLE: Final = b"\x20"
 
 
-class Sender:
+class FrameWriter:
     """Sends frames to one client.
 
     Frames gather until the event loop has run whatever is due, and leave in one write: one system call, and with TLS

@@ -12,7 +12,7 @@ import msgspec
 
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partitions.event_log import refuse_flood
-from flowplane_engine.protocol.events.event_log import Appended, Counted
+from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.events.http_binding import read_request
 from flowplane_engine.protocol.events.records import RECORD_BYTES, Batch, encode_record, split_events
 from flowplane_engine.protocol.messages import Response

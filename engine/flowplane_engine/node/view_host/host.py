@@ -19,7 +19,7 @@ from flowplane_engine.node.view_host.view_keeper import TICK_SECONDS, ViewKeeper
 from flowplane_engine.node.view_host.worker_presence import WorkerPresence
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
-from flowplane_engine.protocol.events.event_log import Appended, Counted
+from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.history import ReadCheckpoint
 from flowplane_engine.protocol.messages import ClientRequest, InboundRequest, Presence, Response
 from flowplane_engine.protocol.roles import Fitness

@@ -17,7 +17,7 @@ from flowplane_engine.storage.log.stream import PADDING_BYTES, PADDING_RECORDS
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.handlers import Handlers
-    from flowplane_engine.node.partitions.entries import DocumentStore
+    from flowplane_engine.node.partitions.entries import EntryStore
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.server.http import HttpHead, HttpService, Responder
@@ -27,7 +27,7 @@ class Purges:
     """Stands before the REST interface that the view's commands go to."""
 
     def __init__(
-        self, node: Node, events: EventLog, documents: DocumentStore, handlers: Handlers, otherwise: HttpService
+        self, node: Node, events: EventLog, documents: EntryStore, handlers: Handlers, otherwise: HttpService
     ) -> None:
         self._node = node
         self._events = events

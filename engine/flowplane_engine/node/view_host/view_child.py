@@ -19,7 +19,7 @@ from flowplane_engine.node.server.http import HttpError, HttpHead
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import ReadModels
-from flowplane_engine.protocol.events.event_log import Appended, AppendEvents
+from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.messages import (
     ClientRequest,
     InboundRequest,
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.node.backup.erasures import ErasureCopy
-    from flowplane_engine.node.partitions.entries import DocumentStore
+    from flowplane_engine.node.partitions.entries import EntryStore
     from flowplane_engine.node.partitions.event_log import EventLog
     from flowplane_engine.node.partitions.node import Node
     from flowplane_engine.node.server.http import HttpService
@@ -62,7 +62,7 @@ class Services(NamedTuple):
 
     resources: ResourceMeter
     commands: HttpService
-    documents: DocumentStore
+    documents: EntryStore
     events: EventLog
     erasures: ErasureCopy
 
@@ -112,7 +112,7 @@ class ViewChild:
         self._is_connected = asyncio.Event()
         self._asked_at: float | None = None
         self._timeline = node.seal.timeline
-        node.seal.listeners.append(self._follow_seal)
+        node.seal.listeners.append(self._follow_freeze)
 
     @property
     def is_running(self) -> bool:
@@ -180,7 +180,7 @@ class ViewChild:
                 self.stop()
                 await asyncio.to_thread(process.wait)
 
-    def _follow_seal(self) -> None:
+    def _follow_freeze(self) -> None:
         self.has_news.set()
         # A node without its copy of the seal learns only from the log that the cluster has moved.
         if self._timeline != self._node.seal.timeline:

@@ -39,7 +39,7 @@ _PADDING: Final = "padding"
 _LEADERS_PER_FOLLOWER: Final = 4
 
 
-class Entry(NamedTuple):
+class KeyValue(NamedTuple):
     """The last change of a key. The value of a deleted one is empty."""
 
     key: str
@@ -52,7 +52,7 @@ class Found(NamedTuple):
     """Entries in the order of their revisions. `has_loss`: no server has all values that were acknowledged."""
 
     head: Head
-    entries: list[Entry]
+    entries: list[KeyValue]
     has_loss: bool = False
 
 
@@ -64,7 +64,7 @@ class _Index(NamedTuple):
     revisions: dict[str, int]
     has_loss: bool = False
 
-    def add(self, entries: list[Entry]) -> _Index:
+    def add(self, entries: list[KeyValue]) -> _Index:
         revisions = self.revisions | {it.key: it.revision if it.value else 0 for it in entries}
         last = entries[-1].revision if entries else self.last
         return _Index(self.id, last, {key: it for key, it in revisions.items() if it})
@@ -122,7 +122,7 @@ class KeyValues:
             await self.read(client, self._index.id, after)
         if (known := self._index).last != after:
             raise RequestFailed("another revision")
-        index = known.add([Entry(key, value, after + 1, 0)])
+        index = known.add([KeyValue(key, value, after + 1, 0)])
         headers = {"Nats-Expected-Last-Sequence": str(after), _SUM: str(sum(index.revisions.values()))}
         if changed_at:
             headers[_CHANGED_AT] = str(changed_at)
@@ -135,7 +135,7 @@ class KeyValues:
 
     async def rewrite(self, client: LogClient, found: Found) -> None:
         """Move all entries to a new file, so that the servers delete the files with the replaced values."""
-        padding = Entry(_PADDING, bytes(PADDING_BYTES), 0, 0)
+        padding = KeyValue(_PADDING, bytes(PADDING_BYTES), 0, 0)
         kept = [it for it in found.entries if it.value or read_wall_ms() - it.time < _DELETION_MS]
         entries = [*[padding] * PADDING_RECORDS, *kept, padding._replace(value=b"0")]
         for after, entry in enumerate(entries, found.head.last):
@@ -160,9 +160,9 @@ class KeyValues:
             return
         raise RequestFailed("the leading log server lacks records")
 
-    async def _read_entries(self, client: LogClient, after: int) -> tuple[list[Entry], int]:
+    async def _read_entries(self, client: LogClient, after: int) -> tuple[list[KeyValue], int]:
         """Also return the sum that the last one carries."""
-        entries: list[Entry] = []
+        entries: list[KeyValue] = []
         headers = ""
         while True:
             wanted = {"seq": after + 1, "next_by_subj": f"{self._prefix}>"}
@@ -175,7 +175,7 @@ class KeyValues:
             key, after = bytes.fromhex(found["subject"].removeprefix(self._prefix)).decode(), found["seq"]
             headers = b64decode(found.get("hdrs", "")).decode()
             time = _read_number(headers, _CHANGED_AT) or read_time(found["time"])
-            entries.append(Entry(key, b64decode(found.get("data", "")), after, time))
+            entries.append(KeyValue(key, b64decode(found.get("data", "")), after, time))
 
 
 def _read_number(headers: str, name: str) -> int:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable, Collection, Sequence
 
     from flowplane_engine.view.destinations.base.channel import Channel
-    from flowplane_engine.view.outbound.http_client import Sender
+    from flowplane_engine.view.outbound.http_client import HttpClient
     from flowplane_engine.view.stalls.schemas import Alert
 
 logger = logging.getLogger(__name__)
@@ -83,7 +83,7 @@ class Deliveries:
         self.reporter = reporter or Reporter()
         self.replicate: Callable[[], Awaitable[None]] | None = None
         self.admit_unreplicated: Callable[[str, int], bool] = lambda *_: True
-        self._senders: dict[str, Sender] = {}
+        self._senders: dict[str, HttpClient] = {}
         self._has_work: dict[str, asyncio.Event] = {}
 
     def add(self, webhook: Channel, kind: str, time: int, alert: Alert | None = None) -> int:
@@ -200,12 +200,12 @@ class Deliveries:
         """Try a webhook for `run_probe`, in a way that nobody notices."""
         return await webhook.probe(self._find_sender(webhook))
 
-    def _find_sender(self, webhook: Channel) -> Sender:
+    def _find_sender(self, webhook: Channel) -> HttpClient:
         # Only views that send something pay for HTTP and the trusted certificates.
-        from flowplane_engine.view.outbound.http_client import Sender  # noqa: PLC0415
+        from flowplane_engine.view.outbound.http_client import HttpClient  # noqa: PLC0415
 
         if webhook.kind not in self._senders:
-            self._senders[webhook.kind] = Sender(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
+            self._senders[webhook.kind] = HttpClient(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
         return self._senders[webhook.kind]
 
     def _record(self, webhook: Channel, delivery: int, attempt: Attempt) -> None:

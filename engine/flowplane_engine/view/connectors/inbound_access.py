@@ -25,7 +25,7 @@ from flowplane_engine.view.connectors.content import to_text
 from flowplane_engine.view.connectors.errors import Unusable
 from flowplane_engine.view.connectors.rest_request import read_target
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Sender
+from flowplane_engine.view.outbound.http_client import HttpClient
 from flowplane_engine.view.outbound.rules import HttpRules
 
 if TYPE_CHECKING:
@@ -57,7 +57,7 @@ class IssuerKeys:
     """Fetches the keys of JWTs under the address rules, and keeps them for a while."""
 
     def __init__(self, networks: Sequence[str]) -> None:
-        self._sender = Sender(
+        self._sender = HttpClient(
             HttpRules("issuer", timeout_seconds=5, max_response_bytes=128 * 1024), networks, lookups=4
         )
         self._find_set = lru_cache(_MAX_KEY_SETS)(lambda _: _KeySet())

@@ -19,7 +19,7 @@ from flowplane_engine.view.connectors.content import to_text
 from flowplane_engine.view.connectors.errors import RestCallFailed, Unusable
 from flowplane_engine.view.connectors.rest_request import READING_METHODS, OutgoingRequest, read_target
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Response, Sender, Timeouts
+from flowplane_engine.view.outbound.http_client import HttpClient, Response, Timeouts
 from flowplane_engine.view.outbound.oauth import read_token
 from flowplane_engine.view.outbound.rules import HttpRules
 
@@ -51,7 +51,7 @@ class RestClient:
     """Every request obeys the address rules. All coroutines raise `Unusable` and `RestCallFailed`."""
 
     def __init__(self, networks: Sequence[str]) -> None:
-        self._sender = Sender(_RULES, networks, lookups=_LOOKUPS)
+        self._sender = HttpClient(_RULES, networks, lookups=_LOOKUPS)
         self._find_token = lru_cache(_MAX_TOKENS)(lambda *_: _Token())
 
     async def call(self, request: OutgoingRequest, inputs: Json, vault: Vault) -> Response:

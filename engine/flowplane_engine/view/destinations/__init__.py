@@ -6,7 +6,8 @@ To add an export destination:
 
 1. Subclass `Export` in a new folder of `connectors/`, with a tag and `first_release`. Its fields are the request.
 2. Write `clean`, `describe_destination` and `connect`, which returns a feed and a `Destination` with a `probe`. Send
-   with `Sender`, and raise `RemoteFailed` for a retry. With credentials, override `change` and call `require_again`.
+   with `HttpClient`, and raise `RemoteFailed` for a retry. With credentials, override `change` and call
+   `require_again`.
 3. Add it to `EXPORTS` in `view/destinations/registry.py`.
 4. Subclass `ExportForm` in `console/workflows/integrations/export_forms.py`.
 

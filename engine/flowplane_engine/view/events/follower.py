@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.events.event_log import EVENT_STREAM
+from flowplane_engine.protocol.event_log import EVENT_STREAM
 from flowplane_engine.protocol.events.records import decode_record
 from flowplane_engine.protocol.losses import LossCause, LossKind
 from flowplane_engine.storage.log.client import RequestFailed
@@ -22,7 +22,7 @@ from flowplane_engine.view.history.tables.database import transaction
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.protocol.events.event_log import Appended
+    from flowplane_engine.protocol.event_log import Appended
     from flowplane_engine.protocol.messages import Progress
     from flowplane_engine.storage.log.client import LogAccess
     from flowplane_engine.view.events.store import EventStore

@@ -6,7 +6,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.events.event_log import SPARE_BYTES_FOR_EVENTS
+from flowplane_engine.protocol.event_log import SPARE_BYTES_FOR_EVENTS
 from flowplane_engine.protocol.messages import EVENTS_FILE
 from flowplane_engine.support.files import sync
 from flowplane_engine.view.events.file import LaterFormat, open_events

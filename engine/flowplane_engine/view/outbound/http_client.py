@@ -48,7 +48,7 @@ class Timeouts(NamedTuple):
     response_seconds: float
 
 
-class Sender:
+class HttpClient:
     """Each request has a connection of its own."""
 
     def __init__(self, rules: HttpRules, networks: Sequence[str], authority: str = "", lookups: int = 1) -> None:

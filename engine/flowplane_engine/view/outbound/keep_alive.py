@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Final
 import h11
 
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Response, Sender
+from flowplane_engine.view.outbound.http_client import HttpClient, Response
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -23,7 +23,7 @@ _REST_SECONDS: Final = 0.01
 _READ_BYTES: Final = 16 * 1024
 
 
-class KeepAliveSender(Sender):
+class KeepAliveClient(HttpClient):
     """For one target, and one request at a time. Call `close` at the end."""
 
     _kept: tuple[asyncio.StreamReader, asyncio.StreamWriter, asyncio.TimerHandle] | None = None

@@ -17,7 +17,7 @@ from flowplane_engine.core.tables.instances import (
     SignalSubscription,
     Timer,
 )
-from flowplane_engine.core.variables.values import visible_document
+from flowplane_engine.core.variables.values import visible_json
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from tests.core.combined.versions import original_id
@@ -74,7 +74,7 @@ def observe_engine(scenario: Scenario, key: int) -> Observation:
             "element": instance.element.id,
             "waits": sorted(_describe_wait(it) for it in waits if it is job or not isinstance(it, Job)),
             "tokens at joins": sorted(flow for join in joins for flow in _list_taken_flows(join)),
-            "variables": scenario.job_variables(job) if job else json.loads(visible_document(instance)),
+            "variables": scenario.job_variables(job) if job else json.loads(visible_json(instance)),
         }
     return observation or {"result": {"variables": scenario.results[key]}}
 

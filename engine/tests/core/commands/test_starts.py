@@ -1,7 +1,7 @@
 """Idempotency keys and runtime instructions."""
 
 import pytest
-from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.events import ElementEntered
 from flowplane_engine.core.rejections import CommandRejected
 from flowplane_engine.core.tables.start_keys import make_fingerprint
@@ -49,7 +49,7 @@ def test_a_key_keeps_its_remaining_time_when_the_clock_goes_back():
 
 def test_without_room_a_new_key_is_refused_and_none_is_forgotten():
     scenario = Scenario(EMPTY)
-    scenario.engine.take_over(Room(memory_bytes=1000))
+    scenario.engine.take_over(MemoryLimits(memory_bytes=1000))
     keys = [start(scenario, it) for it in "ab"]
     with pytest.raises(CommandRejected, match="room for 2 idempotency keys"):
         start(scenario, "c")

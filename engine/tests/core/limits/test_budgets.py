@@ -5,7 +5,7 @@ from itertools import permutations
 
 import pytest
 from flowplane_engine.core.engine import Engine
-from flowplane_engine.core.limits.memory_limits import MEGABYTE, Room
+from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.tables.instances import Incident
 from tests.core.growth import PAY, each, settle, start_with_items
 from tests.core.partitions import Partitions
@@ -206,7 +206,7 @@ def test_a_large_tree_finishes_once_a_person_has_allowed_it():
     key = scenario.start(LARGE)
     scenario.resolve()
     scenario.restore_from_snapshot()
-    scenario.engine.take_over(Room())
+    scenario.engine.take_over(MemoryLimits())
     run_until_idle(scenario)
     for _ in LARGE["items"]:
         scenario.complete("pay")
@@ -217,7 +217,7 @@ def test_a_tree_that_was_above_the_budget_before_an_upgrade_goes_on():
     scenario = limited(CALL_EACH)
     key = scenario.start(LARGE)
     run_until_idle(scenario)
-    scenario.engine.take_over(Room(3 * MEGABYTE))
+    scenario.engine.take_over(MemoryLimits(3 * MEGABYTE))
     for _ in LARGE["items"]:
         scenario.complete("pay")
     assert scenario.results[key]
@@ -225,19 +225,19 @@ def test_a_tree_that_was_above_the_budget_before_an_upgrade_goes_on():
 
 @pytest.mark.parametrize(("limit", "expected"), [(64, 10), (77, 12), (80, 13), (128, 42)])
 def test_the_default_budget_is_at_least_a_sixth_of_the_memory(limit, expected):
-    assert Room(limit * MEGABYTE).default_limits.instance_megabytes == expected
+    assert MemoryLimits(limit * MEGABYTE).default_limits.instance_megabytes == expected
 
 
 @pytest.mark.parametrize("limit", [96, 128, 144, 192, 1024])
 def test_the_default_budget_fits_between_an_idle_node_and_a_shortage(limit):
     idle_megabytes = 56
-    assert idle_megabytes + Room(limit * MEGABYTE).default_limits.instance_megabytes < 0.8 * limit
+    assert idle_megabytes + MemoryLimits(limit * MEGABYTE).default_limits.instance_megabytes < 0.8 * limit
 
 
 @pytest.mark.product
 def test_fifty_thousand_items_fit_the_default_of_the_smallest_size():
     engine, _ = start_with_items(0, b.service_task("pay", loop=each()))
-    engine.take_over(Room(128 * MEGABYTE))
+    engine.take_over(MemoryLimits(128 * MEGABYTE))
     engine.create_instance("process", json.dumps({"items": ["x" * 70] * 50_000}).encode())
     settle(engine)
     assert len(engine.state.ready_jobs["pay"]) == 50_000

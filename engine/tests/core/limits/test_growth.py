@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 from flowplane_engine.languages import variable_json
-from flowplane_engine.languages.variable_json import OpenDocument, merge
+from flowplane_engine.languages.variable_json import OpenVariables, merge
 from tests.core.growth import CASES
 
 
@@ -45,7 +45,7 @@ def test_a_long_list_is_not_read_again_for_each_item(name, monkeypatch):
 
 @pytest.mark.parametrize("text", [b'{ "a" : [1, 2],\n "\\u00e4": 1.50 }', b"{   }"])
 def test_an_open_document_equals_its_text_after_any_writes(text):
-    random, document = Random(1), OpenDocument(text)
+    random, document = Random(1), OpenVariables(text)
     for size in (0, *random.choices(range(3), k=100)):
         assert (bytes(document), len(document)) == (text, len(text))
         if random.random() < 0.5:

@@ -2,7 +2,7 @@
 
 import pytest
 from flowplane_engine.core.engine import CommandRejected
-from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from tests.core.growth import AWAIT, PAY
 from tests.core.partitions import Partitions, key_at
 from tests.core.scenario import Scenario
@@ -42,7 +42,7 @@ def test_the_quota_holds_for_any_names_but_not_for_messages_with_a_receiver(scen
 
 
 def test_during_a_shortage_only_what_an_instance_waits_for_is_taken(scenario):
-    scenario.engine.take_over(Room(refusal="Nearly full."))
+    scenario.engine.take_over(MemoryLimits(refusal="Nearly full."))
     engine = scenario.engine
     for command, *arguments in (
         (engine.publish_message, "paid", "o-2", b"{}", 1000),
@@ -61,7 +61,7 @@ def test_the_receiver_may_be_on_another_partition():
     cluster, key = Partitions(MODEL), key_at(1)
     cluster.start(2, {"order": key})
     cluster.settle()
-    cluster.leaders[1].take_over(Room(refusal="Nearly full.", list_others=lambda: [cluster.leaders[2].state]))
+    cluster.leaders[1].take_over(MemoryLimits(refusal="Nearly full.", list_others=lambda: [cluster.leaders[2].state]))
     cluster.publish("paid", key)
     cluster.settle()
     cluster.do(1, "broadcast_signal", "go")
@@ -73,7 +73,7 @@ def test_while_memory_is_full_running_work_cannot_grow_but_goes_on_afterwards():
     scenario = Scenario(b.process(b.start(), PAY, b.service_task("ship", inputs={"copy": "=text"})))
     scenario.start(LARGE)
     (job,) = scenario.all_jobs()
-    scenario.engine.take_over(room := Room(max_growth=1000))
+    scenario.engine.take_over(room := MemoryLimits(max_growth=1000))
     with pytest.raises(CommandRejected, match="memory is full"):
         scenario.do(scenario.engine.complete_job, job.key, b'{"more": "%b"}' % (b"x" * 2000))
     scenario.complete("pay", LARGE | {"paid": True})
@@ -90,7 +90,7 @@ def test_while_memory_is_full_an_event_that_could_come_for_ever_is_refused():
     listeners = ([b.boundary(name, "await", event, interrupting=False)] for name, event in events.items())
     scenario = Scenario(b.process(b.start(), AWAIT, *listeners))
     scenario.start({"order": "o-1"})
-    scenario.engine.take_over(Room(refusal="Full.", max_growth=2048))
+    scenario.engine.take_over(MemoryLimits(refusal="Full.", max_growth=2048))
     with pytest.raises(CommandRejected, match="memory is full"):
         scenario.publish("news", "o-1")
     with pytest.raises(CommandRejected, match="memory is full"):

@@ -2,7 +2,7 @@
 
 import pytest
 from flowplane_engine.core.commands.due_items import DueItemFailed
-from flowplane_engine.core.limits.memory_limits import MEGABYTE, Room
+from flowplane_engine.core.limits.memory_limits import MEGABYTE, MemoryLimits
 from flowplane_engine.core.records.events import MessageCorrelated
 from flowplane_engine.core.state.formats import CONDITIONS_FORMAT, CONTROLS_FORMAT
 from flowplane_engine.core.waits import backlogs
@@ -65,7 +65,7 @@ def test_one_portion_does_not_raise_the_format():
 
 def test_beside_an_earlier_release_all_messages_come_at_once():
     scenario = buffer(3 * PORTION + 1)
-    scenario.engine.take_over(Room(find_common_format=lambda: CONDITIONS_FORMAT))
+    scenario.engine.take_over(MemoryLimits(find_common_format=lambda: CONDITIONS_FORMAT))
 
     scenario.start({"order": "a"})
 
@@ -137,7 +137,7 @@ def test_the_rest_is_kept_for_the_next_instance():
 
 def test_a_backlog_waits_while_its_instance_is_stopped_or_memory_is_full():
     scenario = buffer(3 * PORTION, text="x" * (MEGABYTE // 3), checks_each_command=False)
-    scenario.engine.take_over(room := Room())
+    scenario.engine.take_over(room := MemoryLimits())
     scenario.do(scenario.engine.set_limits, {"instance_megabytes": 1})
     scenario.start({"order": "a"})
 
@@ -188,7 +188,7 @@ def test_another_partition_gets_a_portion_when_it_has_the_one_before():
 def test_a_stopped_instance_on_another_partition_gets_only_new_messages():
     cluster, key = Partitions(MODEL, partitions=2), key_at(2, partitions=2)
     cluster.do(1, "set_limits", {"instance_megabytes": 1})
-    cluster.leaders[2].take_over(Room(list_others=lambda: [cluster.leaders[1].state]))
+    cluster.leaders[2].take_over(MemoryLimits(list_others=lambda: [cluster.leaders[1].state]))
     for number in range(3 * PORTION):
         cluster.publish("paid", key, {"number": number, "text": "x" * (MEGABYTE // 3)}, ttl=600)
     cluster.start(1, {"order": key})

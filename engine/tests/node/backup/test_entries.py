@@ -1,18 +1,18 @@
 """The view's settings in backups and restore points."""
 
 import pytest
-from flowplane_engine.node.backup.contents import DOCUMENTS_FILE, Chain
-from flowplane_engine.node.backup.entries import read_documents, write_changes
+from flowplane_engine.node.backup.contents import ENTRIES_FILE, Chain
+from flowplane_engine.node.backup.entries import read_entries, write_changes
 from flowplane_engine.node.partitions.entries import Changes
 from flowplane_engine.storage.backup_location import to_datetime
-from flowplane_engine.storage.log.key_values import Entry
-from flowplane_engine.support.encryption import Sealer
+from flowplane_engine.storage.log.key_values import KeyValue
+from flowplane_engine.support.encryption import Cipher
 from tests.node.backup.store import back_up, restart, with_limit
 from tests.node.process import NodeProcess
 from tests.view.client import ViewClient
 from tests.view.settings import OPTIONS, add_draft, change, read_files, read_settings, set_up
 
-SEALER = Sealer(["key"])
+CIPHER = Cipher(["key"])
 
 
 @pytest.mark.product
@@ -76,11 +76,11 @@ def test_a_changed_setting_alone_gets_a_restore_point(tmp_path, prefix):
 def read_back(folder, until, *segments):
     chain, lines = Chain("chain", 0, 0, []), b""
     for time, (origin, contents) in enumerate(segments, 1):
-        entries = [Entry(name, it and SEALER.seal(name, it), time, time) for name, it in contents.items()]
+        entries = [KeyValue(name, it and CIPHER.encrypt(name, it), time, time) for name, it in contents.items()]
         write_changes(Changes(origin, time, entries), chain, folder)
-        lines += (folder / DOCUMENTS_FILE).read_bytes()
-    (folder / DOCUMENTS_FILE).write_bytes(lines)
-    return {it.name: it.content for it in read_documents(folder, until, SEALER)}
+        lines += (folder / ENTRIES_FILE).read_bytes()
+    (folder / ENTRIES_FILE).write_bytes(lines)
+    return {it.name: it.content for it in read_entries(folder, until, CIPHER)}
 
 
 def test_a_time_gets_no_later_offsets_or_deletions(tmp_path):
@@ -92,7 +92,11 @@ def test_a_time_gets_no_later_offsets_or_deletions(tmp_path):
 
 
 def test_a_sealed_value_opens_only_unchanged_with_its_name_and_key():
-    value = SEALER.seal("name", b"password")
+    value = CIPHER.encrypt("name", b"password")
     assert b"password" not in value
-    assert Sealer(["new", "key"]).open("name", value) == b"password"
-    assert {SEALER.open("other", value), SEALER.open("name", value[:-1]), Sealer(["new"]).open("name", value)} == {None}
+    assert Cipher(["new", "key"]).decrypt("name", value) == b"password"
+    assert {
+        CIPHER.decrypt("other", value),
+        CIPHER.decrypt("name", value[:-1]),
+        Cipher(["new"]).decrypt("name", value),
+    } == {None}

@@ -10,7 +10,7 @@ from flowplane_engine.view.destinations.base.export import Export, Origin
 from flowplane_engine.view.feeds.transitions.feed import TransitionFeed
 from flowplane_engine.view.outbound.addresses import check_url, parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Sender
+from flowplane_engine.view.outbound.http_client import HttpClient
 from flowplane_engine.view.outbound.rules import HttpRules
 
 RULES = HttpRules("log server")
@@ -56,7 +56,7 @@ class LinesExport(Export, frozen=True, kw_only=True, tag="lines"):
 
 class LogServer(Destination):
     def __init__(self, settings, networks):
-        self._settings, self._sender = settings, Sender(RULES, networks)
+        self._settings, self._sender = settings, HttpClient(RULES, networks)
 
     async def send(self, records):
         body = "".join(f"{self._settings.stream} {it.type}\n" for it in records).encode()

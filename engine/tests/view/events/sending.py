@@ -7,7 +7,7 @@ from functools import partial
 from itertools import count
 
 from flowplane_engine.node.view_host.event_intake import EventIntake
-from flowplane_engine.protocol.events.event_log import Appended
+from flowplane_engine.protocol.event_log import Appended
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.view.dispatch import count_events
 from tests.node.cluster.client import wait_until

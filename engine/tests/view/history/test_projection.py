@@ -6,7 +6,7 @@ from random import Random
 import pytest
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.tables.instances import Incident, Job, PostponedStep
-from flowplane_engine.core.variables.values import own_document
+from flowplane_engine.core.variables.values import own_json
 from flowplane_engine.view.history.projection import OtherLog
 from tests.core.disturbances import disturb
 from tests.core.random_models import ALL_RULES, CALLED, VARIABLES, RandomModel
@@ -25,7 +25,7 @@ def read_engine(state):
         "variables": {
             (it.key, name, json.dumps(value))
             for it in instances
-            for name, value in json.loads(own_document(it)).items()
+            for name, value in json.loads(own_json(it)).items()
             if not it.is_compensating
         },
         "waits": {(it.key, it.owner.key) for it in waits},

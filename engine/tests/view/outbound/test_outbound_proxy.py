@@ -8,7 +8,7 @@ from flowplane_engine.node.settings import read_settings
 from flowplane_engine.support.proxy import Proxy
 from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Sender
+from flowplane_engine.view.outbound.http_client import HttpClient
 from flowplane_engine.view.outbound.rules import HttpRules
 from tests.node.process import NodeProcess
 from tests.servers.proxy import PASSWORD, VARIABLE, running_proxy
@@ -31,7 +31,7 @@ def receiver(tmp_path):
 
 
 def send(receiver, host=None, networks=(NETWORK,)):
-    sender = Sender(HttpRules(), networks, receiver.certificate.read_text())
+    sender = HttpClient(HttpRules(), networks, receiver.certificate.read_text())
     try:
         return asyncio.run(sender.send(parse_url(receiver.url("/", host)), {}, b"")).status
     except RemoteFailed as error:

@@ -4,7 +4,7 @@ import json
 
 import msgspec
 import pytest
-from flowplane_engine.core.limits.memory_limits import Room
+from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.decision_records import MAX_RECORD_BYTES
 from flowplane_engine.core.state.formats import DECISIONS_FORMAT
 from flowplane_engine.view.history.retention import delete_old, make_room
@@ -46,7 +46,7 @@ def test_a_record_of_large_values_and_many_rules_is_bounded_and_keeps_the_result
 
 def test_a_shortage_answers_a_client_without_a_record():
     scenario = ViewScenario(DISCOUNT)
-    scenario.engine.take_over(Room(refusal="The disk is nearly full."))
+    scenario.engine.take_over(MemoryLimits(refusal="The disk is nearly full."))
     assert (evaluate(scenario, total=1), scenario.find("decision-instances")) == (0, [])
 
 

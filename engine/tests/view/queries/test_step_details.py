@@ -6,7 +6,7 @@ from random import Random
 import pytest
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.variables.values import visible_document
+from flowplane_engine.core.variables.values import visible_json
 from flowplane_engine.view.actions.erasure.removal import remove_instances
 from flowplane_engine.view.history import retention, variable_writes
 from flowplane_engine.view.history.projection import Projection
@@ -86,7 +86,7 @@ def test_each_step_shows_what_the_engine_held_when_it_began(seed):
         replay.apply_all([event])
         if type(event) is e.ElementEntered and event.key in listed:
             shown, state = scenario.ask(f"instances/{key}/step", element_key=event.key), replay.state
-            held = json.loads(visible_document(state.instances[event.key]))
+            held = json.loads(visible_json(state.instances[event.key]))
             local = {it["name"] for it in shown["variables"]["inputs"] if it["is_local"]}
             assert values(shown) == held | {name: values(shown)[name] for name in local}
             own = [it for it in state.instances.values() if it.key in listed and not it.is_compensating]

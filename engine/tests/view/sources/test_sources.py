@@ -5,7 +5,7 @@ import json
 import time
 
 import pytest
-from flowplane_engine.protocol.events.event_log import Appended
+from flowplane_engine.protocol.event_log import Appended
 from flowplane_engine.protocol.messages import Response, ViewSettings
 from flowplane_engine.support.channel import ChannelClosed
 from flowplane_engine.view.destinations.kafka.client import Partition

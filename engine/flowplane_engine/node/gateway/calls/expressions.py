@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from flowplane_engine.core.commands.modification import find_element_instance
-from flowplane_engine.core.variables.values import visible_document
+from flowplane_engine.core.variables.values import visible_json
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, check_size, decode_json, encode_json
 from flowplane_engine.languages.variable_json import merge
 from flowplane_engine.node.gateway.arguments import invalid_argument
@@ -30,7 +30,7 @@ class ExpressionCalls:
         variables = request.variables
         if request.key:
             async with self._partition.reading() as state:
-                variables = merge(visible_document(find_element_instance(state, request.key)), variables)
+                variables = merge(visible_json(find_element_instance(state, request.key)), variables)
         try:
             context = Context(decode_json(variables), self._partition.read_ms())
             value = Expression(request.text, is_cached=False).evaluate(context)

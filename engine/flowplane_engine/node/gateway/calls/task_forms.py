@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.task_work import find_task_for
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
-from flowplane_engine.core.variables.values import visible_document
+from flowplane_engine.core.variables.values import visible_json
 from flowplane_engine.languages.bpmn.assignments import read_attribute
 from flowplane_engine.languages.forms.results import FormFields, NotInForm
 from flowplane_engine.node.gateway.calls.user_task_rows import UserTaskRow
@@ -26,7 +26,7 @@ async def read_task_content(partition: Partition, request: WorkFor) -> TaskConte
     async with partition.reading() as state:
         task = find_task_for(state, request.key, request.work)
         row, element, process = UserTaskRow(task, state), task.owner.element, task.process
-        linked, xml, variables, instance = row.form, process.xml, visible_document(task.owner), task.process_instance
+        linked, xml, variables, instance = row.form, process.xml, visible_json(task.owner), task.process_instance
         reference = read_attribute(row.headers, "externalReference") or read_attribute(row.headers, "formKey")
     if linked:
         form = ModelForm(
@@ -43,7 +43,7 @@ def merge_result(state: State, request: WorkFor, form: ModelForm) -> bytes:
     if form.kind == "missing":
         raise CommandRejected(RejectionCode.INVALID_STATE, f"The task's form {form.reference!r} is not deployed.")
     fields = FormFields(form.schema)
-    stored = fields.select_used(visible_document(find_task_for(state, request.key, request.work).owner))
+    stored = fields.select_used(visible_json(find_task_for(state, request.key, request.work).owner))
     try:
         result = fields.merge(stored, request.work.variables)
     except NotInForm as error:

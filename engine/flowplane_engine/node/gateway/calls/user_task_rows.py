@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any, Final
 from flowplane_engine.core.flow.bindings import choose_form
 from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.core.variables.scopes import scopes_of
-from flowplane_engine.core.variables.values import own_document
+from flowplane_engine.core.variables.values import own_json
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.variable_json import split
@@ -143,6 +143,6 @@ def list_variables(task: Job) -> list[Row]:
     rows: dict[str, Row] = {}
     for scope in scopes_of(task.owner):
         keys = dict.fromkeys(("scopeKey", "variableKey"), str(scope.key))
-        for name, value in _as_texts(own_document(scope)).items():
+        for name, value in _as_texts(own_json(scope)).items():
             rows.setdefault(name, {"name": name, "value": value, **keys, **shared})
     return list(rows.values())

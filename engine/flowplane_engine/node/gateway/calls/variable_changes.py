@@ -10,7 +10,7 @@ import msgspec
 from flowplane_engine.core.commands.modification import find_element_instance
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.scopes import scopes_of
-from flowplane_engine.core.variables.values import own_document, visible_document
+from flowplane_engine.core.variables.values import own_json, visible_json
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, check_size, decode_json, encode_json
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.node.gateway.arguments import read_variables
@@ -96,7 +96,7 @@ class _Plan:
 
     def _add(self, instance: ElementInstance, now_ms: int) -> None:
         scopes = [instance] if self._change.is_local else list(scopes_of(instance))
-        stored = {scope.key: split(own_document(scope)) for scope in scopes}
+        stored = {scope.key: split(own_json(scope)) for scope in scopes}
         constants = {name: bytes(value) for name, value in split(self._change.variables).items()}
         for name, value in (constants | self._compute(instance, now_ms)).items():
             holder = next((key for key, values in stored.items() if name in values), scopes[-1].key)
@@ -111,7 +111,7 @@ class _Plan:
         """Return each expression's result, which is empty if it has none."""
         results = dict.fromkeys(self._change.expressions, b"")
         try:
-            variables = decode_json(visible_document(instance)) if results else {}
+            variables = decode_json(visible_json(instance)) if results else {}
             context = Context(variables, now_ms, steps=_MAX_STEPS, pattern_seconds=_PATTERN_SECONDS)
             for name, text in self._change.expressions.items():
                 results[name] = _evaluate(text, context)

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.records.freeze import SEALED_REASON
+from flowplane_engine.core.records.freeze import FROZEN_REASON
 from flowplane_engine.support.times import MINUTE, SECOND
 from flowplane_engine.view.actions.repairs.actions import (
     Cancel,
@@ -303,7 +303,7 @@ class RepairRunner:
     def _mark(self, repair: int, instance: int, state: str, message: str | None = None) -> None:
         self._accepted.discard((repair, instance))
         # The engine has done nothing, so the instance is planned again after the move.
-        if message == SEALED_REASON:
+        if message == FROZEN_REASON:
             state, message = "pending", None
         if state == "sent":
             self._last_sent_at = time.monotonic()

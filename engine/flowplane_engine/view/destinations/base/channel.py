@@ -22,7 +22,7 @@ from flowplane_engine.view.stalls.stall import Reason
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-    from flowplane_engine.view.outbound.http_client import Response, Sender
+    from flowplane_engine.view.outbound.http_client import HttpClient, Response
 
 _FIRST_REASONS: Final = ("lagging_view", "incident", "overdue_timer", "no_worker", "unmatched_message", "long_wait")
 # Releases up to 1.6.0 may take any other in `reasons` for damage, and lose all webhooks after a downgrade.
@@ -110,12 +110,12 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
         """Return a sentence, unless this response confirms a message."""
         return self.rules.describe_refusal(response.status)
 
-    async def post(self, sender: Sender, body: bytes, own_headers: dict[str, str]) -> Response:
+    async def post(self, sender: HttpClient, body: bytes, own_headers: dict[str, str]) -> Response:
         """Make one request. Raises `RemoteFailed`."""
         headers = self.headers | {"content-type": "application/json"} | own_headers
         return await sender.send(parse_url(self.url), headers, body)
 
-    async def probe(self, sender: Sender) -> str:
+    async def probe(self, sender: HttpClient) -> str:
         """Try the receiver for `run_probe`. It may take any request for an alert, so this only connects."""
         await sender.send(parse_url(self.url), {}, b"", method=None)
         raise Inconclusive("The receiver accepts connections, and its certificate is trusted. Send a test to be sure.")

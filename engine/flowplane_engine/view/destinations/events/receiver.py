@@ -15,7 +15,7 @@ from flowplane_engine.view.destinations.events.handshake import ORIGIN_HEADER, r
 from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed, TooLarge
 from flowplane_engine.view.outbound.http_client import Response
-from flowplane_engine.view.outbound.keep_alive import KeepAliveSender
+from flowplane_engine.view.outbound.keep_alive import KeepAliveClient
 from flowplane_engine.view.outbound.probes import Inconclusive
 from flowplane_engine.view.outbound.rules import HttpRules, Outcome
 from flowplane_engine.view.outbound.signatures import sign
@@ -44,7 +44,7 @@ class Receiver(EventBatches):
         self._origin = settings.handshake_origin
         self._headers = settings.headers | ({ORIGIN_HEADER: self._origin} if self._origin else {})
         self._secret = secret
-        self._sender = KeepAliveSender(_RULES, networks, settings.ca_certificate)
+        self._sender = KeepAliveClient(_RULES, networks, settings.ca_certificate)
         self._interval_seconds = self._next_at = 0.0
 
     async def probe(self) -> str:

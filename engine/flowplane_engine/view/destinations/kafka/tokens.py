@@ -16,7 +16,7 @@ from flowplane_engine import __version__
 from flowplane_engine.support.sigv4 import Signer
 from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Response, Sender
+from flowplane_engine.view.outbound.http_client import HttpClient, Response
 from flowplane_engine.view.outbound.oauth import read_token
 from flowplane_engine.view.outbound.rules import HttpRules
 
@@ -53,7 +53,7 @@ class TokenEndpoint:
 
     def __init__(self, settings: KafkaConnection, networks: Sequence[str]) -> None:
         self._settings = settings
-        self._sender = Sender(_RULES, networks, settings.oauth_ca_certificate)
+        self._sender = HttpClient(_RULES, networks, settings.oauth_ca_certificate)
         self._fetching = asyncio.Lock()
         self._token = self._failure = ""
         self._fetched_at = self._renew_at = 0.0

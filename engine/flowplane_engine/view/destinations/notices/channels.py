@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.view.destinations.base.channel import Reporter
-    from flowplane_engine.view.outbound.http_client import Response, Sender
+    from flowplane_engine.view.outbound.http_client import HttpClient, Response
 
 _SLACK_CODE: Final = re.compile(rb"(?=.{,60}$)[a-z]+(_[a-z]+)+")
 
@@ -68,7 +68,7 @@ class Slack(_Service, frozen=True, kw_only=True):
             return f"{refusal} Slack's reason is {response.body.decode()}."
         return refusal
 
-    async def probe(self, sender: Sender) -> str:
+    async def probe(self, sender: HttpClient) -> str:
         """Send broken JSON, which posts nothing. Slack checks the URL before the body."""
         response = await self.post(sender, b"{", {})
         if response.body == b"invalid_payload":
@@ -103,7 +103,7 @@ class PagerDuty(_Service, frozen=True, kw_only=True):
             f"{refusal} Check the routing key and its region." if response.status == HTTPStatus.BAD_REQUEST else refusal
         )
 
-    async def probe(self, sender: Sender) -> str:
+    async def probe(self, sender: HttpClient) -> str:
         """Resolve the incident of a test, which pages nobody."""
         notice = notices.describe_end(notices.name_test(self.id))
         response = await self.post(sender, notices.encode_notice(self.kind, notice, self.routing_key), {})

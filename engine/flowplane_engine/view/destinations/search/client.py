@@ -10,7 +10,7 @@ import msgspec
 
 from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Sender
+from flowplane_engine.view.outbound.http_client import HttpClient
 from flowplane_engine.view.outbound.rules import HttpRules, Outcome
 
 if TYPE_CHECKING:
@@ -90,7 +90,7 @@ class SearchClient:
         self.indices = f"{settings.index_prefix}.*"
         self._target = parse_url(settings.url)
         self._settings = settings
-        self._sender = Sender(_RULES, networks, settings.ca_certificate)
+        self._sender = HttpClient(_RULES, networks, settings.ca_certificate)
 
     async def request(
         self, route: str, answer: type[_Answer], body: object = None, *, if_missing: _Answer | None = None

@@ -54,14 +54,14 @@ def name_instance(timeline: int, members: Mapping[str, Any]) -> str:
     return f"{timeline}-{members['instance_key']}"
 
 
-def name_document(timeline: int, members: Mapping[str, Any]) -> str:
+def name_record(timeline: int, members: Mapping[str, Any]) -> str:
     """Return the id of a record's document, which is the same whenever it is sent."""
     if members["record"] != "variable":
         return f"{timeline}-{members['key']}"
     return f"{timeline}-{members['scope_key']}-{hashlib.sha256(members['name'].encode()).hexdigest()[:20]}"
 
 
-def encode_document(timeline: int, members: Mapping[str, Any], earlier_start: str | None) -> bytes:
+def encode_record(timeline: int, members: Mapping[str, Any], earlier_start: str | None) -> bytes:
     """Return a record's document. `earlier_start` is a start that the view no longer knows."""
     document = {**members, "timeline": timeline, "instance": name_instance(timeline, members)}
     if earlier_start:

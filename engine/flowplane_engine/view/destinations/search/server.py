@@ -10,10 +10,10 @@ import msgspec
 from flowplane_engine.view.destinations.base.destination import Destination
 from flowplane_engine.view.destinations.search.client import NOT_UNDERSTOOD, BadRequest, SearchClient, refuse
 from flowplane_engine.view.destinations.search.records import (
-    encode_document,
+    encode_record,
     make_template,
-    name_document,
     name_instance,
+    name_record,
 )
 from flowplane_engine.view.destinations.search.retention import SearchRetention
 from flowplane_engine.view.feeds.rows.records import Record
@@ -129,14 +129,14 @@ class SearchServer(Destination[Record]):
     async def _find_earlier(self, records: Sequence[Record]) -> dict[str, Hit]:
         """Return the documents of instances whose start a rebuild has lost. It decides which index has them."""
         partial = [record.members for record in records if record.members["is_partial"]]
-        ids = {name(self._view.timeline, members) for members in partial for name in (name_instance, name_document)}
+        ids = {name(self._view.timeline, members) for members in partial for name in (name_instance, name_record)}
         hits = await self._client.search({"ids": {"values": ids}}, ["started_at"], len(ids)) if ids else []
         return {hit.id: hit for hit in hits}
 
     def _encode(self, record: Record, earlier: dict[str, Hit]) -> bytes:
         timeline, members = self._view.timeline, record.members
-        name, instance = name_document(timeline, members), earlier.get(name_instance(timeline, members))
+        name, instance = name_record(timeline, members), earlier.get(name_instance(timeline, members))
         index = instance.index if instance else f"{self._prefix}.{record.instance_started_at:%Y-%m-%d}"
         start = earlier[name].source.get("started_at") if name in earlier and "started_at" in members else None
         action = msgspec.json.encode({"index": {"_index": index, "_id": name}})
-        return b"%b\n%b\n" % (action, encode_document(timeline, members, start))
+        return b"%b\n%b\n" % (action, encode_record(timeline, members, start))

@@ -9,7 +9,7 @@ from flowplane_engine.view.destinations.base.destination import Destination
 from flowplane_engine.view.destinations.traces import otlp, zipkin
 from flowplane_engine.view.destinations.traces.spans import Span
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.http_client import Response, Sender
+from flowplane_engine.view.outbound.http_client import HttpClient, Response
 from flowplane_engine.view.outbound.probes import Inconclusive
 from flowplane_engine.view.outbound.rules import HttpRules, Outcome
 
@@ -32,7 +32,7 @@ class Collector(Destination[Span]):
         self._service_name = settings.service_name
         self._targets = settings.list_targets()
         self._headers = {**settings.headers, "content-type": self._format.CONTENT_TYPE}
-        self._sender = Sender(_RULES, networks, settings.ca_certificate)
+        self._sender = HttpClient(_RULES, networks, settings.ca_certificate)
 
     def is_failure(self, rejected: int, count: int) -> bool:
         """Any span that is left out breaks a trace."""

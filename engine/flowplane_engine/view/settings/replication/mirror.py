@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from flowplane_engine.protocol.entries import Document, Mark
-from flowplane_engine.view.settings.replication.part import Origin, write_documents
+from flowplane_engine.protocol.entries import Entry, Mark
+from flowplane_engine.view.settings.replication.part import Origin, write_entries
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -41,11 +41,11 @@ class Mirror:
         documents, has_changed = {it.name: it for it in replica.documents if it.revision > after}, False
         for part in parts:
             names = [] if after or replica.has_loss else [f"{part.kind}/{it}" for it in part.list_ids()]
-            deleted = [Document(name, b"") for name in names if name not in documents]
+            deleted = [Entry(name, b"") for name in names if name not in documents]
             # What a failed attempt has written is no change to this one.
             was_interrupted = part.kind in self._interrupted
             self._interrupted.add(part.kind)
-            if write_documents(part, [*deleted, *documents.values()], Origin.NEWER_REPLICA) or was_interrupted:
+            if write_entries(part, [*deleted, *documents.values()], Origin.NEWER_REPLICA) or was_interrupted:
                 has_changed = True
                 part.reload()
             self._interrupted.remove(part.kind)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     from collections.abc import Iterable
 
-    from flowplane_engine.protocol.entries import Document
+    from flowplane_engine.protocol.entries import Entry
 
 
 class Origin(Enum):
@@ -55,7 +55,7 @@ class Part(ABC):
         """Put the local documents on the disk. After a power failure, older ones would replace the replicated ones."""
 
 
-def write_documents(part: Part, documents: Iterable[Document], origin: Origin) -> bool:
+def write_entries(part: Part, documents: Iterable[Entry], origin: Origin) -> bool:
     """Give a part the documents of its kind that could be opened, and return whether it has changed."""
     has_changed = False
     for document in documents:

@@ -16,10 +16,10 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.protocol.entries import LEASE, Lease, Mark, ReadDocuments, Replica, WriteDocuments
+from flowplane_engine.protocol.entries import LEASE, Lease, Mark, ReadEntries, Replica, WriteEntries
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.view.settings.replication.mirror import Mirror
-from flowplane_engine.view.settings.replication.part import Origin, Part, write_documents
+from flowplane_engine.view.settings.replication.part import Origin, Part, write_entries
 from flowplane_engine.view.stalls.stall import Reason, Stall, count_of
 
 if TYPE_CHECKING:
@@ -49,7 +49,7 @@ class Replicator:
     """
 
     def __init__(
-        self, data: Path, ask: Callable[[ReadDocuments | WriteDocuments], Awaitable[Replica | None]], generation: int
+        self, data: Path, ask: Callable[[ReadEntries | WriteEntries], Awaitable[Replica | None]], generation: int
     ) -> None:
         """`generation` is 0 on a single node, which needs no lease."""
         self.mirror = Mirror(data, generation)
@@ -82,7 +82,7 @@ class Replicator:
 
     async def follow(self) -> None:
         """As a standby, take what the active view has written since the last call."""
-        replica = await self._ask(ReadDocuments(after=self.mirror.seen))
+        replica = await self._ask(ReadEntries(after=self.mirror.seen))
         with suppress(OSError):
             if replica is not None and self.mirror.can_take(replica):
                 self.mirror.take(self._parts.values(), replica)
@@ -129,7 +129,7 @@ class Replicator:
         mark = self._mark
         if self.mirror.can_take(replica):
             # Only damaged files need this before the view reads them. The mirror does the rest.
-            return write_documents(part, replica.documents, Origin.REPLICA)
+            return write_entries(part, replica.documents, Origin.REPLICA)
         if mark is not None and mark.id != replica.id:
             # The bucket is from before a restore or a downgrade, so what only it has was deleted since.
             self._unwritten |= {
@@ -137,15 +137,15 @@ class Replicator:
             }
             return False
         newer = [it for it in replica.documents if mark is not None and it.revision > mark.revision]
-        has_changed = write_documents(part, newer, Origin.NEWER_REPLICA)
-        return write_documents(part, replica.documents, Origin.REPLICA) or has_changed
+        has_changed = write_entries(part, newer, Origin.NEWER_REPLICA)
+        return write_entries(part, replica.documents, Origin.REPLICA) or has_changed
 
     async def _write_changes(self) -> None:
-        head = self._head or await self._compare(ReadDocuments(creates=self._lease is not None))
+        head = self._head or await self._compare(ReadEntries(creates=self._lease is not None))
         for kind, part in self._parts.items():
             self._unwritten |= {f"{kind}/{it}" for it in part.take_changed()}
         while contents := self._read_unwritten():
-            head = head if head.id else await self._compare(ReadDocuments(creates=True))
+            head = head if head.id else await self._compare(ReadEntries(creates=True))
             await self._write(head, contents)
         # Any write ends a loss, even if this view had none of the lost documents.
         if self._has_loss or (self._lease and not self._is_leased):
@@ -175,7 +175,7 @@ class Replicator:
         if self.is_replicated:
             # Before the write, so that a restart does not take this view's own documents for newer ones.
             Mark(head.id, head.revision + len(contents)).write(self._data)
-        if await self._ask(WriteDocuments(contents, head.revision)) is None:
+        if await self._ask(WriteEntries(contents, head.revision)) is None:
             raise _Failed
         head.revision += len(contents)
         self._locked -= contents.keys()
@@ -186,7 +186,7 @@ class Replicator:
             else:
                 self._digests.pop(name, None)
 
-    async def _compare(self, request: ReadDocuments) -> Mark:
+    async def _compare(self, request: ReadEntries) -> Mark:
         """Find out what the log servers have, and have every local document checked against that."""
         if (replica := await self._ask(request)) is None:
             raise _Failed
@@ -214,7 +214,7 @@ class Replicator:
 
     async def _write_lease(self, head: Mark) -> None:
         content = msgspec.msgpack.encode(self._lease) if self._lease else b""
-        if await self._ask(WriteDocuments({LEASE: content}, head.revision)) is None:
+        if await self._ask(WriteEntries({LEASE: content}, head.revision)) is None:
             raise _Failed
         head.revision += 1
         self._is_leased = self._has_taken_over = True

@@ -39,7 +39,7 @@ class Rows(Part):
         self._table = table
         self._columns = [column for (column,) in database.execute("SELECT name FROM pragma_table_info(?)", (name,))]
         self._changed: set[int] = set()
-        self._in_document = f"rowid BETWEEN ?1 * {table.span} AND (?1 + 1) * {table.span} - 1"
+        self._in_entry = f"rowid BETWEEN ?1 * {table.span} AND (?1 + 1) * {table.span} - 1"
         database.create_function(f"note_{name}", 1, self._changed.add)
         update = f"UPDATE OF {table.watched}" if table.watched else "UPDATE"
         for number, (event, row) in enumerate((("INSERT", "new"), (update, "new"), ("DELETE", "old"))):
@@ -61,7 +61,7 @@ class Rows(Part):
 
     def read(self, document_id: str) -> bytes:
         """See `Part`."""
-        query = f"SELECT rowid, * FROM {self.kind} WHERE {self._in_document} ORDER BY rowid"
+        query = f"SELECT rowid, * FROM {self.kind} WHERE {self._in_entry} ORDER BY rowid"
         rows = self._database.execute(query, (int(document_id),)).fetchall()
         return msgspec.msgpack.encode((self._columns, rows)) if rows else b""
 
@@ -73,13 +73,13 @@ class Rows(Part):
         columns, rows = msgspec.msgpack.decode(content, type=tuple[list[str], list[Any]]) if content else ([], [])
         known = ["rowid", *(column for column in self._columns if column in columns)]
         with transaction(database):
-            database.execute(f"DELETE FROM {self.kind} WHERE {self._in_document}", number)
+            database.execute(f"DELETE FROM {self.kind} WHERE {self._in_entry}", number)
             database.executemany(
                 f"REPLACE INTO {self.kind} ({', '.join(known)}) VALUES (:{', :'.join(known)})",
                 (dict(zip(["rowid", *columns], row, strict=True)) for row in rows),
             )
             if assignments := self._table.from_backup if origin is Origin.BACKUP else self._table.from_replica:
-                database.execute(f"UPDATE {self.kind} SET {assignments} WHERE {self._in_document}", number)
+                database.execute(f"UPDATE {self.kind} SET {assignments} WHERE {self._in_entry}", number)
         return True
 
     def sync(self) -> None:
