@@ -10,7 +10,7 @@ from argparse import Namespace
 from collections.abc import Callable
 
 import uvloop
-from flowplane_engine.node.server.status import RpcStatus
+from flowplane_engine.protocol.refusals import RpcStatus
 from pyzeebe.proto import gateway_pb2 as messages
 
 from benchmark.clients import CallFailed, LightClient

@@ -9,7 +9,7 @@ from benchmark.credentials import write_credentials
 from benchmark.figures import table
 from benchmark.scaling import list_figures
 from flowplane_engine.node.server import CertificateFiles, Method, RpcServer
-from flowplane_engine.node.server.status import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from pyzeebe.proto.gateway_pb2 import ActivatedJob, CompleteJobRequest
 
 
@@ -21,7 +21,7 @@ def test_light_client_reads_long_responses_and_errors(tmp_path):
         return job
 
     async def refuse(_request):
-        raise RpcError(RpcStatus.RESOURCE_EXHAUSTED, "It is 100 % full.")
+        raise Refused("It is 100 % full.", RpcStatus.RESOURCE_EXHAUSTED)
 
     async def run():
         paths = {f"/gateway_protocol.Gateway/{it.__name__}": Method(CompleteJobRequest, it) for it in (answer, refuse)}

@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl
 
 from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
@@ -24,6 +25,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.settings import Address
 
 _MAX_HEAD_BYTES: Final = 8192
+_BAD_REQUEST: Final = "bad_request"
 _MAX_DIGITS: Final = 18
 _READ_SECONDS: Final = 10.0
 
@@ -39,15 +41,16 @@ Query = Mapping[str, str]
 Routes = Mapping[tuple[str, str], Callable[[Query], Awaitable[HttpResponse]]]
 
 
-class BadRequest(Exception):
-    """A parameter is missing or wrong. The message is its name."""
+def refuse_parameter(name: str) -> Refused:
+    """Return the refusal of a parameter that is missing or wrong. Its detail is only the parameter's name."""
+    return Refused(name, HTTPStatus.BAD_REQUEST, _BAD_REQUEST)
 
 
 def read_number(query: Query, name: str, lowest: int = 0) -> int:
-    """Return a parameter, or raise `BadRequest`."""
+    """Return a parameter, or raise `Refused`."""
     text = query.get(name, "")
     if not text.isascii() or not text.isdigit() or len(text) > _MAX_DIGITS or int(text) < lowest:
-        raise BadRequest(name)
+        raise refuse_parameter(name)
     return int(text)
 
 
@@ -116,7 +119,9 @@ class ManagementServer:
         if route is not None:
             try:
                 return await route(dict(parse_qsl(query)))
-            except BadRequest as error:
+            except Refused as error:
+                if error.title != _BAD_REQUEST:
+                    raise
                 return json_response({"error": "bad_request", "parameter": str(error)}, HTTPStatus.BAD_REQUEST)
         if any(path == known for _, known in self._routes):
             return json_response({"error": "method_not_allowed"}, HTTPStatus.METHOD_NOT_ALLOWED)

@@ -9,7 +9,7 @@ from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.diagram.automatic import lay_out
 from flowplane_engine.languages.diagram.drawn import read_layout
 from flowplane_engine.languages.diagram.shapes import SCOPES, list_nodes
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.types import Opaque
 
 MAX_PARTS: Final = 2000

@@ -20,7 +20,7 @@ from flowplane_engine.previews.changes import list_changes, show_text
 from flowplane_engine.previews.drawing import draw
 from flowplane_engine.previews.schemas import KINDS
 from flowplane_engine.protocol.migrations import MigrationPreview, begin_preview
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Container, Iterable, Iterator

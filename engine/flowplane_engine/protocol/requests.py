@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.types import Json
 
 _Input = TypeVar("_Input", bound=msgspec.Struct)
@@ -39,15 +40,6 @@ class Scope(StrEnum):
     WORK_USER_TASKS = "user_tasks:work"
     DEPLOY = "models:deploy"
     DELETE_MODELS = "models:delete"
-
-
-class Refused(Exception):
-    """A request cannot be answered. `title` is a word that programs can match."""
-
-    def __init__(self, detail: str, status: HTTPStatus = HTTPStatus.BAD_REQUEST, title: str = "INVALID_ARGUMENT"):
-        super().__init__(detail)
-        self.status = status
-        self.title = title
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,7 +4,7 @@ from typing import Annotated, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.types import about
 
 VariablesInput: TypeAlias = Annotated[msgspec.Raw, about("An object, or its JSON text, which keeps every digit.")]

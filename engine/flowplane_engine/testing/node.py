@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.process import connect_parts, run_parts
 from flowplane_engine.node.server import RpcServer
-from flowplane_engine.node.server.http import HttpError, HttpHead, HttpResponse, Responder
+from flowplane_engine.node.server.http import HttpHead, HttpResponse, Responder, describe_refusal
 from flowplane_engine.node.settings import Address
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.storage.folder import DataFolder, explaining_errors
 from flowplane_engine.storage.log.server import PrivateLogServer
 from flowplane_engine.support.exit_codes import CannotRun, Problem
@@ -68,7 +69,7 @@ class TemporaryNode:
         self.parts.keeper.wake()
 
     def route(self, head: HttpHead) -> Responder:
-        """Accept a request by its head, or raise `HttpError`."""
+        """Accept a request by its head, or raise `Refused`."""
         return partial(self._respond, head, self.parts.server.service(head))
 
     async def _respond(self, head: HttpHead, responder: Responder, body: bytes) -> HttpResponse:
@@ -81,7 +82,7 @@ class TemporaryNode:
         finally:
             response.cancel()
         detail = "The engine was purged during this request."
-        return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE").describe(head.target)
+        return describe_refusal(Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE"), head.target)
 
     async def process_due(self) -> None:
         """Return when all that is due now has happened. Raises `Unavailable`."""

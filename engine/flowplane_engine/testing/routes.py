@@ -12,8 +12,8 @@ import msgspec
 
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.service import check_access
-from flowplane_engine.node.server import RpcError, RpcStatus
-from flowplane_engine.node.server.http import HttpError, HttpHead, HttpResponse
+from flowplane_engine.node.server.http import HttpHead, HttpResponse, describe_refusal
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import to_datetime
 
@@ -54,23 +54,23 @@ class RoutesForTests:
         }
 
     def route(self, head: HttpHead) -> Responder:
-        """Accept a request by its head, or raise `HttpError`."""
+        """Accept a request by its head, or raise `Refused`."""
         path, _, query = head.target.partition("?")
         path = re.sub("/+", "/", path).rstrip("/")
         if (route := f"{head.method} {path}") not in self._routes:
             if path.startswith(("/actuator", "/v2/clock")):
-                raise HttpError(HTTPStatus.NOT_FOUND, f"A test engine has {', '.join(self._routes)}.")
+                raise Refused(f"A test engine has {', '.join(self._routes)}.", HTTPStatus.NOT_FOUND)
             return self._engine.node.route(head)
         check_access(head, None)
         if query not in ("", "dryRun=false"):
-            raise HttpError(HTTPStatus.BAD_REQUEST, "This route takes no query parameters.", title="INVALID_ARGUMENT")
+            raise Refused("This route takes no query parameters.", HTTPStatus.BAD_REQUEST, title="INVALID_ARGUMENT")
         return partial(self._respond, route, head)
 
     async def _respond(self, route: str, head: HttpHead, body: bytes) -> HttpResponse:
         try:
             result = await self._routes[route](body)
         except Exception as error:  # noqa: BLE001 - the client always gets a response
-            return describe_error(error, route).describe(head.target)
+            return describe_refusal(describe_error(error, route), head.target)
         if "/v2/clock" in route:
             return HttpResponse(HTTPStatus.NO_CONTENT)
         status = HTTPStatus.ACCEPTED if route.endswith("/purge") else HTTPStatus.OK
@@ -93,14 +93,14 @@ class RoutesForTests:
     async def _move(self, time_ms: int, *, is_pinned: bool) -> object:
         # The engine stores 0 for "never".
         if not 0 < time_ms < _LATEST_MS:
-            raise RpcError(RpcStatus.INVALID_ARGUMENT, "The time must be after the start of 1970, and before 9000.")
+            raise Refused("The time must be after the start of 1970, and before 9000.", RpcStatus.INVALID_ARGUMENT)
         node = self._engine.node
         node.clock.move_to(time_ms, is_pinned=is_pinned)
         try:
             await asyncio.wait_for(node.process_due(), _DUE_SECONDS)
         except TimeoutError:
             reason = f"The clock has moved, but steps are still due after {_DUE_SECONDS} s. Does a process loop?"
-            raise RpcError(RpcStatus.DEADLINE_EXCEEDED, reason) from None
+            raise Refused(reason, RpcStatus.DEADLINE_EXCEEDED) from None
         node.parts.keeper.child.has_news.set()
         return await self._describe_clock()
 
@@ -111,7 +111,7 @@ class RoutesForTests:
     async def _describe_topology(self, _: bytes) -> object:
         response = await self._engine.node.parts.server.service(HttpHead("GET", "/v2/topology"))(b"")
         if response.status is not HTTPStatus.OK:
-            raise RpcError(RpcStatus.INTERNAL, "The node cannot describe itself. Its log has the reason.")
+            raise Refused("The node cannot describe itself. Its log has the reason.", RpcStatus.INTERNAL)
         return msgspec.json.decode(response.body) | {"lastCompletedChangeId": str(self._engine.purges)}
 
 
@@ -119,4 +119,4 @@ def _read_ms(body: bytes, member: str) -> int:
     try:
         return msgspec.convert(msgspec.json.decode(body, type=dict[str, Any])[member], int, strict=False)
     except (msgspec.MsgspecError, KeyError, UnicodeError, RecursionError):
-        raise RpcError(RpcStatus.INVALID_ARGUMENT, f'Send {{"{member}": MILLISECONDS}}, a whole number.') from None
+        raise Refused(f'Send {{"{member}": MILLISECONDS}}, a whole number.', RpcStatus.INVALID_ARGUMENT) from None

@@ -17,7 +17,7 @@ import msgspec
 
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, REST_TARGET, Response
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Route, match_path
 from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.support.redaction import describe_failure

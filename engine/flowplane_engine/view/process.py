@@ -16,7 +16,7 @@ from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import Models, ReadModels
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
 from flowplane_engine.protocol.messages import ClientRequest, Command, Presence, Progress, Response, Stored
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.support.channel import Channel
 from flowplane_engine.support.tasks import cancel_all

@@ -7,7 +7,7 @@ import re
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.node.management_server import BadRequest, json_response, read_number
+from flowplane_engine.node.management_server import json_response, read_number, refuse_parameter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -52,7 +52,7 @@ class AccessRoutes:
         after, through = read_number(query, "after"), read_number(query, "through")
         items = [_ITEM.fullmatch(it) for it in query.get("items", "").split(",") if it]
         if not all(items):
-            raise BadRequest("items")
+            raise refuse_parameter("items")
         with self.revoking():
             self._revocations.add({it[1]: int(it[2]) for it in items if it}, after=after, through=through)
         return json_response(self.describe())

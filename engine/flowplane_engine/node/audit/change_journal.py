@@ -20,10 +20,12 @@ import msgspec
 
 from flowplane_engine.node.audit.audited_routes import find_operation, is_dry_run
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, path_of
+from flowplane_engine.node.gateway.scopes import require_any
 from flowplane_engine.node.rest.history_deletions import HALF_DONE
-from flowplane_engine.node.rest.service import check_access, check_scopes
-from flowplane_engine.node.server import Method, RpcError, RpcStatus
-from flowplane_engine.node.server.http import FileResponder, HttpError
+from flowplane_engine.node.rest.service import check_access
+from flowplane_engine.node.server import Method
+from flowplane_engine.node.server.http import FileResponder, describe_refusal
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Request, Scope
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import sync, write_durably
@@ -60,7 +62,7 @@ class Entry(msgspec.Struct):
     is_copy: bool = False
 
 
-class _NotNoted(RpcError):
+class _NotNoted(Refused):
     """The disk has not taken an entry."""
 
 
@@ -96,7 +98,7 @@ class ChangeJournal:
                 return responder
             # The view needs one of these. A client without them must not fill the journal while no view answers.
             if not caller.may(Scope.ERASE) and not path.startswith("/v2/resources/"):
-                check_scopes(caller.scopes, (Scope.WRITE,))
+                require_any(caller.scopes, (Scope.WRITE,))
             respond = partial(self._respond, responder, client_id, operation, path)
             return replace(responder, respond=respond) if isinstance(responder, FileResponder) else respond
 
@@ -115,8 +117,8 @@ class ChangeJournal:
             async with self._noting(client_id, "delete_resource") as entry:
                 try:
                     response = await handler(request)
-                except RpcError as error:
-                    entry.is_refused = error.status in _REFUSALS and HALF_DONE not in error.message
+                except Refused as error:
+                    entry.is_refused = error.rpc_status in _REFUSALS and HALF_DONE not in error.detail
                     raise
                 entry.is_confirmed = True
                 return response
@@ -168,7 +170,7 @@ class ChangeJournal:
                     entry.is_refused = HALF_DONE.encode() not in response.body
                 return response
         except _NotNoted as error:
-            return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, error.message, title="UNAVAILABLE").describe(path)
+            return describe_refusal(error, path)
 
     @asynccontextmanager
     async def _noting(self, client_id: str, operation: str) -> AsyncIterator[Entry]:
@@ -185,7 +187,7 @@ class ChangeJournal:
             except OSError as error:
                 entry.is_refused = True
                 reason = f"Nothing was changed. The change cannot be noted for the audit trail: {error.strerror}."
-                raise _NotNoted(RpcStatus.UNAVAILABLE, reason) from None
+                raise _NotNoted(reason, RpcStatus.UNAVAILABLE) from None
             yield entry
             if entry.is_confirmed:
                 with suppress(OSError):

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.node.backup.outcome import run_transfer
 from flowplane_engine.node.backup.restoring import fetch, is_available_locally
-from flowplane_engine.node.management_server import NOT_READY, BadRequest, json_response, read_number
+from flowplane_engine.node.management_server import NOT_READY, json_response, read_number, refuse_parameter
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.versions import Origin
@@ -123,8 +123,8 @@ def _progress(state: str, reason: str = "") -> HttpResponse:
 def _read_origin(query: Query) -> Origin:
     timeline, backup = read_number(query, "epoch"), query.get("from", "")
     if not timeline and backup:
-        raise BadRequest("epoch")
+        raise refuse_parameter("epoch")
     try:
         return Origin(timeline, str(Source.parse(backup)) if timeline else "")
     except ValueError:
-        raise BadRequest("from") from None
+        raise refuse_parameter("from") from None

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 from google.protobuf.unknown_fields import UnknownFieldSet
 
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.nesting import MAX_VARIABLE_DEPTH, TOO_DEEP, is_too_deep
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def read_variables(text: str) -> bytes:
     """Return variables as they are stored. Clients send nothing, or `null`, when they have none.
 
     Raises:
-        RpcError: INVALID_ARGUMENT, with what is wrong.
+        Refused: INVALID_ARGUMENT, with what is wrong.
     """
     if text in ("", "{}", "null"):
         return NO_VARIABLES
@@ -57,15 +57,15 @@ def _explain(error: msgspec.DecodeError, text: str) -> str:
     return "they end too early, or half of a character is missing" if "\\u" in text else "they end too early"
 
 
-def _too_deep() -> RpcError:
+def _too_deep() -> Refused:
     return invalid_argument(TOO_DEEP)
 
 
 def check_tenant(tenant_id: str, status: RpcStatus = RpcStatus.INVALID_ARGUMENT) -> None:
     """Reject any tenant id but the default, because the engine has no tenants."""
     if tenant_id not in ("", DEFAULT_TENANT):
-        raise RpcError(
-            status, f"This engine has no tenants: leave the tenant id out, or give {DEFAULT_TENANT}, not {tenant_id!r}."
+        raise Refused(
+            f"This engine has no tenants: leave the tenant id out, or give {DEFAULT_TENANT}, not {tenant_id!r}.", status
         )
 
 
@@ -79,7 +79,7 @@ def refuse_later_field(message: Message, number: int, reason: str) -> None:
     """Reject a field from a later protocol version, which would otherwise be silently ignored, unless false."""
     fields = UnknownFieldSet(message)
     if fields and any(fields[index].field_number == number and fields[index].data != 0 for index in range(len(fields))):
-        raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
+        raise Refused(reason, RpcStatus.UNIMPLEMENTED)
 
 
 def limit_duration(milliseconds: int) -> int:
@@ -87,6 +87,6 @@ def limit_duration(milliseconds: int) -> int:
     return min(milliseconds, MAX_DURATION_MS)
 
 
-def invalid_argument(message: str) -> RpcError:
+def invalid_argument(message: str) -> Refused:
     """Return the error for a request that can never succeed as it is."""
-    return RpcError(RpcStatus.INVALID_ARGUMENT, message)
+    return Refused(message, RpcStatus.INVALID_ARGUMENT)

@@ -96,7 +96,7 @@ _LIST_FIELDS: Final = (tags_field, variables_field)
 
 
 def compile_filter(document: bytes, fields: Mapping[str, Field]) -> Test:
-    """Return the test of a row for a JSON object. Raises `RpcError`."""
+    """Return the test of a row for a JSON object. Raises `Refused`."""
     conditions: dict[str, Any] = msgspec.json.decode(document)
     if _count_conditions(conditions) > MAX_CONDITIONS:
         raise invalid_argument(f"A filter can have at most {MAX_CONDITIONS} conditions.")

@@ -16,7 +16,7 @@ from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attr
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.later_fields import encode_field, read_field, read_message, read_number, read_text
-from flowplane_engine.node.server import RpcError
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping
@@ -100,8 +100,8 @@ def read_result(request: gateway.CompleteJobRequest) -> JobResult:
         )
     except (DecodeError, UnicodeError):
         return JobResult(problem="The job's result is not a valid JobResult.")
-    except RpcError as error:
-        return JobResult(problem=error.message)
+    except Refused as error:
+        return JobResult(problem=error.detail)
 
 
 def encode_unreadable_result(problem: str) -> bytes:

@@ -31,7 +31,7 @@ _RUNTIME_INSTRUCTIONS: Final = 8
 
 
 def read_labels(message: Message) -> tuple[tuple[str, ...], str]:
-    """Return a message's tags, each once, and its business id or "". Raises `RpcError`."""
+    """Return a message's tags, each once, and its business id or "". Raises `Refused`."""
     if not UnknownFieldSet(message):
         return (), ""
     try:
@@ -64,7 +64,7 @@ def read_root_key(job: Message) -> int:
 
 
 def read_ends(creation: Message) -> tuple[str, ...]:
-    """Return the ids of the elements after which a new instance is to be terminated. Raises `RpcError`."""
+    """Return the ids of the elements after which a new instance is to be terminated. Raises `Refused`."""
     ends = []
     for instruction in read_field(creation, _RUNTIME_INSTRUCTIONS):
         try:

@@ -14,9 +14,9 @@ from flowplane_engine.node.gateway.handlers import partition_handlers
 from flowplane_engine.node.gateway.own_protocol import OWN_CALLS
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
-from flowplane_engine.node.server import RpcError, RpcStatus
 from flowplane_engine.node.server.dispatch import explain_error
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -72,7 +72,7 @@ class Leaders:
         """Return the response of the chosen partition's leader, waiting for one if there is none.
 
         Raises:
-            RpcError, Unavailable: the call failed, or its outcome is not known.
+            Refused, Unavailable: the call failed, or its outcome is not known.
         """
         deadline = time.monotonic() + LEADER_WAIT_SECONDS
         while True:
@@ -82,7 +82,7 @@ class Leaders:
             except NotLeader:
                 if time.monotonic() > deadline:
                     message = f"Partition {partition} has no leader, and nothing was done. Try again soon."
-                    raise RpcError(RpcStatus.UNAVAILABLE, message) from None
+                    raise Refused(message, RpcStatus.UNAVAILABLE) from None
                 await asyncio.sleep(_PAUSE_SECONDS)
 
     async def call_once(self, partition: int, name: str, request: Any, extra_seconds: float = 0) -> Any:
@@ -96,7 +96,7 @@ class Leaders:
         if outcome.status is None:
             raise NotLeader
         if outcome.status != RpcStatus.OK:
-            raise RpcError(RpcStatus(outcome.status), outcome.message)
+            raise Refused(outcome.message, RpcStatus(outcome.status))
         return _TYPES[name][1].FromString(outcome.response)
 
     async def serve_forwarded(self, content: bytes) -> bytes:
@@ -122,5 +122,5 @@ class Leaders:
         relay = self._node.relay
         # The client's next instance may start on any partition. Deploying the same files again changes nothing.
         if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
-            raise RpcError(RpcStatus.UNAVAILABLE, "The deployment is stored, but not on all partitions yet. Try again.")
+            raise Refused("The deployment is stored, but not on all partitions yet. Try again.", RpcStatus.UNAVAILABLE)
         return response

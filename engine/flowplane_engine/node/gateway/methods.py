@@ -17,7 +17,8 @@ from flowplane_engine.node.gateway.routing import Router
 from flowplane_engine.node.gateway.scopes import CALL_SCOPES, Authorize, require_any
 from flowplane_engine.node.gateway.statuses import with_statuses, with_statuses_in_stream
 from flowplane_engine.node.gateway.warnings import take_warning_metadata
-from flowplane_engine.node.server import Method, RpcError, RpcStatus
+from flowplane_engine.node.server import Method
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 
 if TYPE_CHECKING:
@@ -83,6 +84,6 @@ def _refuse(name: str) -> Callable[[Any], Awaitable[Message]]:
     reason = f"This engine has no {name}."
 
     async def refuse(_: Message) -> Message:
-        raise RpcError(RpcStatus.UNIMPLEMENTED, reason)
+        raise Refused(reason, RpcStatus.UNIMPLEMENTED)
 
     return refuse

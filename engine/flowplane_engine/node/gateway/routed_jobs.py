@@ -14,7 +14,7 @@ from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.partitions.stream_pace import StreamPace
 from flowplane_engine.node.partitions.stream_watch import StreamWatch
 from flowplane_engine.node.partitions.waiters import HandedJob, Waiter
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
@@ -97,8 +97,8 @@ class RoutedJobCalls:
             return list((await self._leaders.call_once(partition, "ActivateJobs", poll)).jobs)
         except (NotLeader, Unavailable):
             return []
-        except RpcError as error:
-            if error.status is RpcStatus.UNAVAILABLE:
+        except Refused as error:
+            if error.rpc_status is RpcStatus.UNAVAILABLE:
                 return []
             raise
 
@@ -122,5 +122,5 @@ class RoutedJobCalls:
         """End an activation now or leave it to its deadline. Near that, a late call might end another worker's."""
         if job.deadline > self._node.clock.read_ms() + _DEADLINE_MARGIN_MS:
             request = gateway.UpdateJobTimeoutRequest(jobKey=job.key, timeout=1)
-            with suppress(RpcError, Unavailable, NotLeader):
+            with suppress(Refused, Unavailable, NotLeader):
                 await self._leaders.call_once(partition_of_key(job.key), "UpdateJobTimeout", request)

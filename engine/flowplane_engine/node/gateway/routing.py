@@ -10,8 +10,8 @@ from flowplane_engine.core.state.formats import CONTROLS_FORMAT
 from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.own_protocol import ATTACHMENT_CALLS, Lookup
 from flowplane_engine.node.gateway.placement import Placement
-from flowplane_engine.node.server import RpcError, RpcStatus
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -85,7 +85,7 @@ class Router:
         """Ask the leaders first, because this node's replicas may lack an instance that was just acknowledged."""
         if self._node.replicas[FIRST_PARTITION].partition.room.find_common_format() < CONTROLS_FORMAT:
             reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
-            raise RpcError(RpcStatus.UNAVAILABLE, reason)
+            raise Refused(reason, RpcStatus.UNAVAILABLE)
         for partition in self._node.replicas.keys() - {FIRST_PARTITION}:
             await self._leaders.call(partial(int, partition), "CheckUnused", Lookup(request.resourceKey))
         return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 
-# Gets an authorization header, and returns its scopes, or None if it allows everything. Raises `RpcError`.
+# Gets an authorization header, and returns its scopes, or None if it allows everything. Raises `Refused`.
 Authorize: TypeAlias = Callable[[str], frozenset[str] | None]
 
 _CALLS: Final = {
@@ -40,7 +40,7 @@ CALL_SCOPES: Final = {name: (scope,) for scope, names in _CALLS.items() for name
 
 
 def require_any(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
-    """Raise `RpcError` unless a token has one of the accepted scopes. None stands for a token without scopes."""
+    """Raise `Refused` unless a token has one of the accepted scopes. None stands for a token without scopes."""
     if granted is not None and granted.isdisjoint(accepted):
         lack = f"lacks the scope {' or '.join(accepted)}" if accepted else "has scopes, and none covers this call"
-        raise RpcError(RpcStatus.PERMISSION_DENIED, f"The access token {lack}.")
+        raise Refused(f"The access token {lack}.", RpcStatus.PERMISSION_DENIED)

@@ -50,7 +50,7 @@ class Columns:
 
 
 def read_order(fields: Sequence[tuple[str, bool]], columns: Columns) -> list[tuple[str, bool]]:
-    """Return the complete order of a search. Raises `RpcError`."""
+    """Return the complete order of a search. Raises `Refused`."""
     for name, _ in fields:
         if name not in columns.types:
             raise invalid_argument(f"Results cannot be sorted by {name[:100]!r}, only by: {', '.join(columns.types)}.")
@@ -61,7 +61,7 @@ def read_order(fields: Sequence[tuple[str, bool]], columns: Columns) -> list[tup
 
 
 def read_cursor(text: str, order: Sequence[tuple[str, bool]], columns: Columns) -> list[str | int | None]:
-    """Return the position that `write_cursor` has written. Raises `RpcError`."""
+    """Return the position that `write_cursor` has written. Raises `Refused`."""
     try:
         cursor = _decode_cursor(base64.b64decode(text, validate=True))
         for value, (name, _) in zip(cursor, order, strict=True):

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from flowplane_engine.core.paging.page_rows import PagesFailed
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.node.errors import CommandFailed, Overloaded, StateUnreadable, Unavailable
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator, Awaitable, Callable
@@ -27,7 +27,7 @@ NODE_ERRORS = (CommandRejected, Unavailable, Overloaded, CommandFailed, PagesFai
 
 
 def with_statuses(handler: Callable[[Any], Awaitable[Message]]) -> Callable[[Any], Awaitable[Message]]:
-    """Return a handler that raises `RpcError` for the node's errors."""
+    """Return a handler that raises `Refused` for the node's errors."""
 
     async def handle(request: Message) -> Message:
         try:
@@ -54,16 +54,16 @@ def with_statuses_in_stream(
     return handle
 
 
-def to_rpc_error(error: Exception) -> RpcError:
+def to_rpc_error(error: Exception) -> Refused:
     """Return the status and message for one of `NODE_ERRORS`."""
     match error:
         case CommandRejected():
-            return RpcError(REJECTION_STATUSES[error.code], error.message)
+            return Refused(error.message, REJECTION_STATUSES[error.code])
         case Unavailable():
-            return RpcError(RpcStatus.UNAVAILABLE, error.reason)
+            return Refused(error.reason, RpcStatus.UNAVAILABLE)
         case PagesFailed():
             return to_rpc_error(StateUnreadable())
         case Overloaded():
-            return RpcError(RpcStatus.RESOURCE_EXHAUSTED, error.reason)
+            return Refused(error.reason, RpcStatus.RESOURCE_EXHAUSTED)
         case _:
-            return RpcError(RpcStatus.INTERNAL, str(error))
+            return Refused(str(error), RpcStatus.INTERNAL)

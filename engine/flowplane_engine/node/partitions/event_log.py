@@ -15,7 +15,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.event_log import EVENT_STREAM, SPARE_BYTES_FOR_EVENTS, Appended
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.storage.log.client import RequestFailed
 from flowplane_engine.storage.log.heads import Head, create_stream, read_head
 from flowplane_engine.storage.log.holes import read_consecutive

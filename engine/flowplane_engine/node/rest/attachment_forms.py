@@ -13,7 +13,7 @@ import msgspec
 
 from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.rest.bodies import Body, Int64, read_body
-from flowplane_engine.node.server.http import HttpError
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.form_data import read_parts
 from flowplane_engine.support.times import to_ms
 
@@ -55,7 +55,7 @@ def read_files(request: RestRequest, file_part: str, metadata_part: str) -> list
         f"Send multipart/form-data, as `curl -F {file_part}=@a.pdf` does, perhaps with {metadata_part} as JSON."
     )
     if not request.content_type.lower().startswith("multipart/form-data"):
-        raise HttpError(HTTPStatus.UNSUPPORTED_MEDIA_TYPE, how_to_send)
+        raise Refused(how_to_send, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
     files, described = [], []
     for part, content in read_parts(request.content_type, request.content, how_to_send, invalid_argument):
         if (name := str(part.name).removesuffix("[]")) == file_part:

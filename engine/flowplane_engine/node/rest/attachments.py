@@ -25,8 +25,8 @@ from flowplane_engine.node.rest.attachment_forms import ANY_TYPE, UploadedFile, 
 from flowplane_engine.node.rest.bodies import Body
 from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.request import WithParameters
-from flowplane_engine.node.server import RpcError
-from flowplane_engine.node.server.http import HttpError, HttpResponse
+from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.times import DAY, HOUR, to_datetime
 
 if TYPE_CHECKING:
@@ -76,7 +76,7 @@ async def _upload_batch(request: RestRequest) -> HttpResponse:
     for file in read_files(request, "files", "metadataList"):
         try:
             created.append(await _store(request, file))
-        except (RpcError, HttpError, *NODE_ERRORS) as error:
+        except (Refused, *NODE_ERRORS) as error:
             problem = describe_error(error, request.route)
             if problem.status is HTTPStatus.SERVICE_UNAVAILABLE and not created:
                 # Clients repeat this by themselves.
@@ -96,7 +96,7 @@ async def store_file(handlers: Handlers, file: UploadedFile, given_id: str, stor
     content, metadata, attachment_id = file.content, file.metadata, given_id or str(uuid.uuid4())
     if len(content) > MAX_ATTACHMENT_BYTES:
         detail = f"The document has {len(content):,} bytes. The limit is {MAX_ATTACHMENT_BYTES // MEGABYTE} MB."
-        raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, detail)
+        raise Refused(detail, HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
     pieces = [content[start : start + PIECE_BYTES] for start in range(0, len(content), PIECE_BYTES)]
     checksum = hashlib.sha256()
     for piece in pieces:
@@ -120,7 +120,7 @@ async def store_file(handlers: Handlers, file: UploadedFile, given_id: str, stor
             await handlers["ContinueAttachment"](own.PieceTransfer(begun.key, key, bytes(piece)))
     except BaseException:
         # Each repetition would take more of the quota. If this fails too, the upload expires.
-        with suppress(RpcError, *NODE_ERRORS):
+        with suppress(Refused, *NODE_ERRORS):
             await handlers["DeleteAttachments"](own.AttachmentRemoval([begun.key]))
         raise
     return _describe(begun, store_id or _STORE_ID)

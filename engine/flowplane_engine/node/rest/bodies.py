@@ -48,12 +48,12 @@ class BodyWithVariables(Body, kw_only=True):
 
     @property
     def document(self) -> bytes:
-        """The variables as they are stored. Raises `RpcError`."""
+        """The variables as they are stored. Raises `Refused`."""
         return to_document(self.variables)
 
 
 def to_document(variables: msgspec.Raw) -> bytes:
-    """Return variables as they are stored. Raises `RpcError`."""
+    """Return variables as they are stored. Raises `Refused`."""
     return read_variables(bytes(variables).decode())
 
 
@@ -63,7 +63,7 @@ def _list_members(kind: type[Body]) -> tuple[str, ...]:
 
 
 def read_body(content: bytes, kind: type[_Body]) -> _Body:
-    """Return a body of this kind; no content is an empty object. Raises `RpcError`."""
+    """Return a body of this kind; no content is an empty object. Raises `Refused`."""
     known = _list_members(kind)
     try:
         # Raw values are not checked for their encoding.

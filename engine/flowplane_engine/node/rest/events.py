@@ -14,7 +14,7 @@ from flowplane_engine.node.gateway.own_protocol import (
 )
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import NO_KEY, BodyWithVariables, Int64
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRequest, RestRoutes
@@ -69,7 +69,7 @@ async def _correlate(request: RestRequest) -> dict[str, Any]:
                 break
     if not receivers.instance_keys:
         reason = f"No instance takes the message {message.name!r} with the correlation key {message.correlation_key!r}"
-        raise RpcError(RpcStatus.NOT_FOUND, f"{reason} now. A published message can wait for one.")
+        raise Refused(f"{reason} now. A published message can wait for one.", RpcStatus.NOT_FOUND)
     return {
         "messageKey": str(receivers.message_key),
         "processInstanceKey": str(receivers.instance_keys[0]),

@@ -12,9 +12,8 @@ from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD, 
 from flowplane_engine.node.gateway.later_fields import read_number
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.request import read_view_response
-from flowplane_engine.node.server import RpcError, RpcStatus
-from flowplane_engine.node.server.http import HttpError
 from flowplane_engine.protocol.messages import REST_TARGET, ClientRequest
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -46,8 +45,8 @@ async def _start_batch(view: AskView, key: int, preface: str = "") -> dict[str, 
     call = ClientRequest("POST", f"{REST_TARGET}{key}?", b"", None, rest_route=_ROUTE)
     try:
         response = await read_view_response(await view(call))
-    except HttpError as error:
+    except Refused as error:
         is_passing = error.status == HTTPStatus.SERVICE_UNAVAILABLE
         status = RpcStatus.UNAVAILABLE if is_passing else RpcStatus.FAILED_PRECONDITION
-        raise RpcError(status, f"{preface}{error}") from None
+        raise Refused(f"{preface}{error}", status) from None
     return msgspec.json.decode(response.body, type=dict[str, str]) if response.status == HTTPStatus.OK else None

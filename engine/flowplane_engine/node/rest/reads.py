@@ -10,7 +10,7 @@ import msgspec
 from flowplane_engine.node.gateway.own_protocol import Found, VariableLookup
 from flowplane_engine.node.rest.bodies import EMPTY, Body
 from flowplane_engine.node.rest.request import RestRequest
-from flowplane_engine.node.server.http import HttpError
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestRoutes
@@ -44,7 +44,7 @@ async def _get_variable(request: RestRequest) -> dict[str, Any]:
         found: Found = await request.call("GetVariable", VariableLookup(int(variable["scopeKey"]), variable["name"]))
         if not found.content:
             detail = "The history keeps only the start of this large value. A search for the variable shows that."
-            raise HttpError(HTTPStatus.GONE, detail, title="DATA_LOSS")
+            raise Refused(detail, HTTPStatus.GONE, title="DATA_LOSS")
         variable["value"] = msgspec.json.format(found.content, indent=-1).decode()
     return variable
 

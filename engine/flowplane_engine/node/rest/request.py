@@ -11,8 +11,9 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
 from flowplane_engine.node.rest.bodies import Body, read_body
-from flowplane_engine.node.server.http import HttpError, HttpHead, HttpResponse
+from flowplane_engine.node.server.http import HttpHead, HttpResponse
 from flowplane_engine.protocol.messages import NO_VIEW, REST_TARGET, ClientRequest, Response
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.calls.cluster import Topology
@@ -60,7 +61,7 @@ class RestRequest:
         return self.head.content_type
 
     def read(self, kind: type[_Body]) -> _Body:
-        """Return the JSON body. Raises `RpcError`."""
+        """Return the JSON body. Raises `Refused`."""
         return read_body(self.content, kind)
 
     def call(self, name: str, message: Any) -> Any:
@@ -71,10 +72,10 @@ class RestRequest:
         """Return what this route's handler in `view.rest_routes` says, once the view has all acknowledged commands.
 
         A request that `changes` something is never repeated, and is replicated before its response.
-        Raises `HttpError`.
+        Raises `Refused`.
         """
         if self.view is None:
-            raise HttpError(HTTPStatus.NOT_IMPLEMENTED, NO_VIEW)
+            raise Refused(NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
         name = quote(str((*self.keys, *self.names, "")[0]), safe="")
         target = f"{REST_TARGET}{name}?{urlencode(self.parameters)}"
         response = await self.view(
@@ -84,16 +85,16 @@ class RestRequest:
 
 
 async def read_view_response(response: Response) -> HttpResponse:
-    """Return what a handler in `view.rest_routes` has said. Raises `HttpError`."""
+    """Return what a handler in `view.rest_routes` has said. Raises `Refused`."""
     if response.detail.startswith(f"The view has no '{REST_TARGET}"):
-        raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, _EARLIER_VIEW, title="UNAVAILABLE")
+        raise Refused(_EARLIER_VIEW, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE")
     if response.detail:
-        raise HttpError(HTTPStatus(response.status), response.detail, title=response.title)
+        raise Refused(response.detail, HTTPStatus(response.status), title=response.title)
     body = await asyncio.to_thread(zlib.decompress, response.body) if response.is_packed else response.body
     return HttpResponse(HTTPStatus(response.status), body)
 
 
-# A handler returns a response, or what is to be sent as JSON, or None for no content. It may raise `HttpError`.
+# A handler returns a response, or what is to be sent as JSON, or None for no content. It may raise `Refused`.
 RestHandler: TypeAlias = Callable[[RestRequest], Awaitable[Any]]
 # By method and path below /v2, as in "POST /jobs/{key}/failure".
 RestRoutes: TypeAlias = dict[str, RestHandler]

@@ -7,7 +7,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import unquote
 
-from flowplane_engine.node.server.http import HttpError
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -36,7 +36,7 @@ class RestRouter:
             self._routes.setdefault((parts[1], len(parts)), []).append((route, method, parts))
 
     def find(self, method: str, path: str) -> FoundRoute | None:
-        """Return the route of a path that begins with a slash, if there is one. Raises `HttpError`."""
+        """Return the route of a path that begins with a slash, if there is one. Raises `Refused`."""
         given, allowed = path.split("/"), []
         for route, its_method, parts in self._routes.get((given[1], len(given)), ()):
             keys, names = [], []
@@ -54,12 +54,12 @@ class RestRouter:
                 if all(map(_NUMBER.fullmatch, keys)):
                     allowed.append(its_method)
         if methods := ", ".join(dict.fromkeys(allowed)):
-            raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, f"This path takes {methods}.", headers=(("allow", methods),))
+            raise Refused(f"This path takes {methods}.", HTTPStatus.METHOD_NOT_ALLOWED, headers=(("allow", methods),))
         return None
 
 
 def _read_key(text: str) -> int:
     if not _NUMBER.fullmatch(text) or abs(int(text)) >= 2**63:
         detail = f"{text[:100]!r} is not a key, which is a number of 64 bits."
-        raise HttpError(HTTPStatus.BAD_REQUEST, detail, title="INVALID_ARGUMENT")
+        raise Refused(detail, HTTPStatus.BAD_REQUEST, title="INVALID_ARGUMENT")
     return int(text)

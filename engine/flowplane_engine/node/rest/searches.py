@@ -41,7 +41,7 @@ class _SearchBody(Body):
 
 
 def read_search(request: RestRequest, fields: Mapping[str, Field], columns: Columns) -> Search:
-    """Return a valid search. Raises `RpcError`."""
+    """Return a valid search. Raises `Refused`."""
     body = request.read(_SearchBody)
     page, order = body.page, read_order([(it.field, it.order in ("DESC", "desc")) for it in body.sort], columns)
     limit = _DEFAULT_LIMIT if page.limit is None else page.limit

@@ -27,13 +27,13 @@ from flowplane_engine.node.rest import (
     user_task_reads,
     user_tasks,
 )
-from flowplane_engine.node.rest.problems import describe_error, to_http_error
+from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.request import RestRequest, WithParameters
 from flowplane_engine.node.rest.router import FoundRoute, RestRouter
 from flowplane_engine.node.rest.scopes import FILTERING_ROUTES, ROUTE_SCOPES
-from flowplane_engine.node.server import RpcError, RpcStatus
-from flowplane_engine.node.server.http import FileResponder, HttpError, HttpResponse
+from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 
 if TYPE_CHECKING:
@@ -93,22 +93,22 @@ class RestService:
         self._router = RestRouter(ROUTES)
 
     def route(self, head: HttpHead) -> Responder:
-        """Accept a request by its head, or raise `HttpError`."""
+        """Accept a request by its head, or raise `Refused`."""
         path, _, query = head.target.partition("?")
         # A client's address may end in a slash.
         path = re.sub("/+", "/", path).rstrip("/")
         if not path.startswith(f"{_PREFIX}/"):
-            raise HttpError(HTTPStatus.NOT_FOUND, f"This address speaks gRPC, and REST below {_PREFIX}/.")
+            raise Refused(f"This address speaks gRPC, and REST below {_PREFIX}/.", HTTPStatus.NOT_FOUND)
         path = path.removeprefix(_PREFIX)
         is_open = path == _PROBE or path.startswith(attachments.LINK_PATH)
         scopes = None if is_open else check_access(head, self._authorize)
         if (found := self._router.find("GET" if head.method == "HEAD" else head.method, path)) is None:
             # A 404 would tell the client that the thing that it asks for does not exist.
             detail = f"This engine has no {head.method} {_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
-            raise to_http_error(RpcStatus.UNIMPLEMENTED, detail)
-        check_scopes(scopes, ROUTE_SCOPES.get(found.route, ()))
+            raise Refused(detail, RpcStatus.UNIMPLEMENTED)
+        require_any(scopes, ROUTE_SCOPES.get(found.route, ()))
         if found.route in FILTERING_ROUTES:
-            check_scopes(scopes, (Scope.READ_INSTANCES,))
+            require_any(scopes, (Scope.READ_INSTANCES,))
         parameters = _read_parameters(query, ROUTES[found.route]) if query else {}
         respond = partial(self._respond, found, parameters, head, scopes)
         if found.route not in attachments.TRANSFERS:
@@ -151,28 +151,17 @@ class RestService:
                 result if isinstance(result, HttpResponse) else HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
             )
         except Exception as error:  # noqa: BLE001 - the client always gets a response
-            return describe_error(error, route).describe(head.target)
+            return describe_refusal(describe_error(error, route), head.target)
 
 
 def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | None:
-    """Return what `authorize` makes of a request's token, or raise `HttpError`."""
+    """Return what `authorize` makes of a request's token, or raise `Refused`."""
     if authorize is not None:
-        try:
-            return authorize(head.authorization)
-        except RpcError as error:
-            raise to_http_error(error.status, error.message) from None
+        return authorize(head.authorization)
     if head.origin:
         # Otherwise any web page that a developer opens could deploy to the engine on their laptop.
-        raise HttpError(HTTPStatus.FORBIDDEN, "An engine without access tokens takes no requests from web pages.")
+        raise Refused("An engine without access tokens takes no requests from web pages.", HTTPStatus.FORBIDDEN)
     return None
-
-
-def check_scopes(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
-    """Raise `HttpError` unless a token has one of the accepted scopes."""
-    try:
-        require_any(granted, accepted)
-    except RpcError as error:
-        raise to_http_error(error.status, error.message) from None
 
 
 def _read_parameters(query: str, handler: RestHandler) -> dict[str, str]:
@@ -180,7 +169,7 @@ def _read_parameters(query: str, handler: RestHandler) -> dict[str, str]:
     own = handler.names if isinstance(handler, WithParameters) else ()
     for name, value in parse_qsl(query, keep_blank_values=True):
         if name not in (*_COMMON_PARAMETERS, *own):
-            raise to_http_error(RpcStatus.INVALID_ARGUMENT, f"There is no query parameter {name[:100]!r}.")
+            raise Refused(f"There is no query parameter {name[:100]!r}.", RpcStatus.INVALID_ARGUMENT)
         if parameters.setdefault(name, value) != value:
-            raise to_http_error(RpcStatus.INVALID_ARGUMENT, f"The query parameter {name!r} has several values.")
+            raise Refused(f"The query parameter {name!r} has several values.", RpcStatus.INVALID_ARGUMENT)
     return parameters

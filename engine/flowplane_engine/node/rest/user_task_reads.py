@@ -23,8 +23,7 @@ from flowplane_engine.node.rest.deployments import look_up
 from flowplane_engine.node.rest.reads import search_view
 from flowplane_engine.node.rest.request import RestRequest
 from flowplane_engine.node.rest.searches import describe_page, read_search
-from flowplane_engine.node.server import RpcError, RpcStatus
-from flowplane_engine.node.server.http import HttpError
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.view.queries.searches.task_states import ENDED_STATES, OPEN_STATES, choose_states
 
 if TYPE_CHECKING:
@@ -43,7 +42,7 @@ async def _search(request: RestRequest) -> HttpResponse | dict[str, Any]:
         raise invalid_argument(f"The filter of states needs {expected}.") from None
     if states & ENDED_STATES and (request.view or not states & OPEN_STATES):
         return await request.ask_view()
-    with suppress(HttpError, TimeoutError):
+    with suppress(Refused, TimeoutError):
         async with asyncio.timeout(_VIEW_SECONDS):
             return await request.ask_view()
     partitions = request.topology.layout.partition_ids
@@ -57,8 +56,8 @@ def _by_state(if_open: RestHandler, if_ended: RestHandler) -> RestHandler:
     async def handle(request: RestRequest) -> Any:
         try:
             return await if_open(request)
-        except (CommandRejected, RpcError) as error:
-            status = (error if isinstance(error, RpcError) else to_rpc_error(error)).status
+        except (CommandRejected, Refused) as error:
+            status = (error if isinstance(error, Refused) else to_rpc_error(error)).rpc_status
             if status is not RpcStatus.NOT_FOUND or request.view is None:
                 raise
         return await if_ended(request)

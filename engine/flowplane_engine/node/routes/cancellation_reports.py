@@ -9,9 +9,9 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.node.server.http import HttpError
 from flowplane_engine.protocol.cancellations import REPORT_ROUTE, CancellationReport
 from flowplane_engine.protocol.messages import REST_TARGET, ClientRequest
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
@@ -42,7 +42,7 @@ class CancellationReporter:
         try:
             async with self._senders:
                 while True:
-                    with suppress(HttpError):
+                    with suppress(Refused):
                         call = ClientRequest("POST", f"{REST_TARGET}?", body, None, rest_route=REPORT_ROUTE)
                         if (await view(call)).status != HTTPStatus.SERVICE_UNAVAILABLE:
                             return

@@ -20,9 +20,10 @@ from flowplane_engine.node.routes import control_schemas as schemas
 from flowplane_engine.node.routes import model_routes, upload_routes
 from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
 from flowplane_engine.node.routes.node_requests import GatewayRequest
-from flowplane_engine.node.server.http import FileResponder, HttpError, HttpResponse
+from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.protocol.cancellations import CancellationReport
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Route, Router, Since, match_path
 
 if TYPE_CHECKING:
@@ -65,23 +66,21 @@ class ControlRoutes:
         self._parts = handlers, node, resources, runs_connectors
 
     def find(self, head: HttpHead, scopes: frozenset[str] | None) -> Responder | None:
-        """Accept a request if its path is one of these. Raises `HttpError`."""
+        """Accept a request if its path is one of these. Raises `Refused`."""
         path, _, query = head.target.removeprefix(PREFIX).partition("?")
         by_method, name = match_path(list_routes(), path)
         if not by_method:
             return None
         if (found := by_method.get("GET" if head.method == "HEAD" else head.method)) is None:
-            raise HttpError(HTTPStatus.METHOD_NOT_ALLOWED, f"This path takes {', '.join(by_method)}.")
+            raise Refused(f"This path takes {', '.join(by_method)}.", HTTPStatus.METHOD_NOT_ALLOWED)
 
         async def respond(body: bytes) -> HttpResponse:
             request = GatewayRequest(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
             since = request.node.clock.read_ms()
             try:
                 result = await found.run(request)
-            except Refused as error:
-                return HttpError(error.status, str(error), title=error.title).describe(head.target)
             except Exception as error:  # noqa: BLE001 - the client always gets a response
-                return describe_error(error, found.path).describe(head.target)
+                return describe_refusal(describe_error(error, found.path), head.target)
             if found.method != "GET":
                 request.resources.forget()
             if found.path == _CANCELLATION and not request.read_body(schemas.Removal).dry_run:

@@ -8,9 +8,10 @@ from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.node.server.http import INBOUND_PREFIX, FileResponder, HttpError, HttpResponse
+from flowplane_engine.node.server.http import INBOUND_PREFIX, FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.limits import ByteBudget
 from flowplane_engine.protocol.messages import InboundRequest
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:
@@ -43,7 +44,7 @@ class InboundRoutes:
         self._short_bodies, self._long_bodies = ByteBudget(BUFFERED_BYTES), ByteBudget(BUFFERED_BYTES)
 
     def route(self, head: HttpHead) -> Responder:
-        """Accept a request by its head, or raise `HttpError`."""
+        """Accept a request by its head, or raise `Refused`."""
         if not head.target.startswith(INBOUND_PREFIX):
             return self._otherwise(head)
         respond, length = partial(self._respond, head), dict(head.all_headers).get("content-length", "")
@@ -53,7 +54,9 @@ class InboundRoutes:
 
     async def _respond(self, head: HttpHead, body: bytes) -> HttpResponse:
         if self._places + (places := 1 + len(body) // _PLACE_BYTES) > MAX_PLACES:
-            return HttpError(HTTPStatus.TOO_MANY_REQUESTS, _BUSY, headers=(("retry-after", "1"),)).describe(head.target)
+            return describe_refusal(
+                Refused(_BUSY, HTTPStatus.TOO_MANY_REQUESTS, headers=(("retry-after", "1"),)), head.target
+            )
         self._places += places
         # The view works on when a caller leaves, so its places stay taken.
         request = InboundRequest(head.method, head.target, dict(head.all_headers), body)
@@ -61,7 +64,9 @@ class InboundRoutes:
         status, headers = HTTPStatus(response.status), _HEADERS | response.headers | _SANDBOX
         headers.pop("set-cookie", None)
         if response.detail:
-            return HttpError(status, response.detail, headers=tuple(headers.items())).describe(head.target)
+            return describe_refusal(
+                Refused(response.detail, status, status.phrase, headers=tuple(headers.items())), head.target
+            )
         content_type = headers.pop("content-type", "application/json")
         return HttpResponse(status, response.body, content_type, tuple(headers.items()))
 

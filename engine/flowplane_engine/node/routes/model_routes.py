@@ -17,13 +17,13 @@ from flowplane_engine.node.gateway.own_protocol import DeployedVersions, Preview
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.node.routes.node_requests import GatewayRequest
-from flowplane_engine.node.server import RpcError, RpcStatus
 from flowplane_engine.node.view_host.connector_support import SWITCHED_OFF, uses_connectors
 from flowplane_engine.previews import schemas
 from flowplane_engine.previews.changes import show_text
 from flowplane_engine.previews.instances import MigrationCheck
 from flowplane_engine.previews.preview import Previewer
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Router
 
 if TYPE_CHECKING:
@@ -56,10 +56,10 @@ async def deploy_models(
     call = PreviewedDeployment(list(files.items()), body.preview_id)
     try:
         deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
-    except RpcError as error:
+    except Refused as error:
         # A 503 would leave open whether anything was deployed.
-        if error.status is RpcStatus.RESOURCE_EXHAUSTED:
-            raise Refused(error.message, HTTPStatus.CONFLICT, error.status.name) from None
+        if error.rpc_status is RpcStatus.RESOURCE_EXHAUSTED:
+            raise Refused(error.detail, HTTPStatus.CONFLICT, error.title) from None
         raise
     items: list[schemas.DeployedModel] = [
         {

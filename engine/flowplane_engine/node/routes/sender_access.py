@@ -14,10 +14,12 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, urlencode
 
-from flowplane_engine.node.rest.service import check_access, check_scopes
+from flowplane_engine.node.gateway.scopes import require_any
+from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.routes.control_routes import NO_STORE, PREFIX
-from flowplane_engine.node.server.http import FileResponder, HttpError, HttpResponse
+from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.sender_keys import KEY_PREFIX, KeyDigests, digest_key
 
@@ -59,7 +61,7 @@ class SenderAccess:
         self._waiting = {is_known: ByteBudget(_BUFFERED_BYTES) for is_known in (False, True)}
 
     def find(self, head: HttpHead) -> Responder | None:
-        """Accept a handshake, or events with a sender key. Raises `HttpError`."""
+        """Accept a handshake, or events with a sender key. Raises `Refused`."""
         if head.target.partition("?")[0].removeprefix(PREFIX).strip("/") != "events":
             return None
         key, head = _take_key(head)
@@ -67,7 +69,7 @@ class SenderAccess:
         if head.method == "OPTIONS" and (origin := dict(head.all_headers).get("webhook-request-origin")):
             respond = partial(_consent, origin)
             if not key and (head.authorization or self._read_scopes is None):
-                check_scopes(check_access(head, self._read_scopes), (Scope.PUBLISH, Scope.WRITE))
+                require_any(check_access(head, self._read_scopes), (Scope.PUBLISH, Scope.WRITE))
                 return respond
         elif head.method == "POST" and key:
             respond = partial(self._receive, head, _SCOPES)
@@ -83,14 +85,16 @@ class SenderAccess:
 
     async def _respond(self, target: str, digest: str, respond: Responder, body: bytes) -> HttpResponse:
         if not await self._refresh(digest, len(body) + _LIMITS.header_bytes):
-            return _ask_to_retry(_UNCHECKED, seconds=1).describe(target)
+            return describe_refusal(_ask_to_retry(_UNCHECKED, seconds=1), target)
         if digest in self._keys.paused:
-            return _ask_to_retry(_PAUSED, seconds=60).describe(target)
+            return describe_refusal(_ask_to_retry(_PAUSED, seconds=60), target)
         # A handshake grants nothing, and may lack the headers that its sender adds to events.
         if digest in self._keys.active or (not digest and self._keys.active):
             return await respond(body)
         detail, headers = _UNKNOWN if digest else _UNEXPECTED, (("www-authenticate", "Bearer"),)
-        return HttpError(HTTPStatus.UNAUTHORIZED, detail, title="UNAUTHENTICATED", headers=headers).describe(target)
+        return describe_refusal(
+            Refused(detail, HTTPStatus.UNAUTHORIZED, title="UNAUTHENTICATED", headers=headers), target
+        )
 
     async def _refresh(self, digest: str, size: int) -> bool:
         """Return whether the keys are new enough. A refusal is final for a sender, so it needs the very latest."""
@@ -139,6 +143,6 @@ async def _consent(origin: str, _body: bytes) -> HttpResponse:
     return HttpResponse(HTTPStatus.OK, b"{}", headers=(*NO_STORE, *headers))
 
 
-def _ask_to_retry(detail: str, *, seconds: int) -> HttpError:
+def _ask_to_retry(detail: str, *, seconds: int) -> Refused:
     headers = (("retry-after", str(seconds)),)
-    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE", headers=headers)
+    return Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE", headers=headers)

@@ -12,8 +12,8 @@ from flowplane_engine.node.gateway.own_protocol import WorkFor
 from flowplane_engine.node.rest.attachment_forms import ANY_TYPE, AttachmentMetadata, UploadedFile
 from flowplane_engine.node.rest.attachments import MAX_ATTACHMENT_BYTES, store_file
 from flowplane_engine.node.routes.node_requests import GatewayRequest
-from flowplane_engine.node.server.http import HttpError
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Router
 from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.task_forms import TaskContent, upload_prefix
@@ -69,6 +69,8 @@ async def _store(
     file = UploadedFile(memoryview(body.content_base64), metadata, 0)
     try:
         return {"reference": await store_file(request.handlers, file, f"{prefix}{uuid.uuid4()}")}
-    except HttpError as error:
+    except Refused as error:
+        if error.status is not HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
+            raise
         # Flowplane would replace the sentence of a 413.
         raise Refused(str(error)) from None

@@ -8,11 +8,13 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.node.rest.service import check_access, check_scopes
+from flowplane_engine.node.gateway.scopes import require_any
+from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.routes.control_routes import NO_STORE, PREFIX, ControlRoutes
 from flowplane_engine.node.routes.sender_access import SenderAccess
-from flowplane_engine.node.server.http import HttpError, HttpResponse
+from flowplane_engine.node.server.http import HttpResponse, describe_refusal
 from flowplane_engine.protocol.messages import ClientRequest
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 
 if TYPE_CHECKING:
@@ -52,7 +54,7 @@ class ViewRoutes:
         self._senders = SenderAccess(view.read_sender_keys, read_scopes, self._respond)
 
     def route(self, head: HttpHead) -> Responder:
-        """Accept a request by its head, or raise `HttpError`."""
+        """Accept a request by its head, or raise `Refused`."""
         if not head.target.startswith(PREFIX):
             return self._otherwise(head)
         if for_sender := self._senders.find(head):
@@ -61,7 +63,7 @@ class ViewRoutes:
         own = {f"{PREFIX}nodes": self._list_nodes, f"{PREFIX}archive": self._describe_archive}
         if head.method == "GET" and head.target in own:
             if scopes and Scope.CREDENTIAL in scopes:
-                check_scopes(scopes, (Scope.READ,))
+                require_any(scopes, (Scope.READ,))
             return own[head.target]
         return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
 
@@ -87,15 +89,19 @@ class ViewRoutes:
         call.set_precondition(head.if_match)
         try:
             response = await self._view.request(call)
-        except HttpError as error:
-            return error.describe(head.target)
+        except Refused as error:
+            return describe_refusal(error, head.target)
         # Only an earlier view refuses a method that it lists as allowed.
         if call.if_match and response.status == HTTPStatus.METHOD_NOT_ALLOWED and method in response.detail:
-            return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, _EARLIER_VIEW, title="NOT_CURRENT").describe(head.target)
+            return describe_refusal(
+                Refused(_EARLIER_VIEW, HTTPStatus.SERVICE_UNAVAILABLE, title="NOT_CURRENT"), head.target
+            )
         if response.detail:
             status = HTTPStatus(response.status)
             headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()
-            return HttpError(status, response.detail, title=response.title, headers=headers).describe(head.target)
+            return describe_refusal(
+                Refused(response.detail, status, title=response.title, headers=headers), head.target
+            )
         etag = (("etag", response.etag),) if response.etag else ()
         replay = (("idempotent-replay", "true"),) if response.is_replay else ()
         return HttpResponse(HTTPStatus(response.status), response.body, headers=(*NO_STORE, *etag, *replay))

@@ -7,6 +7,5 @@ from flowplane_engine.node.server.certificate import CertificateError, Certifica
 from flowplane_engine.node.server.limits import Limits
 from flowplane_engine.node.server.method import Method
 from flowplane_engine.node.server.server import RpcServer
-from flowplane_engine.node.server.status import RpcError, RpcStatus
 
-__all__ = ["CertificateError", "CertificateFiles", "Limits", "Method", "RpcError", "RpcServer", "RpcStatus"]
+__all__ = ["CertificateError", "CertificateFiles", "Limits", "Method", "RpcServer"]

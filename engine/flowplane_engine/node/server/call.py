@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 
 from flowplane_engine.node.server.headers import RequestHead
-from flowplane_engine.node.server.http import HttpError, Responder
+from flowplane_engine.node.server.http import Responder
 from flowplane_engine.node.server.method import Method
+from flowplane_engine.protocol.refusals import Refused
 
 
 class Call:
@@ -38,7 +39,7 @@ class Call:
         self.method = method
         # A request that is not a gRPC call has one of these instead.
         self.responder: Responder | None = None
-        self.refusal: HttpError | None = None
+        self.refusal: Refused | None = None
         self.task: asyncio.Task[None] | None = None
         self.deadline: asyncio.TimerHandle | None = None
         self.has_ended = False

@@ -15,7 +15,6 @@ from flowplane_engine.node.server.frames import ConnectionFault, ErrorCode, Stre
 from flowplane_engine.node.server.headers import HeaderReader, MalformedHeadersError
 from flowplane_engine.node.server.http import (
     FileResponder,
-    HttpError,
     HttpHead,
     HttpService,
     check_body_length,
@@ -26,7 +25,7 @@ from flowplane_engine.node.server.limits import ByteBudget, Limits
 from flowplane_engine.node.server.messages import check_length
 from flowplane_engine.node.server.method import Method
 from flowplane_engine.node.server.sender import FrameWriter
-from flowplane_engine.node.server.status import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 # How many closed streams are remembered, to distinguish late frames from invalid ones.
 _REMEMBERED_STREAMS: Final = 1_000
@@ -260,9 +259,10 @@ class Calls:
     def _admit(self, call: Call, timeout_seconds: float | None) -> None:
         """Reject a call based on its headers, or start its deadline timer."""
         if call.head.refusal is not None:
-            raise RpcError(*call.head.refusal)
+            status, detail = call.head.refusal
+            raise Refused(detail, status)
         if call.method is None:
-            raise RpcError(RpcStatus.UNIMPLEMENTED, f"The server has no method {call.head.path[:200]}.")
+            raise Refused(f"The server has no method {call.head.path[:200]}.", RpcStatus.UNIMPLEMENTED)
         if call.method.authorize is not None:
             call.method.authorize(call.head.authorization)
         if timeout_seconds is not None:
@@ -272,11 +272,11 @@ class Calls:
         """Find the responder of a request that is not a gRPC call. A refusal is sent when the request has ended."""
         try:
             if call.head.refusal is not None:
-                raise HttpError(HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE, call.head.refusal[1])
+                raise Refused(call.head.refusal[1], HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE)
             call.responder = self._service(head)
             if type(call.responder) is FileResponder and call.responder.max_body_bytes and not call.has_request:
                 self._sender.write(frames.encode_window_update(call.stream_id, call.responder.max_body_bytes))
-        except HttpError as error:
+        except Refused as error:
             call.refusal = error
 
     def _keeps_http_data(self, call: Call, size: int) -> bool:
@@ -286,7 +286,7 @@ class Calls:
                 check_body_length(call.responder, call.received_bytes, self._limits.message_bytes)
                 reserve_body(call.responder, choose_budget(call.responder, self._budget), size)
                 call.reserved_bytes += size
-            except HttpError as error:
+            except Refused as error:
                 choose_budget(call.responder, self._budget).release(call.reserved_bytes)
                 call.refusal, call.body, call.reserved_bytes = error, b"", 0
         return call.refusal is None
@@ -300,13 +300,13 @@ class Calls:
         try:
             check_length(call.body, self._limits.message_bytes)
             if not self._budget.reserve(size):
-                raise RpcError(
-                    RpcStatus.RESOURCE_EXHAUSTED,
+                raise Refused(
                     "The server has no room for another long request now. Try again later.",
+                    RpcStatus.RESOURCE_EXHAUSTED,
                 )
             call.reserved_bytes += size
-        except RpcError as error:
-            self._end(call, error.status, error.message)
+        except Refused as error:
+            self._end(call, *explain_error(error, call.head.path))
 
     # Responses
 

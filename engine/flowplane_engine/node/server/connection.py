@@ -15,7 +15,7 @@ from flowplane_engine.node.server.http import HttpService
 from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits, RateLimit
 from flowplane_engine.node.server.method import Method
 from flowplane_engine.node.server.sender import FrameWriter
-from flowplane_engine.node.server.status import RpcStatus
+from flowplane_engine.protocol.refusals import RpcStatus
 
 LOG = logging.getLogger(__name__)
 

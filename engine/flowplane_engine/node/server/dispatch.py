@@ -9,11 +9,11 @@ from typing import Any, Final
 
 from flowplane_engine.node.server.call import Call
 from flowplane_engine.node.server.headers import RESPONSE_HEADERS, encode_fields, encode_http_response
-from flowplane_engine.node.server.http import fit_response
+from flowplane_engine.node.server.http import describe_refusal, fit_response
 from flowplane_engine.node.server.messages import parse_request
 from flowplane_engine.node.server.sender import FrameWriter
-from flowplane_engine.node.server.status import RpcError, RpcStatus
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 LOG = logging.getLogger(__name__)
 
@@ -24,7 +24,7 @@ async def dispatch_call(call: Call, sender: FrameWriter, limit_bytes: int) -> No
     """Respond to a complete request and send the status. Stop early if something else ends the call.
 
     Raises:
-        RpcError: the request is invalid, or the handler raised it.
+        Refused: the request is invalid, or the handler raised it.
     """
     method = call.method
     if method is None:
@@ -71,7 +71,7 @@ async def _respond_http(call: Call, sender: FrameWriter) -> None:
     head = call.head.http
     assert head is not None
     if call.refusal is not None:
-        response = call.refusal.describe(head.target)
+        response = describe_refusal(call.refusal, head.target)
     else:
         assert call.responder is not None
         call.body = bytes(call.body)
@@ -90,8 +90,8 @@ def explain_error(error: Exception, path: str) -> tuple[RpcStatus, str]:
     The message of an unexpected exception may contain customer data, so it is neither sent nor logged. The log only
     shows its type and where it came from.
     """
-    if isinstance(error, RpcError):
-        return error.status, error.message
+    if isinstance(error, Refused) and error.rpc_status is not None:
+        return error.rpc_status, error.detail
     locations = [
         f"{Path(frame.f_code.co_filename).name}:{line}" for frame, line in traceback.walk_tb(error.__traceback__)
     ]

@@ -11,7 +11,7 @@ from hpack.hpack import encode_integer
 
 from flowplane_engine.node.server.field_decoder import FIELD_OVERHEAD, FieldDecoder
 from flowplane_engine.node.server.http import HttpHead, HttpResponse
-from flowplane_engine.node.server.status import RpcStatus
+from flowplane_engine.protocol.refusals import RpcStatus
 
 # A header list this many times over the limit is not even decoded, which closes the connection.
 DECODED_LISTS: Final = 4

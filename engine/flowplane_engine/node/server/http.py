@@ -9,6 +9,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from flowplane_engine.node.server.limits import BUFFERED_FILES_BYTES, MEGABYTE
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Mapping
@@ -88,32 +89,21 @@ class HttpResponse(NamedTuple):
         return [("content-type", self.content_type), ("content-length", str(len(self.body))), *self.headers]
 
 
-class HttpError(Exception):
-    """A request is refused or has failed. `title` is a word that programs can match."""
-
-    def __init__(
-        self, status: HTTPStatus, detail: str, *, title: str = "", headers: tuple[tuple[str, str], ...] = ()
-    ) -> None:
-        super().__init__(detail)
-        self.status = status
-        self.title = title or status.phrase
-        self.headers = headers
-
-    def describe(self, target: str) -> HttpResponse:
-        """Return the response, as problem details (RFC 9457)."""
-        problem = {
-            "type": "about:blank",
-            "title": self.title,
-            "status": self.status.value,
-            "detail": str(self),
-            "instance": target.partition("?")[0],
-        }
-        return HttpResponse(self.status, json.dumps(problem).encode(), "application/problem+json", self.headers)
+def describe_refusal(refusal: Refused, target: str) -> HttpResponse:
+    """Return the response to a refused request, as problem details (RFC 9457)."""
+    problem = {
+        "type": "about:blank",
+        "title": refusal.title,
+        "status": refusal.status.value,
+        "detail": refusal.detail,
+        "instance": target.partition("?")[0],
+    }
+    return HttpResponse(refusal.status, json.dumps(problem).encode(), "application/problem+json", refusal.headers)
 
 
 # Gets a request's body, and raises nothing. Its task is cancelled when the client leaves.
 Responder: TypeAlias = Callable[[bytes], Awaitable[HttpResponse]]
-# Accepts a request before its body is read, or raises `HttpError`.
+# Accepts a request before its body is read, or raises `Refused`.
 HttpService: TypeAlias = Callable[[HttpHead], Responder]
 
 
@@ -135,14 +125,14 @@ class FileResponder:
 
 def serve_nothing(_: HttpHead) -> Responder:
     """Refuse every request, for a server that has only gRPC methods."""
-    raise HttpError(HTTPStatus.NOT_FOUND, "This address speaks gRPC.")
+    raise Refused("This address speaks gRPC.", HTTPStatus.NOT_FOUND)
 
 
 def check_body_length(responder: Responder | None, length: int, usual_bytes: int) -> None:
-    """Raise `HttpError` for a body that is too long."""
+    """Raise `Refused` for a body that is too long."""
     if length > (limit_bytes := responder.max_body_bytes if type(responder) is FileResponder else usual_bytes):
         detail = f"The request is too long. The limit is {limit_bytes} bytes."
-        raise HttpError(HTTPStatus.REQUEST_ENTITY_TOO_LARGE, detail)
+        raise Refused(detail, HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
 
 
 def choose_budget(responder: Responder | None, usual: ByteBudget) -> ByteBudget:
@@ -151,7 +141,7 @@ def choose_budget(responder: Responder | None, usual: ByteBudget) -> ByteBudget:
 
 
 def reserve_body(responder: Responder | None, budget: ByteBudget, size: int) -> None:
-    """Count a part of a body against the server's memory, or raise `HttpError`."""
+    """Count a part of a body against the server's memory, or raise `Refused`."""
     if _lacks_room_for_file(responder, budget, size) or not budget.reserve(size):
         raise _no_room()
 
@@ -160,13 +150,13 @@ def fit_response(responder: Responder, budget: ByteBudget, head: HttpHead, respo
     """Return the response, or a refusal of a large download while too much waits for slow clients."""
     size = len(response.body)
     is_refused = size > MEGABYTE and head.method == "GET" and _lacks_room_for_file(responder, budget, size)
-    return _no_room().describe(head.target) if is_refused else response
+    return describe_refusal(_no_room(), head.target) if is_refused else response
 
 
 def _lacks_room_for_file(responder: Responder | None, budget: ByteBudget, size: int) -> bool:
     return type(responder) is FileResponder and budget.used_by_all + size > BUFFERED_FILES_BYTES
 
 
-def _no_room() -> HttpError:
+def _no_room() -> Refused:
     detail = "The server has no room for another long request now. Try again later."
-    return HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="RESOURCE_EXHAUSTED")
+    return Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="RESOURCE_EXHAUSTED")

@@ -9,13 +9,14 @@ from typing import TYPE_CHECKING, Final, cast
 import h11
 
 from flowplane_engine.node.server.http import (
-    HttpError,
     HttpHead,
     check_body_length,
     choose_budget,
+    describe_refusal,
     fit_response,
     reserve_body,
 )
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -104,7 +105,7 @@ class Http1Connection(asyncio.Protocol):
 
     def close_now(self) -> None:
         """Cancel the request in progress and close the connection."""
-        self._fail(HttpError(HTTPStatus.SERVICE_UNAVAILABLE, "The server is stopping.", title="UNAVAILABLE"))
+        self._fail(Refused("The server is stopping.", HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE"))
         if self._task is not None:
             self._task.cancel()
 
@@ -112,14 +113,14 @@ class Http1Connection(asyncio.Protocol):
         """See `RpcServer`."""
         if reason := explain_refusal(self._head.authorization):
             headers = (("www-authenticate", "Bearer"),)
-            self._fail(HttpError(HTTPStatus.UNAUTHORIZED, reason, title="UNAUTHENTICATED", headers=headers))
+            self._fail(Refused(reason, HTTPStatus.UNAUTHORIZED, title="UNAUTHENTICATED", headers=headers))
             if self._task is not None:
                 self._task.cancel()
 
-    def _fail(self, error: HttpError) -> None:
+    def _fail(self, error: Refused) -> None:
         self._is_draining = True
         if self._parser.our_state in (h11.IDLE, h11.SEND_RESPONSE):
-            self._send(error.describe(self._head.target))
+            self._send(describe_refusal(error, self._head.target))
         self._close()
 
     def _close(self) -> None:
@@ -137,7 +138,7 @@ class Http1Connection(asyncio.Protocol):
             self._timer.cancel()
 
     def _time_out(self) -> None:
-        self._fail(HttpError(HTTPStatus.REQUEST_TIMEOUT, "The request took too long to arrive."))
+        self._fail(Refused("The request took too long to arrive.", HTTPStatus.REQUEST_TIMEOUT))
 
     # Requests
 
@@ -152,7 +153,9 @@ class Http1Connection(asyncio.Protocol):
         except h11.RemoteProtocolError as error:
             # The parser's message may quote a token.
             status = HTTPStatus(error.error_status_hint)
-            self._fail(HttpError(status, "The request is not valid HTTP/1.1, or its headers are too long."))
+            self._fail(
+                Refused("The request is not valid HTTP/1.1, or its headers are too long.", status, status.phrase)
+            )
 
     def _read_event(self) -> bool:
         """Handle the next part of a request, and return whether there was one."""
@@ -171,7 +174,7 @@ class Http1Connection(asyncio.Protocol):
                 self._start()
             else:
                 return False
-        except HttpError as error:
+        except Refused as error:
             self._refuse(error)
         return True
 
@@ -192,13 +195,13 @@ class Http1Connection(asyncio.Protocol):
             self._reserved_bytes += len(data)
             self._body += data
 
-    def _refuse(self, error: HttpError) -> None:
+    def _refuse(self, error: Refused) -> None:
         """Respond at once, but keep reading: many clients look for a response only after sending everything."""
         self._responder = None
         self._release()
         # Such a client may send its body or its next request now, and nothing tells which.
         self._is_draining |= self._parser.they_are_waiting_for_100_continue
-        self._send(error.describe(self._head.target))
+        self._send(describe_refusal(error, self._head.target))
 
     def _start(self) -> None:
         if self._responder is not None:
@@ -215,7 +218,7 @@ class Http1Connection(asyncio.Protocol):
         if self._is_lost:
             self._on_lost(self)
         elif task.cancelled() or task.exception() is not None:
-            self._fail(HttpError(HTTPStatus.INTERNAL_SERVER_ERROR, "The server has dropped the request."))
+            self._fail(Refused("The server has dropped the request.", HTTPStatus.INTERNAL_SERVER_ERROR))
         else:
             self._advance()
 

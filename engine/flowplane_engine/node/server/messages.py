@@ -8,7 +8,7 @@ from typing import Final
 
 from google.protobuf.message import DecodeError, Message
 
-from flowplane_engine.node.server.status import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 PREFIX: Final = struct.Struct(">BI")
 # What zlib calls the format.
@@ -26,48 +26,48 @@ def parse_request(body: bytes | bytearray, encoding: str, request_type: type[Mes
     """Read the one message that a request consists of.
 
     Raises:
-        RpcError: there is not exactly one, it is too long, or no message of this type.
+        Refused: there is not exactly one, it is too long, or no message of this type.
     """
     if not body:
-        raise RpcError(RpcStatus.UNIMPLEMENTED, "The call has no message.")
+        raise Refused("The call has no message.", RpcStatus.UNIMPLEMENTED)
     if len(body) < PREFIX.size:
-        raise RpcError(RpcStatus.INTERNAL, "The call's message is truncated.")
+        raise Refused("The call's message is truncated.", RpcStatus.INTERNAL)
     is_compressed, length = PREFIX.unpack_from(body)
     if length > limit_bytes:
         raise _too_long(limit_bytes)
     if len(body) < PREFIX.size + length:
-        raise RpcError(RpcStatus.INTERNAL, "The call's message is truncated.")
+        raise Refused("The call's message is truncated.", RpcStatus.INTERNAL)
     if len(body) > PREFIX.size + length:
-        raise RpcError(RpcStatus.UNIMPLEMENTED, "The call has more than one message.")
+        raise Refused("The call has more than one message.", RpcStatus.UNIMPLEMENTED)
     data = bytes(body[PREFIX.size :])
     if is_compressed:
         data = _decompress(data, encoding, limit_bytes)
     try:
         return request_type.FromString(data)
     except DecodeError:
-        raise RpcError(
-            RpcStatus.INTERNAL, f"The call's message cannot be read as a {request_type.DESCRIPTOR.full_name}."
+        raise Refused(
+            f"The call's message cannot be read as a {request_type.DESCRIPTOR.full_name}.", RpcStatus.INTERNAL
         ) from None
 
 
 def _decompress(data: bytes, encoding: str, limit_bytes: int) -> bytes:
     if encoding == "identity":
-        raise RpcError(RpcStatus.INTERNAL, "The call's message is compressed, but its headers name no encoding.")
+        raise Refused("The call's message is compressed, but its headers name no encoding.", RpcStatus.INTERNAL)
     if encoding not in _WINDOW_BITS:
-        raise RpcError(
-            RpcStatus.UNIMPLEMENTED, f"The server does not know the compression {encoding}; it takes gzip and deflate."
+        raise Refused(
+            f"The server does not know the compression {encoding}; it takes gzip and deflate.", RpcStatus.UNIMPLEMENTED
         )
     decompressor = zlib.decompressobj(_WINDOW_BITS[encoding])
     try:
         message = decompressor.decompress(data, limit_bytes + 1)
     except zlib.error:
-        raise RpcError(RpcStatus.INTERNAL, "The call's message cannot be decompressed.") from None
+        raise Refused("The call's message cannot be decompressed.", RpcStatus.INTERNAL) from None
     if len(message) > limit_bytes:
         raise _too_long(limit_bytes)
     if not decompressor.eof or decompressor.unused_data:
-        raise RpcError(RpcStatus.INTERNAL, "The call's message cannot be decompressed.")
+        raise Refused("The call's message cannot be decompressed.", RpcStatus.INTERNAL)
     return message
 
 
-def _too_long(limit_bytes: int) -> RpcError:
-    return RpcError(RpcStatus.RESOURCE_EXHAUSTED, f"The message is too long. The limit is {limit_bytes} bytes.")
+def _too_long(limit_bytes: int) -> Refused:
+    return Refused(f"The message is too long. The limit is {limit_bytes} bytes.", RpcStatus.RESOURCE_EXHAUSTED)

@@ -14,11 +14,11 @@ class Method:
     """A method of a service: its request class and its handler.
 
     A handler gets the request and returns the response (awaited) or, when `is_streaming`, an asynchronous iterator of
-    responses. It ends a call with an error by raising `RpcError`. When the client leaves or its deadline passes, the
+    responses. It ends a call with an error by raising `Refused`. When the client leaves or its deadline passes, the
     handler's task is cancelled.
 
     `authorize` gets the value of the call's authorization header ("" without one) before the request is read, and
-    raises `RpcError` to refuse the call. `take_metadata` gets a single response, and returns headers for it in ASCII.
+    raises `Refused` to refuse the call. `take_metadata` gets a single response, and returns headers for it in ASCII.
     `authorize_request` is like `authorize`, but runs later and gets the request too.
     `handle_with_header` replaces the handler of a single response, and gets that header too.
     """

@@ -14,7 +14,7 @@ from flowplane_engine.node.server.frames import ConnectionFault, ErrorCode, enco
 from flowplane_engine.node.server.headers import OK_TRAILERS, RESPONSE_HEADERS, encode_status
 from flowplane_engine.node.server.limits import ByteBudget
 from flowplane_engine.node.server.messages import PREFIX
-from flowplane_engine.node.server.status import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 LOG = logging.getLogger(__name__)
 
@@ -124,14 +124,14 @@ class FrameWriter:
         """Send a part of a response, and return when the client had room for it.
 
         Raises:
-            RpcError: the client leaves too much unread.
+            Refused: the client leaves too much unread.
         """
         size = len(data)
         if self._has_room(call, size):
             self._write_data(call, data)
             return
         if not self.budget.reserve(size):
-            raise RpcError(RpcStatus.RESOURCE_EXHAUSTED, "The client does not read its responses.")
+            raise Refused("The client does not read its responses.", RpcStatus.RESOURCE_EXHAUSTED)
         call.unsent = memoryview(data)
         call.sent = self._loop.create_future()
         try:

@@ -16,7 +16,7 @@ from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.events.http_binding import read_request
 from flowplane_engine.protocol.events.records import RECORD_BYTES, Batch, encode_record, split_events
 from flowplane_engine.protocol.messages import Response
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.tasks import BackgroundTasks
 
 if TYPE_CHECKING:

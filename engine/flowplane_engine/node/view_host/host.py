@@ -12,7 +12,6 @@ import msgspec
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.errors import NotLeader, Unavailable
-from flowplane_engine.node.server.http import HttpError
 from flowplane_engine.node.view_host.event_intake import SEND_AGAIN, EventIntake
 from flowplane_engine.node.view_host.view_child import RESPONSE_SECONDS
 from flowplane_engine.node.view_host.view_keeper import TICK_SECONDS, ViewKeeper
@@ -22,6 +21,7 @@ from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.history import ReadCheckpoint
 from flowplane_engine.protocol.messages import ClientRequest, InboundRequest, Presence, Response
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.roles import Fitness
 from flowplane_engine.protocol.sender_keys import KeyDigests, ReadSenderKeys
 from flowplane_engine.support.channel import ChannelClosed
@@ -69,9 +69,9 @@ class ViewHost:
         }
 
     async def request(self, call: ClientRequest) -> Response:
-        """Return the view's answer. Raises `HttpError`."""
+        """Return the view's answer. Raises `Refused`."""
         if not self._has_view:
-            raise HttpError(HTTPStatus.NOT_IMPLEMENTED, messages.NO_VIEW)
+            raise Refused(messages.NO_VIEW, HTTPStatus.NOT_IMPLEMENTED)
         call.token_version = self._token_version
         try:
             return await self._answer(call)
@@ -81,7 +81,7 @@ class ViewHost:
             )
             advice = SEND_AGAIN if call.brings_events else advice
             detail = f"The history is starting or temporarily unavailable. The engine is not affected. {advice}"
-            raise HttpError(HTTPStatus.SERVICE_UNAVAILABLE, detail, title="UNAVAILABLE") from None
+            raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE") from None
 
     def runs_connectors(self) -> bool:
         """Return whether the cluster does, as far as this node has heard."""

@@ -11,7 +11,7 @@ import msgspec
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.own_protocol import OWN_CALLS, MessageDelivery
 from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.node.server.http import HttpResponse, describe_refusal
 from flowplane_engine.protocol.manual_actions import MANUAL_PATH
 
 if TYPE_CHECKING:
@@ -30,6 +30,6 @@ def serve_manual_steps(handlers: Handlers, otherwise: HttpService) -> HttpServic
                 message.variables = read_variables(message.variables.decode())
             return HttpResponse(HTTPStatus.OK, msgspec.json.encode(await handlers[name](message)))
         except Exception as error:  # noqa: BLE001 - the view always gets a response
-            return describe_error(error, path).describe(path)
+            return describe_refusal(describe_error(error, path), path)
 
     return lambda head: partial(respond, head.target) if head.target.startswith(MANUAL_PATH) else otherwise(head)

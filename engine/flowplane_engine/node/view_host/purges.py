@@ -10,7 +10,7 @@ import msgspec
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, PartitionPurge
 from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.node.server.http import HttpResponse, describe_refusal
 from flowplane_engine.protocol.erasures import EVENT_LOG, PURGE_PATH, Purge
 from flowplane_engine.protocol.events.records import Batch, encode_record
 from flowplane_engine.storage.log.stream import PADDING_BYTES, PADDING_RECORDS
@@ -55,7 +55,7 @@ class Purges:
                 await self._documents.purge()
             ends = await self._node.find_each_end() | {EVENT_LOG: await self._pad_events() if purge.pads else 0}
         except Exception as error:  # noqa: BLE001 - the view always gets a response
-            return describe_error(error, PURGE_PATH).describe(PURGE_PATH)
+            return describe_refusal(describe_error(error, PURGE_PATH), PURGE_PATH)
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode(ends | spare))
 
     async def _pad_events(self) -> int:

@@ -11,7 +11,7 @@ import msgspec
 from flowplane_engine.node.gateway.arguments import read_variables
 from flowplane_engine.node.gateway.own_protocol import WorkFor
 from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.server.http import HttpResponse
+from flowplane_engine.node.server.http import HttpResponse, describe_refusal
 from flowplane_engine.protocol.task_callers import READ_PATH, WORK_PATH
 
 if TYPE_CHECKING:
@@ -30,7 +30,7 @@ def serve_task_work(handlers: Handlers, otherwise: HttpService) -> HttpService:
             call.work = msgspec.structs.replace(call.work, variables=read_variables(call.work.variables.decode()))
             result = await handlers[_CALLS[path]](call)
         except Exception as error:  # noqa: BLE001 - the view always gets a response
-            return describe_error(error, path).describe(path)
+            return describe_refusal(describe_error(error, path), path)
         return HttpResponse(HTTPStatus.OK, result.content if path == READ_PATH else b"{}")
 
     return lambda head: partial(respond, head.target) if head.target in _CALLS else otherwise(head)

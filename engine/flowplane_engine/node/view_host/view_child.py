@@ -15,7 +15,7 @@ import msgspec
 
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
-from flowplane_engine.node.server.http import HttpError, HttpHead
+from flowplane_engine.node.server.http import HttpHead, describe_refusal
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import ReadModels
@@ -29,7 +29,7 @@ from flowplane_engine.protocol.messages import (
     Response,
     Stored,
 )
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.roles import Generation
 from flowplane_engine.protocol.sender_keys import ReadSenderKeys
 from flowplane_engine.storage.backup_location import Source
@@ -224,8 +224,8 @@ class ViewChild:
                 )
                 try:
                     response = await self._services.commands(head)(request.body)
-                except HttpError as error:
-                    response = error.describe(request.path)
+                except Refused as error:
+                    response = describe_refusal(error, request.path)
                 return messages.encode(Response(response.status, response.body))
             case messages.ReadProgress():
                 await self._wait_for_acknowledged()

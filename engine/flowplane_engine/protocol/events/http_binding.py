@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING
 from urllib.parse import parse_qs, unquote
 
 from flowplane_engine.protocol.events.cloudevents import Event, InvalidEvent, TooLarge, read_events
-from flowplane_engine.protocol.requests import Refused, Request, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Request, Scope
 from flowplane_engine.protocol.types import Input
 
 if TYPE_CHECKING:

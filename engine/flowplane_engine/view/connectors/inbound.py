@@ -13,7 +13,7 @@ from urllib.parse import unquote
 
 from flowplane_engine.languages.feel import EvaluationError, encode_json, type_name
 from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.view.connectors import content
 from flowplane_engine.view.connectors.commands import EngineCommands

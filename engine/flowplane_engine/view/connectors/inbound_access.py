@@ -20,7 +20,7 @@ from joserfc.errors import JoseError
 
 from flowplane_engine.languages.bpmn.http_settings import read_hmac_algorithm
 from flowplane_engine.languages.feel import decode_json, encode_json
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.connectors.content import to_text
 from flowplane_engine.view.connectors.errors import Unusable
 from flowplane_engine.view.connectors.rest_request import read_target

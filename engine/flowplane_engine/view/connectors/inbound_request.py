@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl
 
 from flowplane_engine.languages.bpmn.connector_expressions import evaluate
 from flowplane_engine.languages.feel import EvaluationError, decode_json
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.form_data import read_parts
 from flowplane_engine.view.connectors import content
 from flowplane_engine.view.connectors.errors import Unusable

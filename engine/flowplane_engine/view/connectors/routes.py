@@ -8,7 +8,8 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 from urllib.parse import quote
 
 from flowplane_engine.languages.bpmn.connector_expressions import SECRET_NAME
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.connectors import schemas

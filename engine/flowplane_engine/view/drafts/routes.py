@@ -9,7 +9,8 @@ from typing import Final, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.view.drafts import schemas
 from flowplane_engine.view.drafts.store import DraftStore, StoredDraft

@@ -6,7 +6,7 @@ import base64
 import codecs
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.changes import (
     FIRST_CHANGES,
     make_etag,

@@ -8,7 +8,8 @@ from typing import Annotated, Final, Protocol, TypeAlias, TypedDict
 import msgspec
 
 from flowplane_engine.protocol.key_variables import KeyVariable
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Input, about
 from flowplane_engine.support.key_paths import clean_path

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.changes import (
     make_etag,
 )

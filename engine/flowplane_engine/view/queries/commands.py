@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import msgspec
 
 from flowplane_engine.protocol.messages import Command
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

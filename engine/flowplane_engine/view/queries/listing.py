@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.types import Page, PageQuery
 from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.tables.rows import read_rows

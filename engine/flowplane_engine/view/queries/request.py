@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeAlias, TypeVar
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused, Request
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Request
 from flowplane_engine.protocol.types import Json
 
 if TYPE_CHECKING:

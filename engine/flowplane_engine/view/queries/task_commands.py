@@ -11,7 +11,8 @@ from flowplane_engine.core.commands.task_work import TaskAction, TaskWork
 from flowplane_engine.languages.bpmn.assignments import MAX_PRIORITY
 from flowplane_engine.languages.forms.rules import check_submission
 from flowplane_engine.protocol.messages import Command
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
 from flowplane_engine.protocol.task_callers import READ_PATH, WORK_PATH, read_caller
 from flowplane_engine.protocol.task_forms import TaskContent

@@ -6,7 +6,7 @@ import json
 import re
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
 from flowplane_engine.view.queries.conditions import InvalidCondition, VariableCondition, parse_condition
 

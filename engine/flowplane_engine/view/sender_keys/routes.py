@@ -8,7 +8,8 @@ from typing import Final, Protocol, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.protocol.sender_keys import KEY_PREFIX, digest_key
 from flowplane_engine.support.times import to_datetime

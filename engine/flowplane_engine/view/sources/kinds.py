@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.protocol.events.records import encode_record, split_events
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.rules import SOURCE_BACKOFF
 from flowplane_engine.view.sources.reader import Reader

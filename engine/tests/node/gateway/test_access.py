@@ -9,7 +9,7 @@ import pytest
 from flowplane_engine.node.gateway.access import authentication
 from flowplane_engine.node.gateway.access.authentication import TokenVerifier
 from flowplane_engine.node.gateway.access.token_keys import InvalidKeyFile
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
 from tests.node.gateway.tokens import AUDIENCE, ISSUER, Issuer, make_key
 
@@ -35,10 +35,10 @@ def encode(data):
 
 def refusal(verifier, token):
     """Assert that a token is refused, and return the error message."""
-    with pytest.raises(RpcError) as refused:
+    with pytest.raises(Refused) as refused:
         verifier.authorize(f"Bearer {token}")
-    assert refused.value.status is RpcStatus.UNAUTHENTICATED
-    return refused.value.message
+    assert refused.value.rpc_status is RpcStatus.UNAUTHENTICATED
+    return refused.value.detail
 
 
 def test_a_token_of_the_control_plane_is_accepted_again_and_again(verifier, issuer):
@@ -61,9 +61,9 @@ def test_a_token_may_be_signed_with_an_elliptic_curve(tmp_path):
 
 @pytest.mark.parametrize("header", ["", "Bearer", "Bearer ", "Basic dXNlcjpwYXNz", "token"])
 def test_a_missing_bearer_token_is_reported(verifier, header):
-    with pytest.raises(RpcError, match="needs an access token") as refused:
+    with pytest.raises(Refused, match="needs an access token") as refused:
         verifier.authorize(header)
-    assert refused.value.status is RpcStatus.UNAUTHENTICATED
+    assert refused.value.rpc_status is RpcStatus.UNAUTHENTICATED
 
 
 def test_a_token_of_another_engine_or_an_earlier_token_version_is_refused(verifier, issuer):
@@ -205,5 +205,5 @@ def test_tokens_of_earlier_audiences_open_what_they_did(issuer):
     ]
 
     assert scopes == [{*granted, f"{ACTOR_PREFIX}a"} for granted in (Scope, Scope, ["x"])]
-    with pytest.raises(RpcError, match="another engine"):
+    with pytest.raises(Refused, match="another engine"):
         verifier.authorize(f"Bearer {issuer.token(aud='c')}")

@@ -7,18 +7,17 @@ from unittest.mock import AsyncMock
 import pytest
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.history_deletions import serve_history_deletions
-from flowplane_engine.node.server import RpcError, RpcStatus
-from flowplane_engine.node.server.http import HttpError
 from flowplane_engine.protocol.messages import Response
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 
 @pytest.mark.parametrize(("answers", "message"), [(0, "Down."), (1, "The resource is deleted. Repeat")])
 def test_a_failure_before_and_after_the_deletion_can_be_retried(answers, message):
-    responses = [Response(204, b"")] * answers + [HttpError(HTTPStatus.SERVICE_UNAVAILABLE, "Down.")]
+    responses = [Response(204, b"")] * answers + [Refused("Down.", HTTPStatus.SERVICE_UNAVAILABLE)]
     handlers = serve_history_deletions({"DeleteResource": (delete := AsyncMock())}, AsyncMock(side_effect=responses))
 
-    with pytest.raises(RpcError) as raised:
+    with pytest.raises(Refused) as raised:
         asyncio.run(handlers["DeleteResource"](gateway.DeleteResourceRequest.FromString(bytes([3 << 3, True]))))
 
-    assert raised.value.message.startswith(message)
-    assert (raised.value.status, delete.await_count) == (RpcStatus.UNAVAILABLE, answers)
+    assert raised.value.detail.startswith(message)
+    assert (raised.value.rpc_status, delete.await_count) == (RpcStatus.UNAVAILABLE, answers)

@@ -18,7 +18,8 @@ from flowplane_engine.node.rest.scopes import ROUTE_SCOPES
 from flowplane_engine.node.rest.service import ROUTES
 from flowplane_engine.node.routes import control_routes
 from flowplane_engine.node.server.http import HttpHead, HttpResponse
-from flowplane_engine.protocol.requests import Refused, Request, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Request, Scope
 from flowplane_engine.view.routes import ROUTES as VIEW_ROUTES
 from tests.node.gateway.harness import Harness
 from tests.node.gateway.tokens import AUDIENCE, Issuer, make_key

@@ -7,7 +7,7 @@ import socket
 import pytest
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.rest.service import ROUTES
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 from tests.node.gateway.harness import Harness
@@ -121,7 +121,7 @@ def test_an_engine_without_room_tells_clients_to_slow_down(rest, harness):
 def test_only_the_status_and_links_need_no_token():
     def authorize(header):
         if header != "Bearer valid":
-            raise RpcError(RpcStatus.UNAUTHENTICATED, "It needs a token.")
+            raise Refused("It needs a token.", RpcStatus.UNAUTHENTICATED)
 
     with Harness(authorize) as harness, Rest(harness.port) as rest:
         closed = ROUTES.keys() - {"GET /status", "GET /document-links/{name}"}

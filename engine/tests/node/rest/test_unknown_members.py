@@ -2,7 +2,7 @@
 
 import pytest
 from flowplane_engine.node.rest.bodies import Body, read_body
-from flowplane_engine.node.server import RpcError
+from flowplane_engine.protocol.refusals import Refused
 
 
 def test_a_later_clients_unset_flag_is_ignored():
@@ -11,7 +11,7 @@ def test_a_later_clients_unset_flag_is_ignored():
 
 @pytest.mark.parametrize("name", ["allowOverrideAssignment", "assigned"])
 def test_a_false_flag_of_tasklist_v1_is_refused_by_name(name):
-    with pytest.raises(RpcError) as refusal:
+    with pytest.raises(Refused) as refusal:
         read_body(b'{"%s": false}' % name.encode(), Body)
 
-    assert name in refusal.value.message
+    assert name in refusal.value.detail

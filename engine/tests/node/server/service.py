@@ -6,8 +6,9 @@ from http import HTTPStatus
 
 import grpc
 import uvloop
-from flowplane_engine.node.server import Limits, Method, RpcError, RpcServer, RpcStatus
+from flowplane_engine.node.server import Limits, Method, RpcServer
 from flowplane_engine.node.server.http import HttpResponse, serve_nothing
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from google.protobuf.wrappers_pb2 import BytesValue, Int32Value, StringValue
 
 DEFAULTS = Limits()
@@ -133,7 +134,7 @@ class Service:
             self._increment("closed")
 
     async def _refuse(self, request):
-        raise RpcError(RpcStatus.FAILED_PRECONDITION, REFUSAL)
+        raise Refused(REFUSAL, RpcStatus.FAILED_PRECONDITION)
 
     async def _break(self, request):
         raise ValueError(f"a customer's {request.value}")

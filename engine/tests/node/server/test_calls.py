@@ -6,7 +6,8 @@ from concurrent.futures import ThreadPoolExecutor
 
 import grpc
 import pytest
-from flowplane_engine.node.server import Limits, RpcError, RpcStatus
+from flowplane_engine.node.server import Limits
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from google.protobuf.wrappers_pb2 import BytesValue, Int32Value, StringValue
 from tests.node.server.service import REFUSAL, Client, Service
 from tests.node.server.wire import Wire
@@ -153,7 +154,7 @@ def test_a_message_far_too_long_is_refused_before_it_arrives(client):
 def test_a_caller_without_permission_is_refused_by_its_headers():
     def authorize(header):
         if header != "Bearer good":
-            raise RpcError(RpcStatus.UNAUTHENTICATED, "The token is missing.")
+            raise Refused("The token is missing.", RpcStatus.UNAUTHENTICATED)
 
     with Service(authorize=authorize) as service, Client(service.port) as client:
         with ends_with(grpc.StatusCode.UNAUTHENTICATED):

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from flowplane_engine.languages.diagram.shapes import Box
 from flowplane_engine.previews.drawing import MAX_PARTS, draw
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from tests.languages.bpmn import build as b
 
 ORDER = (Path(__file__).parents[4] / "examples/order_fulfilment/order_fulfilment.bpmn").read_bytes()

@@ -10,7 +10,7 @@ from joserfc import jws, jwt
 from joserfc.errors import ExpiredTokenError, InvalidClaimError, JoseError, MissingClaimError
 
 from flowplane_engine.node.gateway.access.token_keys import TokenKeyFile, TokenKeys
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import ACTOR_PREFIX, Scope
 
 if TYPE_CHECKING:
@@ -89,7 +89,7 @@ class TokenVerifier:
         """Return the scopes of a call's authorization header, or None if its token allows everything.
 
         Raises:
-            RpcError: UNAUTHENTICATED, upon which clients ask for a new token.
+            Refused: UNAUTHENTICATED, upon which clients ask for a new token.
         """
         grant = self._find_grant(header)
         if grant.opens_all:
@@ -175,5 +175,5 @@ class TokenVerifier:
         self._grants[token] = grant
 
 
-def _refusal(message: str) -> RpcError:
-    return RpcError(RpcStatus.UNAUTHENTICATED, message)
+def _refusal(message: str) -> Refused:
+    return Refused(message, RpcStatus.UNAUTHENTICATED)

@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Protocol
 
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway, health
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
     from collections.abc import AsyncGenerator
@@ -56,14 +56,14 @@ class ClusterCalls:
         """Report whether the node accepts commands."""
         status = self._find_health(request.service)
         if status == health.HealthCheckResponse.SERVICE_UNKNOWN:
-            raise RpcError(RpcStatus.NOT_FOUND, f"There is no service {request.service!r}.")
+            raise Refused(f"There is no service {request.service!r}.", RpcStatus.NOT_FOUND)
         return health.HealthCheckResponse(status=status)
 
     async def watch_health(self, request: health.HealthCheckRequest) -> AsyncGenerator[health.HealthCheckResponse]:
         """Report the health now and whenever it changes."""
         if self._health_watchers >= MAX_HEALTH_WATCHERS:
-            raise RpcError(
-                RpcStatus.RESOURCE_EXHAUSTED, f"{MAX_HEALTH_WATCHERS} clients are already watching. Use Check."
+            raise Refused(
+                f"{MAX_HEALTH_WATCHERS} clients are already watching. Use Check.", RpcStatus.RESOURCE_EXHAUSTED
             )
         self._health_watchers += 1
         reported = None

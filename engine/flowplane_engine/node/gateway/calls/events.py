@@ -23,8 +23,8 @@ from flowplane_engine.node.gateway.own_protocol import (
     StartedInstances,
 )
 from flowplane_engine.node.gateway.protocol import gateway
-from flowplane_engine.node.server import RpcStatus
 from flowplane_engine.node.server.trace_context import TRACEPARENT
+from flowplane_engine.protocol.refusals import RpcStatus
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition

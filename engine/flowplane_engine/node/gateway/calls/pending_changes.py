@@ -8,7 +8,7 @@ from contextlib import suppress
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.server import RpcError, RpcStatus
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -35,7 +35,7 @@ async def wait_for_listeners(partition: Partition, engine: Engine, change: Pendi
 
     Raises:
         CommandRejected: a listener has denied it, or the task was cancelled.
-        RpcError, Unavailable: the outcome is not known. The listeners continue.
+        Refused, Unavailable: the outcome is not known. The listeners continue.
     """
     ended, deadline = asyncio.Event(), time.monotonic() + LISTENER_WAIT_SECONDS
     change.notify = ended.set
@@ -48,7 +48,7 @@ async def wait_for_listeners(partition: Partition, engine: Engine, change: Pendi
             reason = (
                 f"The task's listeners have not completed within {LISTENER_WAIT_SECONDS:.0f} s. Check their workers"
             )
-            raise RpcError(RpcStatus.DEADLINE_EXCEEDED, f"{reason}: the call takes effect once they agree.")
+            raise Refused(f"{reason}: the call takes effect once they agree.", RpcStatus.DEADLINE_EXCEEDED)
         with suppress(TimeoutError):
             await asyncio.wait_for(ended.wait(), _CHECK_SECONDS)
     await partition.wait_for_disk()

@@ -22,8 +22,8 @@ from flowplane_engine.node.gateway.arguments import (
 from flowplane_engine.node.gateway.labels import add_labels, read_ends, read_labels
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.partitions.waiters import MAX_RESPONSE_BYTES
-from flowplane_engine.node.server import RpcError, RpcStatus
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.support.equal_json import read_comparable
 
 if TYPE_CHECKING:
@@ -66,13 +66,13 @@ class StartCalls:
         end = await self._wait_for_end(members["processInstanceKey"], timeout_ms)
         # Avoid a status that clients retry, because a retry would start another instance.
         if not end.is_completed:
-            raise RpcError(RpcStatus.ABORTED, f"The process instance {end.key} was cancelled, so it has no result.")
+            raise Refused(f"The process instance {end.key} was cancelled, so it has no result.", RpcStatus.ABORTED)
         variables = select(end.variables, frozenset(request.fetchVariables))
         if len(variables) > MAX_RESPONSE_BYTES:
-            raise RpcError(
-                RpcStatus.ABORTED,
+            raise Refused(
                 f"The process instance {end.key} has completed, but its result takes {len(variables)} bytes, and a "
                 f"client can receive {MAX_RESPONSE_BYTES}. Name the variables that you need in fetchVariables.",
+                RpcStatus.ABORTED,
             )
         response = gateway.CreateProcessInstanceWithResultResponse(**members, variables=variables.decode())
         return add_labels(response, arguments["tags"], arguments["business_id"])
@@ -84,10 +84,10 @@ class StartCalls:
             if partition.engine.state.find_instance(first.instance_key):
                 return self._describe_first(first)
             await partition.wait_for_disk()
-            raise RpcError(
-                RpcStatus.ALREADY_EXISTS,
+            raise Refused(
                 f"This Idempotency-Key has started the process instance {first.instance_key}, which has ended. "
                 "Search its variables for the result.",
+                RpcStatus.ALREADY_EXISTS,
             )
         try:
             return _describe_new(partition.begin(partition.engine.create_instance, **arguments))
@@ -105,7 +105,7 @@ class StartCalls:
             async with self._partition.reading() as state:
                 progress = _describe_progress(state.find_instance(key))
             message = f"The process instance {key} has not completed within {timeout_ms} ms. {progress}"
-            raise RpcError(RpcStatus.DEADLINE_EXCEEDED, message) from None
+            raise Refused(message, RpcStatus.DEADLINE_EXCEEDED) from None
 
     async def _find_first(
         self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]

@@ -11,7 +11,8 @@ from msgspec.structs import replace
 
 from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.protocol.erasures import Erasure, make_digest
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import make_change, make_etag, merge
 from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.support.clock import read_wall_ms

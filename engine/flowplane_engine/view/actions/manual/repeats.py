@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any, Final, Protocol, TypeAlias
 import msgspec
 
 from flowplane_engine.core.tables.start_keys import HOURS_REMEMBERED
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.equal_json import read_comparable
 from flowplane_engine.support.times import DAY, HOUR
 from flowplane_engine.view.actions.manual.first_attempts import FirstAttempt, FirstAttempts

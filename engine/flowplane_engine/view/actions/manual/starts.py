@@ -12,7 +12,7 @@ from flowplane_engine.languages.bpmn.graph import EventType
 from flowplane_engine.languages.forms.results import FormFields
 from flowplane_engine.languages.forms.rules import check_submission
 from flowplane_engine.languages.variable_json import merge
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.task_forms import ModelForm
 from flowplane_engine.view.actions.manual import schemas

@@ -10,7 +10,8 @@ import msgspec
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
 from flowplane_engine.protocol.manual_actions import MANUAL_PATH
 from flowplane_engine.protocol.messages import Command
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.events import broadcast

@@ -13,7 +13,7 @@ from flowplane_engine.languages.dmn.reader import restore_file
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.languages.feel.names import find_variables
 from flowplane_engine.protocol.messages import Command
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.queries.request import not_found
 
 if TYPE_CHECKING:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.types import Key
 from flowplane_engine.view.actions.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
 from flowplane_engine.view.actions.repairs.batch_filters import select_keys

@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
 from flowplane_engine.view.history.calls import INCIDENT_MARKS
 from flowplane_engine.view.history.tables.rows import to_json

@@ -14,7 +14,7 @@ from flowplane_engine.core.partitioning import partition_of_key
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.previews.changes import list_changes
 from flowplane_engine.protocol.migrations import CheckedInstance, add_instance, begin_preview
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.actions.repairs.actions import call_partition
 from flowplane_engine.view.history.tables.rows import to_json
 

@@ -9,7 +9,8 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 import msgspec
 
 from flowplane_engine.languages.feel import Expression
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page, PageQuery
 from flowplane_engine.support.nesting import TOO_DEEP, is_too_deep

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.variable_changes import STALE_CHANGE, ChangePreview
 from flowplane_engine.view.actions.repairs.actions import NothingToDo, call_partition
 from flowplane_engine.view.history.tables.rows import read_rows

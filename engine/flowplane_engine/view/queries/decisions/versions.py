@@ -11,7 +11,7 @@ from flowplane_engine.languages.dmn.outline import list_knowledge, list_variable
 from flowplane_engine.languages.dmn.reader import restore_file
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
 from flowplane_engine.protocol.messages import Command
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.tables.rows import read_rows

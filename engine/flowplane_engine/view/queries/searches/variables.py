@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
 from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare, read_tests

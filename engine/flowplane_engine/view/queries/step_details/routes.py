@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.requests import Refused, Scope
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.view.history.calls import WITH_CALLED
 from flowplane_engine.view.history.tables.rows import read_rows

@@ -7,7 +7,7 @@ from importlib.resources import files
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.protocol.messages import Command
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.connectors.content import FilePart, encode_multipart
 
 if TYPE_CHECKING:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
-from flowplane_engine.protocol.requests import Refused
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.sample import models
