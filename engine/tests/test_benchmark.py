@@ -1,16 +1,20 @@
 """The benchmark's light client counts only what a server has answered, and its figures follow from the CPU times."""
 
 import asyncio
+import subprocess
+import sys
+from pathlib import Path
 
 import pytest
-from benchmark.clients import CallFailed, LightClient
-from benchmark.costs import Cost
-from benchmark.credentials import write_credentials
-from benchmark.figures import table
-from benchmark.scaling import list_figures
 from flowplane_engine.node.server import CertificateFiles, Method, RpcServer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from pyzeebe.proto.gateway_pb2 import ActivatedJob, CompleteJobRequest
+
+from tools.bench.engine_inside.clients import CallFailed, LightClient
+from tools.bench.engine_inside.costs import Cost
+from tools.bench.engine_inside.credentials import write_credentials
+from tools.bench.engine_inside.figures import table
+from tools.bench.engine_inside.scaling import list_figures
 
 
 def test_light_client_reads_long_responses_and_errors(tmp_path):
@@ -47,3 +51,10 @@ def test_capacity_is_derived_from_the_busiest_process():
     assert [figure.value for figure in figures] == pytest.approx([0.75, 3, 2])
     assert "missed by 13%" in figures[2].row()
     assert table(figures).endswith("goals met: 1 of 2")
+
+
+@pytest.mark.product
+@pytest.mark.parametrize("module", ["benchmark", "benchmark.rpc", "benchmark.releases"])
+def test_a_benchmark_starts_from_the_engines_folder(module):
+    command = [sys.executable, "-m", module, "--help"]
+    assert "usage:" in subprocess.check_output(command, cwd=Path(__file__).parents[1], env={}, text=True)

@@ -1,4 +1,4 @@
-from tools.bench.formatting import judge_at_least, judge_at_most
+from tools.bench.support.formatting import judge_at_least, judge_at_most
 
 
 def test_a_goal_is_met_at_its_bound_and_otherwise_missed_by_the_difference():

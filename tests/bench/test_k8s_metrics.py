@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from tools.bench.k8s_metrics import BARE, FLOWPLANE, NAMESPACE, AuditLog, cpu_seconds, peak_mb
+from tools.bench.k8s_sides.metrics import BARE, FLOWPLANE, NAMESPACE, AuditLog, cpu_seconds, peak_mb
 
 
 def line(

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from uuid import uuid4
 
-from tools.bench.k8s_peers import desired_small
+from tools.bench.k8s_sides.peers import desired_small
 from tools.testbed import engine_image
 
 

@@ -7,7 +7,7 @@ from django.conf import settings
 
 from billing.services.invoicing.invoices import BATCH
 from embedded.home import Home, locate
-from tools.bench.billing_run import compare_runs
+from tools.bench.billing_inside.invoice_run import compare_runs
 
 pytestmark = pytest.mark.faults
 

@@ -12,7 +12,7 @@ from billing.models import ClosedPeriod, FoldedUsage, InstanceCount, UsageSpan
 from billing.services.usage import rollup
 from tests.billing.histories import PERIODS, TIME_ZONES, measure, rolled_back, with_database
 from tests.billing.rows import NOVEMBER, backdate, make_count, make_price_book, make_resource, make_span
-from tools.bench.billing_storage import measure_cluster_year_bytes
+from tools.bench.billing_inside.storage import measure_cluster_year_bytes
 
 SECOND, HOUR, DAY = timedelta(seconds=1), timedelta(hours=1), timedelta(days=1)
 # From the start of a period: anywhere around it, or within a second of a midnight.

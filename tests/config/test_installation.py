@@ -29,7 +29,7 @@ from engine.tests.seeds import sample
 from tests.config.installations import CHANGED_TABLES, CommandResult, Installation
 from tests.config.postgres import provide_newer_programs
 from tests.e2e.canaries import encodings_of
-from tools.bench.seed_installation import fill
+from tools.bench.seeds.installation import fill
 from tools.testbench import Testbench
 
 pytestmark = [pytest.mark.product, pytest.mark.timeout(600)]

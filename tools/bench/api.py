@@ -31,9 +31,9 @@ from uuid import UUID, uuid4
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT, VENV
 from provisioning.domain.releases import CURRENT_RELEASE
-from tools.bench.pairs import MAX_TRIES, interleaved, percentile, ratio_of
-from tools.bench.seed_organization import fill
-from tools.bench.web import LOGGED_STATEMENT, superuser, web_process
+from tools.bench.seeds.organization import fill
+from tools.bench.support.pairs import MAX_TRIES, interleaved, percentile, ratio_of
+from tools.bench.support.web import LOGGED_STATEMENT, superuser, web_process
 from tools.testbench import Testbench
 
 ROWS, PAIRS = 1_000_000, 9
@@ -45,7 +45,7 @@ COMPARED = ("clusters/{id}", "clusters", "operations", "members", "api-credentia
 CREATIONS, READS, PAGES, NUMBERED_PAGES = 25, 60, 25, 2
 PRODUCT, BARE = "/api/v1/clusters", "/bare/clusters"
 _SETTINGS = {
-    "DJANGO_SETTINGS_MODULE": "tools.bench.bare_settings",
+    "DJANGO_SETTINGS_MODULE": "tools.bench.baselines.bare_settings",
     "FLOWPLANE_API_READS": "1000000",
     "FLOWPLANE_API_WRITES": "1000000",
 }

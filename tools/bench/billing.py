@@ -9,8 +9,8 @@ import subprocess
 import sys
 
 from embedded.setup import CHECKOUT
-from tools.bench.billing_run import RunResult, compare_runs
-from tools.bench.formatting import MET, describe_machine, judge
+from tools.bench.billing_inside.invoice_run import RunResult, compare_runs
+from tools.bench.support.formatting import MET, describe_machine, judge
 from tools.testbench import Testbench
 
 INVOICES = 10_000
@@ -48,7 +48,7 @@ def _measure(count: int) -> list[Row]:
 
 def _measure_storage(environment: dict[str, str]) -> int:
     # It needs Django, whose settings come from the bench's environment.
-    code = "from tools.bench.billing_storage import measure_cluster_year_bytes as measure; print(measure())"
+    code = "from tools.bench.billing_inside.storage import measure_cluster_year_bytes as measure; print(measure())"
     argv = [sys.executable, "manage.py", "shell", "--no-imports", "--command", code]
     return int(subprocess.check_output(argv, cwd=CHECKOUT, env=environment))
 

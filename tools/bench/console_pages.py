@@ -21,8 +21,8 @@ from http import HTTPStatus
 
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT, VENV
-from tools.bench.pairs import percentile
-from tools.bench.web import LOGGED_STATEMENT, superuser, web_process
+from tools.bench.support.pairs import percentile
+from tools.bench.support.web import LOGGED_STATEMENT, superuser, web_process
 from tools.testbench import Testbench
 
 CLUSTERS = 1_000
@@ -82,7 +82,7 @@ class PageReader:
         response.read()
         if response.status not in (HTTPStatus.OK, HTTPStatus.METHOD_NOT_ALLOWED):
             raise SetupError(
-                f"GET {path} returned {response.status}. Add what it needs to tools/bench/seed_console.py."
+                f"GET {path} returned {response.status}. Add what it needs to tools/bench/seeds/console.py."
             )
         return response.status
 
@@ -108,7 +108,7 @@ def measure_console(*, shows_statements: bool = False) -> list[dict[str, object]
 
 def _measure_pages(bench: Testbench) -> list[MeasuredPage]:
     with superuser(bench) as database:
-        command = [str(VENV / "bin/python"), "-m", "tools.bench.seed_console", database.info.dsn, str(CLUSTERS)]
+        command = [str(VENV / "bin/python"), "-m", "tools.bench.seeds.console", database.info.dsn, str(CLUSTERS)]
     command.append(str(bench.binaries.engine))
     environment, pipe = bench.environment("system"), subprocess.PIPE
     with (

@@ -1,6 +1,6 @@
 """`make bench NAME=engine`: measures what needs the control plane, then runs the engine's benchmark on its release.
 
-With options, which are those of `engine/benchmark`, only that benchmark runs.
+With options, which are those of `tools/bench/engine_inside`, only that benchmark runs.
 """
 
 from __future__ import annotations

@@ -1,6 +1,6 @@
 """`make bench NAME=events`: runs the benchmark of outside events and traces on the engine's release.
 
-The options are those of `engine/benchmark/events`.
+The options are those of `tools/bench/engine_inside/events`.
 """
 
 from __future__ import annotations

@@ -8,7 +8,7 @@ import time
 
 from embedded.environment import base_environment
 from embedded.processes import run, run_as_command
-from tools.bench.clones import fresh_clone
+from tools.bench.support.clones import fresh_clone
 
 BASELINE = "d73873f"
 PAIRS = 2

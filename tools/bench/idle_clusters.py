@@ -34,7 +34,7 @@ Size.objects.filter(pk="small").update(disk_mib=128)
 
 
 def measure_idle_clusters(stage: str = "dev", minutes: float = 2) -> list[dict[str, object]]:
-    """Return the figures, as `engine/benchmark` takes them."""
+    """Return the figures, as `tools/bench/engine_inside` takes them."""
     print("measuring idle clusters", file=sys.stderr)
     os.environ["FLOWPLANE_ENGINE_MEMORY_MB"] = MEMORY_BUDGET_MB
     with temporary_home() as home, contextlib.redirect_stdout(sys.stderr):

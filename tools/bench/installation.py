@@ -21,7 +21,7 @@ import psycopg
 from embedded import keyring
 from embedded.errors import SetupError
 from embedded.setup import CHECKOUT, VENV
-from tools.bench.seed_installation import fill
+from tools.bench.seeds.installation import fill
 from tools.testbench import Testbench
 
 FEW, MANY = 100, 10_000

@@ -25,7 +25,7 @@ from embedded.errors import SetupError
 from embedded.processes import forward_interrupts, ignore_interrupts, install_interrupt_handlers, stop_session
 from embedded.setup import CHECKOUT
 from tests.kubernetes import Kubernetes
-from tools.bench.k8s_metrics import FLOWPLANE, GROUP, PLANES, REGIONS, make_accounts, planes
+from tools.bench.k8s_sides.metrics import FLOWPLANE, GROUP, PLANES, REGIONS, make_accounts, planes
 from tools.testbed.bed import Bed, build_command
 from tools.testbed.engine_image import REPOSITORY
 from tools.testbed.simulated import SCHEDULING

@@ -23,9 +23,9 @@ from http.client import HTTPConnection, HTTPResponse
 from embedded.errors import SetupError
 from embedded.http_client import wait_for
 from embedded.setup import CHECKOUT, VENV
-from tools.bench.formatting import describe_machine, format_median, judge_at_most
-from tools.bench.pairs import ratio_of
-from tools.bench.web import superuser, web_process
+from tools.bench.support.formatting import describe_machine, format_median, judge_at_most
+from tools.bench.support.pairs import ratio_of
+from tools.bench.support.web import superuser, web_process
 from tools.testbench import Testbench
 
 GOAL_RATIO = 2
@@ -72,7 +72,7 @@ def main() -> None:
 @contextmanager
 def _seeded(bench: Testbench, rounds: int) -> Iterator[list[Tenant]]:
     with superuser(bench) as database:
-        command = [str(VENV / "bin/python"), "-m", "tools.bench.seed_neighbours", database.info.dsn]
+        command = [str(VENV / "bin/python"), "-m", "tools.bench.seeds.neighbours", database.info.dsn]
     # Nothing accepts this socket's connections, so every call to it times out.
     with socket.create_server(("127.0.0.1", 0)) as hung:
         command += map(str, (bench.binaries.engine, hung.getsockname()[1], rounds * CLUSTERS_PER_ROUND))

@@ -18,8 +18,8 @@ from typing import Any
 
 from embedded.setup import CHECKOUT
 from tools.bench.console_pages import MeasuredPage, PageReader, read_statements
-from tools.bench.formatting import describe_machine
-from tools.bench.web import superuser, web_process
+from tools.bench.support.formatting import describe_machine
+from tools.bench.support.web import superuser, web_process
 from tools.testbench import Testbench
 
 FEW, MANY = 100, 10_000
@@ -75,7 +75,7 @@ def seeded_fleet(clusters: int) -> Iterator[SeededFleet]:
         bench.start_migrated()
         with superuser(bench) as database:
             call = f"seed({database.info.dsn!r}, {clusters})"
-        code = f"import json; from tools.bench.seed_fleet import seed; print(json.dumps({call}))"
+        code = f"import json; from tools.bench.seeds.fleet import seed; print(json.dumps({call}))"
         argv = [sys.executable, "manage.py", "shell", "--no-imports", "--command", code]
         seeded = json.loads(subprocess.check_output(argv, cwd=CHECKOUT, env=bench.environment("system")))
         pages = [MeasuredPage(title, f"/operator/{path.format(**seeded)}") for title, path in PAGES.items()]

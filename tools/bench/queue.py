@@ -15,7 +15,7 @@ import psycopg
 
 from embedded.processes import stop_session
 from embedded.setup import CHECKOUT
-from tools.bench.queue_peers import BROKER_VARIABLE, DATABASE_VARIABLE, LOGS_VARIABLE
+from tools.bench.baselines.queue_peers import BROKER_VARIABLE, DATABASE_VARIABLE, LOGS_VARIABLE
 from tools.testbench import Testbench
 
 

@@ -20,8 +20,8 @@ from pathlib import Path
 from embedded.environment import base_environment
 from embedded.errors import SetupError
 from embedded.processes import run, run_as_command
-from tools.bench.clones import fresh_clone
-from tools.bench.pairs import interleaved
+from tools.bench.support.clones import fresh_clone
+from tools.bench.support.pairs import interleaved
 
 BASELINE = "6452211"
 GOAL = 0.5

@@ -23,7 +23,7 @@ from provisioning.domain.spec import ARCHIVE_INTERVAL_SECONDS
 from tests.e2e.two_regions import TwoRegions, two_regions
 from tests.provisioning.backends.ledger import retried
 from tests.provisioning.backends.tokens import EngineClient
-from tools.bench.formatting import describe_machine, format_median
+from tools.bench.support.formatting import describe_machine, format_median
 
 GOAL_SECONDS = 120
 LOAD_SECONDS = 1.5 * ARCHIVE_INTERVAL_SECONDS

@@ -1,6 +1,6 @@
 """`make bench NAME=releases`: measures the engine's release beside that of Flowplane 0.2.0.
 
-The options are those of `engine/benchmark/releases.py`.
+The options are those of `tools/bench/engine_inside/releases.py`.
 """
 
 from __future__ import annotations

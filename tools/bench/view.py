@@ -1,6 +1,7 @@
 """`make bench NAME=view`: measures the console's pages, then runs the benchmark of the engine's view on its release.
 
-With options, which are those of `engine/benchmark/view`, only that benchmark runs: `--only tasks` times the task lists.
+With options, which are those of `tools/bench/engine_inside/view`, only that benchmark runs.
+For example, `--only tasks` times the task lists.
 """
 
 from __future__ import annotations

@@ -9,5 +9,5 @@ import os
 import django
 
 # The modules of this package import models.
-os.environ.setdefault("DJANGO_SETTINGS_MODULE", "tools.bench.bare_settings")
+os.environ.setdefault("DJANGO_SETTINGS_MODULE", "tools.bench.baselines.bare_settings")
 django.setup()

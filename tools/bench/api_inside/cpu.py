@@ -27,7 +27,7 @@ from tenants.roles import Role, permissions_of
 from tenants.scoping import scope
 from tools.bench.api_inside.inputs import BenchInputs
 from tools.bench.api_inside.requests import BARE, PRODUCT, BenchRequest, create_request, list_request, send
-from tools.bench.pairs import (
+from tools.bench.support.pairs import (
     Stalls,
     interleaved,
     ratio_of,

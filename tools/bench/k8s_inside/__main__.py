@@ -7,23 +7,23 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from provisioning.backends.kubernetes.objects.kinds import NAMESPACE
-from tools.bench import k8s_product
 from tools.bench.k8s import options_parser
 from tools.bench.k8s_inside.burst import burst, fair
 from tools.bench.k8s_inside.context import BenchContext
 from tools.bench.k8s_inside.fleet import fleet
 from tools.bench.k8s_inside.tenant import healthy, single_tenant
-from tools.bench.k8s_metrics import (
+from tools.bench.k8s_sides import product as k8s_product
+from tools.bench.k8s_sides.metrics import (
     REGIONS,
     AuditLog,
     audit_logs,
     planes,
     testbed_home,
 )
-from tools.bench.k8s_peers import (
+from tools.bench.k8s_sides.peers import (
     write_template,
 )
-from tools.bench.k8s_product import (
+from tools.bench.k8s_sides.product import (
     Product,
 )
 

@@ -12,31 +12,31 @@ from django.conf import settings
 
 from provisioning.backends.kubernetes.objects.kinds import Kind
 from provisioning.backends.kubernetes.objects.names import namespace_of
-from tools.bench import k8s_product
-from tools.bench.formatting import (
-    format_median,
-    format_percentiles,
-    judge_at_least,
-    judge_at_most,
-)
 from tools.bench.k8s_inside.context import BenchContext, run_when_idle
 from tools.bench.k8s_inside.tables import format_counts, print_heading, print_row, print_separator
-from tools.bench.k8s_metrics import (
+from tools.bench.k8s_sides import product as k8s_product
+from tools.bench.k8s_sides.metrics import (
     FLOWPLANE,
     wait_until,
 )
-from tools.bench.k8s_peers import (
+from tools.bench.k8s_sides.peers import (
     DEFINITION,
     BareSide,
     HelmSide,
     KopfSide,
     ProvisionResult,
 )
-from tools.bench.k8s_product import (
+from tools.bench.k8s_sides.product import (
     create,
     new_person,
 )
-from tools.bench.pairs import (
+from tools.bench.support.formatting import (
+    format_median,
+    format_percentiles,
+    judge_at_least,
+    judge_at_most,
+)
+from tools.bench.support.pairs import (
     interleaved,
     percentile,
     ratio_of,

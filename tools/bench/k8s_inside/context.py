@@ -9,13 +9,13 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from provisioning.backends.kubernetes.objects.kinds import NAMESPACE, meta
-from tools.bench.k8s_metrics import (
+from tools.bench.k8s_sides.metrics import (
     AuditLog,
 )
-from tools.bench.k8s_peers import (
+from tools.bench.k8s_sides.peers import (
     ProvisionResult,
 )
-from tools.bench.k8s_product import (
+from tools.bench.k8s_sides.product import (
     Product,
 )
 

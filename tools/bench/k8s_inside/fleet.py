@@ -35,28 +35,28 @@ from provisioning.backends.kubernetes.objects.kinds import (
 from provisioning.backends.kubernetes.objects.names import namespace_of
 from provisioning.management.commands.clock import REGION_RECORD_EVERY_SECONDS, TICK_SECONDS
 from provisioning.services.stale_database import LONGEST_TRANSACTION
-from tools.bench.formatting import (
-    format_median,
-    format_percentiles,
-    judge_at_most,
-)
 from tools.bench.k8s_inside.context import BenchContext, list_namespaces, run_when_idle
 from tools.bench.k8s_inside.tables import format_counts, print_heading, print_row, print_separator
-from tools.bench.k8s_metrics import (
+from tools.bench.k8s_sides.metrics import (
     FLOWPLANE,
     AuditedRequest,
     wait_until,
 )
-from tools.bench.k8s_peers import (
+from tools.bench.k8s_sides.peers import (
     BareSide,
 )
-from tools.bench.k8s_product import (
+from tools.bench.k8s_sides.product import (
     Product,
     create,
     delete,
     new_person,
 )
-from tools.bench.pairs import percentile
+from tools.bench.support.formatting import (
+    format_median,
+    format_percentiles,
+    judge_at_most,
+)
+from tools.bench.support.pairs import percentile
 
 VOLUME = Kind("PersistentVolume", "persistentvolumes", "v1", is_namespaced=False)
 # A fleet grows in blocks of this size, so that each block converges within the timeout.

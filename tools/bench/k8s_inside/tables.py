@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import Counter
 
-from tools.bench.formatting import (
+from tools.bench.support.formatting import (
     describe_machine,
 )
 

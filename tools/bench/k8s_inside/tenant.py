@@ -9,29 +9,29 @@ from collections.abc import Callable, Mapping, Sequence
 from uuid import UUID
 
 from provisioning.backends.kubernetes.objects.names import namespace_of
-from tools.bench import k8s_product
-from tools.bench.formatting import (
-    format_median,
-    judge_at_most,
-)
 from tools.bench.k8s_inside.context import BenchContext, list_namespaces
 from tools.bench.k8s_inside.tables import format_counts, print_heading, print_row, print_separator
-from tools.bench.k8s_metrics import (
+from tools.bench.k8s_sides import product as k8s_product
+from tools.bench.k8s_sides.metrics import (
     FLOWPLANE,
     AuditedRequest,
     control_planes,
     cpu_seconds,
     wait_until,
 )
-from tools.bench.k8s_peers import (
+from tools.bench.k8s_sides.peers import (
     HelmSide,
     KubectlSide,
     ProvisionResult,
 )
-from tools.bench.k8s_product import (
+from tools.bench.k8s_sides.product import (
     delete,
 )
-from tools.bench.pairs import (
+from tools.bench.support.formatting import (
+    format_median,
+    judge_at_most,
+)
+from tools.bench.support.pairs import (
     interleaved,
     ratio_of,
 )

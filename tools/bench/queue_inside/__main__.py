@@ -12,10 +12,7 @@ from django.db import connection
 from procrastinate import App, SyncPsycopgConnector
 from procrastinate.jobs import Status
 
-from tools.bench import queue_peers
-from tools.bench.formatting import (
-    describe_machine,
-)
+from tools.bench.baselines import queue_peers
 from tools.bench.queue_inside.counts import counts
 from tools.bench.queue_inside.latency import fairness, latency
 from tools.bench.queue_inside.processes import Workers, await_value, wait_until
@@ -24,6 +21,9 @@ from tools.bench.queue_inside.throughput import throughput
 from tools.bench.queue_region import (
     IDLE,
     redis_client,
+)
+from tools.bench.support.formatting import (
+    describe_machine,
 )
 
 

@@ -12,7 +12,7 @@ from django.test.utils import CaptureQueriesContext
 from procrastinate import App, PsycopgConnector
 
 from provisioning import reconciler, workqueue
-from tools.bench import queue_peers
+from tools.bench.baselines import queue_peers
 from tools.bench.queue_inside.processes import Workers, wait_until
 from tools.bench.queue_inside.rows import create_cluster, is_due, is_open, make_owner, request_change
 from tools.bench.queue_region import (

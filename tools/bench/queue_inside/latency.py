@@ -13,15 +13,7 @@ from provisioning import services
 from provisioning.domain.enums import OPEN_STATES
 from provisioning.models import Operation
 from tests.factories import Person
-from tools.bench import queue_peers
-from tools.bench.formatting import (
-    format_median,
-    format_percentiles,
-    judge_at_most,
-)
-from tools.bench.pairs import (
-    percentile,
-)
+from tools.bench.baselines import queue_peers
 from tools.bench.queue_inside.processes import IDLE_SECONDS, Workers, await_value, wait_until
 from tools.bench.queue_inside.rows import analyze_tables, create_cluster, is_due, is_open, make_owner, request_change
 from tools.bench.queue_region import (
@@ -30,6 +22,14 @@ from tools.bench.queue_region import (
     SLOW,
     redis_client,
     started_key,
+)
+from tools.bench.support.formatting import (
+    format_median,
+    format_percentiles,
+    judge_at_most,
+)
+from tools.bench.support.pairs import (
+    percentile,
 )
 
 FIFO_PROBES = 3

@@ -15,8 +15,8 @@ from typing import Any
 import psutil
 from django.db import connection
 
-from tools.bench import queue_peers
-from tools.bench.child import Child
+from tools.bench.baselines import queue_peers
+from tools.bench.support.child import Child
 
 CELERY = [str(Path(sys.executable).with_name("celery"))]
 # As embedded.supervision starts the product's worker.
@@ -62,11 +62,20 @@ class Workers:
                 return worker
 
             product = [*CELERY, "-A", "tools.bench.queue_region", "worker", *POOL, "--loglevel", "INFO", *QUIET]
-            bare = [*CELERY, "-A", "tools.bench.queue_peers", "worker", *POOL, "--loglevel", "WARNING", *QUIET]
+            bare = [
+                *CELERY,
+                "-A",
+                "tools.bench.baselines.queue_peers",
+                "worker",
+                *POOL,
+                "--loglevel",
+                "WARNING",
+                *QUIET,
+            ]
             yield cls(
                 start("product", product),
                 start("celery", bare),
-                start("procrastinate", [sys.executable, "-m", "tools.bench.queue_peers"]),
+                start("procrastinate", [sys.executable, "-m", "tools.bench.baselines.queue_peers"]),
             )
 
 

@@ -13,7 +13,7 @@ from provisioning import services
 from provisioning.domain.spec import ClusterRequest
 from provisioning.models import Region
 from tests.factories import Person, make_person
-from tools.bench import queue_peers
+from tools.bench.baselines import queue_peers
 from tools.bench.queue_region import (
     BACKEND,
     IDLE,

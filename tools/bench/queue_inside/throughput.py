@@ -15,14 +15,7 @@ from procrastinate import App
 from provisioning import workqueue
 from provisioning.reconciler.periodic import MAX_NOTIFICATIONS
 from tests.factories import Person
-from tools.bench import queue_peers
-from tools.bench.formatting import (
-    format_median,
-    judge_at_least,
-)
-from tools.bench.pairs import (
-    ratio_of,
-)
+from tools.bench.baselines import queue_peers
 from tools.bench.queue_inside.processes import Server, Worker, Workers, await_value, wait_until
 from tools.bench.queue_inside.rows import (
     analyze_tables,
@@ -36,6 +29,13 @@ from tools.bench.queue_inside.rows import (
 from tools.bench.queue_region import (
     IDLE,
     redis_client,
+)
+from tools.bench.support.formatting import (
+    format_median,
+    judge_at_least,
+)
+from tools.bench.support.pairs import (
+    ratio_of,
 )
 
 # Organizations that share the clusters of the throughput rounds.

@@ -1,11 +1,12 @@
 """The generated cases are repeatable, and their truth agrees with their log."""
 
-import benchmark.stall_cases
 import pytest
-from benchmark.stall_cases import FAMILIES, Reason, generate
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.core.records.events import MessageCorrelated, MessagePublished
 from flowplane_engine.core.tables.instances import Incident, Job, Timer
+
+from tools.bench.engine_inside import stall_cases
+from tools.bench.engine_inside.stall_cases import FAMILIES, Reason, generate
 
 pytestmark = pytest.mark.product
 
@@ -70,7 +71,7 @@ def test_a_seed_always_gives_the_same_case(cases):
 
 def test_seeds_cycle_through_the_documented_families(cases):
     assert tuple(case.family for case in cases) == FAMILIES
-    assert all(f"| {family} " in benchmark.stall_cases.__doc__ for family in FAMILIES)
+    assert all(f"| {family} " in stall_cases.__doc__ for family in FAMILIES)
 
 
 def test_every_stall_has_an_open_token_or_an_unmatched_message(cases):

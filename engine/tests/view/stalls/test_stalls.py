@@ -1,14 +1,15 @@
 """Each kind of silent stall comes with its reason, and goes when its cause does."""
 
 import pytest
-from benchmark.stall_cases import FAMILIES
-from benchmark.view.stalls import TUNING_SEEDS, evaluate
 from flowplane_engine.support.times import HOUR, MINUTE
 from flowplane_engine.view.stalls.own_lag import find_own_lag
 from tests.core.scenario import NOON
 from tests.languages.bpmn.build import catch, end, message, process, service_task, start, timer, user_task
 from tests.seeds import sample
 from tests.view.scenario import ViewScenario, run_for_a_while
+
+from tools.bench.engine_inside.stall_cases import FAMILIES
+from tools.bench.engine_inside.view.stalls import TUNING_SEEDS, evaluate
 
 PAYMENT = process(start(), service_task("pay"), end())
 USER_TASKS = "io.camunda.zeebe:userTask"

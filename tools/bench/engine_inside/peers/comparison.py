@@ -1,0 +1,111 @@
+"""Runs the order here and on each peer in turns, and counts every process: servers, read side and clients."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+import time
+from argparse import Namespace
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import AsyncExitStack, asynccontextmanager, suppress
+from functools import partial
+from subprocess import PIPE
+
+import uvloop
+
+from tools.bench.engine_inside.costs import CLIENTS, Cost, CpuTimes, Load, Round, connected, interleave
+from tools.bench.engine_inside.figures import Figure
+from tools.bench.engine_inside.peers import operaton
+from tools.bench.engine_inside.peers.servers import Server, running_postgres, running_temporal
+from tools.bench.engine_inside.processes import cpu_seconds, process_tree
+from tools.bench.engine_inside.running_cluster import running_cluster
+from tools.bench.engine_inside.running_node import RunningNode
+
+OWN = {"Flowplane with grpc.aio": Load(has_stock_client=True), "Flowplane with the light client": Load()}
+DBOS_CALLERS = 8
+TEMPORAL_CALLERS = 16
+# Java compiles its hot code meanwhile.
+OPERATON_WARM_UP_ORDERS = 1_500
+
+
+def measure_peers(template: RunningNode, options: Namespace) -> list[Figure]:
+    """Print what an order costs each engine, and compare ours with the best of the others."""
+    costs = uvloop.run(_run_all(template, options))
+    print("\n| engine | orders | orders/s | CPU for an order, ms | of which |\n|---|---|---|---|---|")
+    for name, cost in costs.items():
+        roles = ", ".join(f"{role} {cost.sum_ms(role):.2f}" for role, _ in cost.cpu)
+        print(f"| {name} | {cost.orders:,} | {cost.rate:,.0f} | {cost.sum_ms():.2f} | {roles} |")
+    print()
+    peers = [name for name in costs if name not in OWN]
+    cheapest, fastest = min(peers, key=lambda it: costs[it].sum_ms()), max(peers, key=lambda it: costs[it].rate)
+    figures: list[Figure] = []
+    for name in OWN:
+        cpu, rate = costs[name].sum_ms() / costs[cheapest].sum_ms(), costs[name].rate / costs[fastest].rate
+        figures += (
+            Figure(f"{name}: CPU beside {cheapest}", cpu, 0.1, "x", "the cheapest peer; all processes"),
+            Figure(f"{name}: rate beside {fastest}", rate, 10, "x", "the fastest peer", is_at_most=False),
+        )
+    return figures
+
+
+async def _run_all(template: RunningNode, options: Namespace) -> dict[str, Cost]:
+    async with AsyncExitStack() as stack:
+        rounds: dict[str, Round] = {}
+        database = stack.enter_context(running_postgres(options.postgres))
+        server = stack.enter_context(operaton.running_operaton(database, template.folder))
+        await operaton.deploy(server.address)
+        run = partial(operaton.run_orders, server.address)
+        orders = 0
+        while orders < OPERATON_WARM_UP_ORDERS:
+            orders += await run(options.seconds)
+        rounds["Operaton"] = _count(run, time.process_time, server=server, database=database)
+
+        database = stack.enter_context(running_postgres(options.postgres))
+        rounds["DBOS"] = await stack.enter_async_context(_calling("dbos_orders", DBOS_CALLERS, "database", database))
+
+        server = stack.enter_context(running_temporal(options.temporal, template.folder))
+        calling = _calling("temporal_orders", TEMPORAL_CALLERS, "server", server)
+        rounds["Temporal's development server"] = await stack.enter_async_context(calling)
+
+        for name, load in OWN.items():
+            nodes = stack.enter_context(running_cluster(template, 1, 1))
+            rounds[name] = await stack.enter_async_context(connected(nodes, load))
+        return dict(zip(rounds, await interleave(list(rounds.values()), options.seconds), strict=True))
+
+
+@asynccontextmanager
+async def _calling(module: str, callers: int, role: str, server: Server) -> AsyncIterator[Round]:
+    """A peer's library gets its own process, so that its threads count for nobody else."""
+    command = sys.executable, "-m", f"benchmark.peers.{module}", server.address, str(callers)
+    environment = {**os.environ, "PGPASSWORD": server.password}
+    process = await asyncio.create_subprocess_exec(*command, stdin=PIPE, stdout=PIPE, env=environment)
+
+    async def run(seconds: float) -> int:
+        assert process.stdin is not None
+        assert process.stdout is not None
+        process.stdin.write(f"{seconds}\n".encode())
+        if not (line := await process.stdout.readline()):
+            raise RuntimeError(f"{module} has ended with status {await process.wait()}.")
+        return int(line)
+
+    try:
+        yield _count(run, partial(cpu_seconds, [process.pid]), **{role: server})
+    finally:
+        with suppress(ProcessLookupError):
+            process.kill()
+        await process.wait()
+
+
+def _count(run: Callable[[float], Awaitable[int]], read_clients: Callable[[], float], **servers: Server) -> Round:
+    def read_cpu() -> CpuTimes:
+        times = {(role, 0): cpu_seconds(process_tree(server.pid)) for role, server in servers.items()}
+        return {(CLIENTS, 0): read_clients(), **times}
+
+    async def run_round(cost: Cost, seconds: float) -> None:
+        before, started_at = read_cpu(), time.perf_counter()
+        cost.orders += await run(seconds)
+        cost.seconds += time.perf_counter() - started_at
+        cost.add_cpu(before, read_cpu())
+
+    return run_round

@@ -1,0 +1,74 @@
+"""Shows scaling on one machine, by giving each node the same small share of its CPU."""
+
+from __future__ import annotations
+
+import os
+import time
+from argparse import Namespace
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from tempfile import mkdtemp
+
+from tools.bench.engine_inside.costs import CALLERS, ENGINE, Cost, Load, compare
+from tools.bench.engine_inside.figures import Figure
+from tools.bench.engine_inside.running_cluster import running_cluster
+from tools.bench.engine_inside.running_node import VIEW, RunningNode
+
+CORES = 0.2
+# With the default of 100 ms, an append would mostly wait for another node's next period.
+_PERIOD_MICROSECONDS = 20_000
+
+
+def measure_quota(template: RunningNode, options: Namespace) -> list[Figure]:
+    """Compare the rates of three and five nodes with that of one."""
+    if (parent := _find_own_group()) is None:
+        print("Scaling under a CPU quota was not measured: it needs a writable cpu controller of cgroup v1.\n")
+        return []
+    figures = []
+    for which, view in (("without", "no"), ("with", "yes")):
+        for size in (3, 5):
+            with _limited(template, 1, view, parent) as single, _limited(template, size, view, parent) as nodes:
+                one, cost = compare([(single, Load()), (nodes, Load(size * CALLERS))], options.seconds)
+            method = (
+                f"{cost.rate:,.0f}/s against {one.rate:,.0f}/s, using {_find_use(cost) / size:.0%} and "
+                f"{_find_use(one):.0%} of the quota; {CALLERS} callers a node"
+            )
+            what = f"rate of {size} nodes with {CORES} cores each, {which} the view"
+            figures.append(Figure(what, cost.rate / one.rate, None, "x", method))
+    return figures
+
+
+def _find_use(cost: Cost) -> float:
+    return cost.sum_ms(*ENGINE, VIEW) / 1000 * cost.rate / CORES
+
+
+def _find_own_group() -> Path | None:
+    for line in Path("/proc/self/cgroup").read_text().splitlines():
+        _, controllers, path = line.split(":", 2)
+        group = Path(f"/sys/fs/cgroup/cpu{path}")
+        if "cpu" in controllers.split(",") and os.access(group, os.W_OK) and (group / "cpu.cfs_quota_us").exists():
+            return group
+    return None
+
+
+@contextmanager
+def _limited(template: RunningNode, size: int, view: str, parent: Path) -> Iterator[list[RunningNode]]:
+    """As in a pod, a node shares its quota with its log server and its view."""
+    with ExitStack() as groups, running_cluster(template, size, size, "--view", view) as nodes:
+        for node in nodes:
+            group = Path(mkdtemp(prefix="flowplane-benchmark-", dir=parent))
+            groups.callback(_remove, group)
+            (group / "cpu.cfs_period_us").write_text(str(_PERIOD_MICROSECONDS))
+            (group / "cpu.cfs_quota_us").write_text(str(round(CORES * _PERIOD_MICROSECONDS)))
+            for pid in node.list_processes():
+                with suppress(ProcessLookupError):
+                    (group / "cgroup.procs").write_text(str(pid))
+        yield nodes
+
+
+def _remove(group: Path) -> None:
+    deadline = time.monotonic() + 30
+    while (group / "tasks").read_text() and time.monotonic() < deadline:
+        time.sleep(0.1)
+    group.rmdir()

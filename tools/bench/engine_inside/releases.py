@@ -1,0 +1,126 @@
+"""Measure a release beside an earlier one, and print each result with its goal. Run nothing else at the same time."""
+
+from __future__ import annotations
+
+import argparse
+import json
+import os
+import time
+from contextlib import closing
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
+from tests.node.process import UnixConnection
+
+from tools.bench.engine_inside.events.client import ViewClient
+from tools.bench.engine_inside.events.intake import BATCH_SIZE, SENDERS, add_monitor, time_intake
+from tools.bench.engine_inside.events.orders import make_bodies
+from tools.bench.engine_inside.figures import Figure, table
+from tools.bench.engine_inside.measuring import PAIRS, compare_cpu, start_instances, workers
+from tools.bench.engine_inside.models import ORDER, model
+from tools.bench.engine_inside.running_node import RunningNode
+from tools.bench.engine_inside.view.beside_release import compare_views
+
+CALLERS = 64
+# Each round ends with a wait for the monitor, which would hide a difference between short rounds.
+INTAKE_PAIRS = 4
+EVENTS_PER_INSTANCE = 10
+
+
+def compare_intake(node: RunningNode, baseline: RunningNode, event_count: int) -> Figure:
+    """Send both nodes the same events. Rounds alternate, because machine speed drifts."""
+    seconds = {node: 0.0, baseline: 0.0}
+    for target in seconds:
+        add_monitor(target)
+    bodies = _make_events(event_count, seed=1)
+    for pair in range(INTAKE_PAIRS):
+        part = bodies[len(bodies) * pair // INTAKE_PAIRS : len(bodies) * (pair + 1) // INTAKE_PAIRS]
+        for target in seconds:
+            seconds[target] += time_intake(target, part, SENDERS)
+    rate, earlier = (event_count / it for it in seconds.values())
+    method = (
+        f"{rate:,.0f}/s against {earlier:,.0f}/s; {event_count:,} events in batches of {BATCH_SIZE} from {SENDERS} "
+        f"senders, until a monitor has counted all; {INTAKE_PAIRS} interleaved pairs"
+    )
+    return Figure("intake of outside events on one node", rate / earlier, 0.8, "x", method, is_at_most=False)
+
+
+def compare_orders(node: RunningNode, baseline: RunningNode, seconds: float) -> Figure:
+    """Compare the CPU of node and log server, while their views run."""
+    for target in (node, baseline):
+        target.deploy(model("order", ORDER))
+    with workers(node, ORDER, streams=True), workers(baseline, ORDER, streams=True):
+        ratio = compare_cpu(node, baseline, "order", CALLERS, seconds)
+    method = f"node and log server; {CALLERS} callers; {PAIRS} interleaved pairs"
+    return Figure("the engine's CPU for an order", ratio, 1.05, "x", method)
+
+
+def measure_backup(program: str, folder: Path, event_count: int) -> Figure:
+    """Back up events and instances, add 1 % of each, and back up again."""
+    os.environ.update(FLOWPLANE_ENGINE_BACKUP_ACCESS_KEY=ACCESS_KEY, FLOWPLANE_ENGINE_BACKUP_SECRET_KEY=SECRET_KEY)
+    sizes = []
+    with serving(folder) as store, RunningNode([program, *Prefix(store).options], folder / "backed-up") as node:
+        node.deploy(model("completed", ()), model("waiting", ORDER))
+        add_monitor(node)
+        for number, count in enumerate((event_count, event_count // 100), 1):
+            for process_id in ("completed", "waiting"):
+                start_instances(node, process_id, count // EVENTS_PER_INSTANCE)
+            time_intake(node, _make_events(count, seed=number), SENDERS)
+            _back_up(node, number)
+            sizes.append(sum(it.stat().st_size for it in store.folder.rglob("*") if it.is_file()))
+    full, added = sizes[0], sizes[1] - sizes[0]
+    method = (
+        f"{added / 1e3:,.0f} kB after a full backup of {full / 1e3:,.0f} kB, both compressed; {event_count:,} events, "
+        f"{event_count // EVENTS_PER_INSTANCE:,} completed instances and as many waiting ones"
+    )
+    return Figure("upload of a backup after 1 % of change", 100 * added / full, 5, "%", method)
+
+
+def _make_events(count: int, seed: int) -> list[bytes]:
+    return make_bodies(count, BATCH_SIZE, time.time_ns() // 1_000_000, seed)
+
+
+def _back_up(node: RunningNode, number: int) -> None:
+    with closing(ViewClient(node)) as client:
+        while client.ask("instances")["view"]["age_ms"] != 0:
+            time.sleep(0.2)
+
+    def ask(method: str) -> str:
+        with closing(UnixConnection(node.folder / "data" / "management.sock")) as connection:
+            connection.request(method, f"/backup?number={number}")
+            progress = json.load(connection.getresponse())
+        return str(progress["reason"] or progress["state"])
+
+    ask("POST")
+    while (state := ask("GET")) == "running":
+        time.sleep(0.2)
+    if state != "done":
+        raise RuntimeError(f"The backup has failed: {state}")
+
+
+def main() -> None:
+    """Read the command line, measure, and print the table."""
+    parser = argparse.ArgumentParser(prog="python -m benchmark.releases", description=__doc__)
+    parser.add_argument("program", help="the flowplane-engine of a release")
+    parser.add_argument("baseline", help="that of the earlier release")
+    parser.add_argument("--events", type=int, default=150_000, help="how many each node gets (%(default)s)")
+    parser.add_argument("--seconds", type=float, default=8, help="orders run 3 times this on each node (%(default)s)")
+    options = parser.parse_args()
+    if options.events < 100 * EVENTS_PER_INSTANCE or options.seconds <= 0:
+        parser.error(f"--events must be at least {100 * EVENTS_PER_INSTANCE}, and --seconds above 0.")
+    print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.\n", flush=True)
+    with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
+        with (
+            RunningNode([options.program], Path(folder, "node")) as node,
+            RunningNode([options.baseline], Path(folder, "baseline")) as baseline,
+        ):
+            # First, while the views have no monitor.
+            figures = compare_views(node, baseline)
+            figures += [compare_intake(node, baseline, options.events), compare_orders(node, baseline, options.seconds)]
+        figures.append(measure_backup(options.program, Path(folder), options.events))
+    print(table(figures))
+
+
+if __name__ == "__main__":
+    main()

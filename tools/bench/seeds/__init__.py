@@ -1,0 +1,1 @@
+"""Fills a database with the rows that a benchmark measures."""
