@@ -300,7 +300,7 @@ bench-view: setup-development #: Measure the console's pages and the engine's vi
 bench-events: setup-servers #: Measure outside events, their graph and tracing against their targets (ARGS='--events 50000')
 	@$(BIN)/python -m tools.bench.events $(ARGS)
 
-bench-releases: setup-development #: Compare intake and CPU with engine 1.6.0, and measure an incremental backup (git history; 5 minutes)
+bench-releases: setup-development #: Compare intake, CPU and memory with engine 1.7.0, and measure a backup (git history; 6 minutes; ARGS='--beside=COMMIT --only costs')
 	@$(BIN)/python -m tools.bench.releases $(ARGS)
 
 bench-billing: setup-development #: Measure the invoice run and the storage of usage against their targets (N=10000: invoices)

@@ -1,10 +1,12 @@
-"""`make bench NAME=releases`: measures the engine's release beside that of Flowplane 0.2.0.
+"""`make bench NAME=releases`: measures the engine's release beside that of an earlier commit.
 
-The options are those of `tools/bench/engine_inside/releases.py`.
+Further options go to `tools/bench/engine_inside/releases.py`. With `--only costs`, it measures only an order's CPU and
+a node's idle memory.
 """
 
 from __future__ import annotations
 
+import argparse
 import subprocess
 import sys
 from pathlib import Path
@@ -13,8 +15,9 @@ from tempfile import TemporaryDirectory
 from embedded.installing.engine import SOURCE, provide_engine
 from embedded.setup import CHECKOUT
 from tools.bench.figures import temporary_home
-from tools.bench.first_demo import BASELINE
 
+# Flowplane 0.3.0, with the engine 1.7.0.
+LAST_RELEASE = "6452211"
 _BUILD = """
 import pathlib, sys
 try:
@@ -35,9 +38,17 @@ def build_release(commit: str, cache: Path) -> Path:
 
 def main() -> int:
     """Build both releases, and measure them."""
+    parser = argparse.ArgumentParser(description=__doc__, allow_abbrev=False)
+    parser.add_argument("--beside", metavar="COMMIT", default=LAST_RELEASE, help="what to compare with (%(default)s)")
+    options, further_options = parser.parse_known_args()
+    lookup = ["git", "cat-file", "-e", f"{options.beside}^{{commit}}"]
+    if subprocess.run(lookup, cwd=CHECKOUT, capture_output=True, check=False).returncode:
+        parser.error(f"This clone has no commit {options.beside}. A shallow clone needs `git fetch --unshallow`.")
     with temporary_home() as home:
-        programs = [it / "flowplane-engine" for it in (provide_engine(home.cache), build_release(BASELINE, home.cache))]
-    command = [sys.executable, "-m", "benchmark.releases", *map(str, programs), *sys.argv[1:]]
+        program = provide_engine(home.cache) / "flowplane-engine"
+        baseline = build_release(options.beside, home.cache) / "flowplane-engine"
+    print(f"This checkout is compared with the commit {options.beside}.", flush=True)
+    command = [sys.executable, "-m", "benchmark.releases", str(program), str(baseline), *further_options]
     return subprocess.run(command, cwd=SOURCE, check=False).returncode
 
 

@@ -33,7 +33,12 @@ class Figure:
             return f"| {self.what} | {_show(self.value)} {self.unit} | | | {self.method} |"
         bound = "at most" if self.is_at_most else "at least"
         share = abs(self.value - self.goal) / self.goal
-        result = "met" if self.is_met else f"missed by {share:.0%}"
+        if self.is_met:
+            result = "met"
+        elif share < 0.01:
+            result = "missed by less than 1%"
+        else:
+            result = f"missed by {share:.0%}"
         return (
             f"| {self.what} | {_show(self.value)} {self.unit} | {bound} {_show(self.goal)} {self.unit} | {result} "
             f"| {self.method} |"

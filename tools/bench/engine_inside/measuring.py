@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 ROUNDS = 3
 PAIRS = 9
 WARM_UP_SECONDS = 1
+# A release may need this many times the CPU and memory of the release before it.
+MAX_COST_RATIO = 1.03
 
 
 @dataclass(frozen=True, slots=True)

@@ -8,6 +8,7 @@ import os
 import time
 from contextlib import closing
 from pathlib import Path
+from statistics import median
 from tempfile import TemporaryDirectory
 
 from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
@@ -17,7 +18,7 @@ from tools.bench.engine_inside.events.client import ViewClient
 from tools.bench.engine_inside.events.intake import BATCH_SIZE, SENDERS, add_monitor, time_intake
 from tools.bench.engine_inside.events.orders import make_bodies
 from tools.bench.engine_inside.figures import Figure, table
-from tools.bench.engine_inside.measuring import PAIRS, compare_cpu, start_instances, workers
+from tools.bench.engine_inside.measuring import MAX_COST_RATIO, PAIRS, compare_cpu, start_instances, workers
 from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.running_node import RunningNode
 from tools.bench.engine_inside.view.beside_release import compare_views
@@ -26,6 +27,8 @@ CALLERS = 64
 # Each round ends with a wait for the monitor, which would hide a difference between short rounds.
 INTAKE_PAIRS = 4
 EVENTS_PER_INSTANCE = 10
+MEMORY_PAIRS = 3
+IDLE_SECONDS = 5
 
 
 def compare_intake(node: RunningNode, baseline: RunningNode, event_count: int) -> Figure:
@@ -53,7 +56,26 @@ def compare_orders(node: RunningNode, baseline: RunningNode, seconds: float) -> 
     with workers(node, ORDER, streams=True), workers(baseline, ORDER, streams=True):
         ratio = compare_cpu(node, baseline, "order", CALLERS, seconds)
     method = f"node and log server; {CALLERS} callers; {PAIRS} interleaved pairs"
-    return Figure("the engine's CPU for an order", ratio, 1.05, "x", method)
+    return Figure("the engine's CPU for an order", ratio, MAX_COST_RATIO, "x", method)
+
+
+def compare_idle_memory(program: str, baseline: str, folder: Path) -> Figure:
+    """Start new nodes of both releases in alternating rounds, and compare the medians of their memory."""
+    own_sizes = []
+    earlier_sizes = []
+    for pair in range(MEMORY_PAIRS):
+        own_sizes.append(_measure_idle_mb(program, folder / f"idle-node-{pair}"))
+        earlier_sizes.append(_measure_idle_mb(baseline, folder / f"idle-baseline-{pair}"))
+    own = median(own_sizes)
+    earlier = median(earlier_sizes)
+    method = f"{own:.1f} MB against {earlier:.1f} MB; RSS of node and log server; {MEMORY_PAIRS} interleaved pairs"
+    return Figure("a node's idle memory", own / earlier, MAX_COST_RATIO, "x", method)
+
+
+def _measure_idle_mb(program: str, folder: Path) -> float:
+    with RunningNode([program], folder) as node:
+        time.sleep(IDLE_SECONDS)
+        return node.memory_mb()
 
 
 def measure_backup(program: str, folder: Path, event_count: int) -> Figure:
@@ -106,19 +128,24 @@ def main() -> None:
     parser.add_argument("baseline", help="that of the earlier release")
     parser.add_argument("--events", type=int, default=150_000, help="how many each node gets (%(default)s)")
     parser.add_argument("--seconds", type=float, default=8, help="orders run 3 times this on each node (%(default)s)")
+    parser.add_argument("--only", choices=["costs"], help="measure only an order's CPU and a node's idle memory")
     options = parser.parse_args()
     if options.events < 100 * EVENTS_PER_INSTANCE or options.seconds <= 0:
         parser.error(f"--events must be at least {100 * EVENTS_PER_INSTANCE}, and --seconds above 0.")
     print(f"{os.cpu_count()} cores for everything; load average {os.getloadavg()[0]:.1f} at the start.\n", flush=True)
     with TemporaryDirectory(prefix="flowplane-benchmark-") as folder:
+        figures = [compare_idle_memory(options.program, options.baseline, Path(folder))]
         with (
             RunningNode([options.program], Path(folder, "node")) as node,
             RunningNode([options.baseline], Path(folder, "baseline")) as baseline,
         ):
-            # First, while the views have no monitor.
-            figures = compare_views(node, baseline)
-            figures += [compare_intake(node, baseline, options.events), compare_orders(node, baseline, options.seconds)]
-        figures.append(measure_backup(options.program, Path(folder), options.events))
+            if not options.only:
+                # The views are compared first, while they have no monitor.
+                figures += compare_views(node, baseline)
+                figures.append(compare_intake(node, baseline, options.events))
+            figures.append(compare_orders(node, baseline, options.seconds))
+        if not options.only:
+            figures.append(measure_backup(options.program, Path(folder), options.events))
     print(table(figures))
 
 

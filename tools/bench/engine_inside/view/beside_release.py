@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from tests.node.process import UnixConnection
 
 from tools.bench.engine_inside.figures import Figure
-from tools.bench.engine_inside.measuring import run_round, start_instances, workers
+from tools.bench.engine_inside.measuring import MAX_COST_RATIO, run_round, start_instances, workers
 from tools.bench.engine_inside.models import ORDER, model
 from tools.bench.engine_inside.processes import cpu_seconds
 
@@ -51,7 +51,7 @@ def _compare(
         for it, (seconds, started) in before.items()
     )
     method = f"{own:.2f} ms against {earlier:.2f} ms; {load}; no export or monitor; {PAIRS} interleaved pairs"
-    return Figure(f"the view's CPU for {what}", own / earlier, 0.5, "x", method)
+    return Figure(f"the view's CPU for {what}", own / earlier, MAX_COST_RATIO, "x", method)
 
 
 def _run_short(node: RunningNode) -> None:
