@@ -2,33 +2,26 @@
 
 from __future__ import annotations
 
-import base64
 from bisect import insort
 from dataclasses import dataclass
 from operator import itemgetter
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 import msgspec
-
-from flowplane_engine.node.gateway.arguments import invalid_argument
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Mapping, Sequence
 
     from flowplane_engine.node.gateway.filters import Row
 
-# A page ends at this row at the latest, because each partition sends all rows up to there. A cursor goes further.
-MAX_ROWS: Final = 10_000
-
 _Rank: TypeAlias = list[tuple[bool, Any]]
-_decode_cursor = msgspec.json.Decoder(list[str | int | None]).decode
 
 
 class Search(msgspec.Struct):
-    """A filter and a page.
+    """A filter and a page. Nodes of neighbouring releases exchange this, so its fields are fixed.
 
     Attributes:
-        filter: as JSON (`node.gateway.filters`).
+        filter: the client's JSON, which each partition's leader parses again.
         order: columns, and whether each descends. The last one is unique.
         cursor: the values of these columns in the row that the page follows, or precedes if `is_backward`.
     """
@@ -49,34 +42,6 @@ class Columns:
     unique: str
 
 
-def read_order(fields: Sequence[tuple[str, bool]], columns: Columns) -> list[tuple[str, bool]]:
-    """Return the complete order of a search. Raises `Refused`."""
-    for name, _ in fields:
-        if name not in columns.types:
-            raise invalid_argument(f"Results cannot be sorted by {name[:100]!r}, only by: {', '.join(columns.types)}.")
-    order: dict[str, bool] = {}
-    for name, descends in (*fields, (columns.unique, False)):
-        order.setdefault(name, descends)
-    return list(order.items())
-
-
-def read_cursor(text: str, order: Sequence[tuple[str, bool]], columns: Columns) -> list[str | int | None]:
-    """Return the position that `write_cursor` has written. Raises `Refused`."""
-    try:
-        cursor = _decode_cursor(base64.b64decode(text, validate=True))
-        for value, (name, _) in zip(cursor, order, strict=True):
-            if not isinstance(value, columns.types[name] | None):
-                raise TypeError(name)
-    except (ValueError, TypeError, msgspec.DecodeError):
-        raise invalid_argument("The page's cursor is not from a search with the same sort order.") from None
-    return cursor
-
-
-def write_cursor(row: Row, search: Search) -> str:
-    """Return the position of a row, for a client to continue from."""
-    return base64.b64encode(msgspec.json.encode(_position(row, search))).decode()
-
-
 class Candidates:
     """The rows from the cursor to the page's far end, nearest first. Adding one is quick, however many come."""
 
@@ -92,7 +57,7 @@ class Candidates:
 
     def add(self, row: Row) -> None:
         """Keep a row if it may be on the page."""
-        rank = self._rank(_position(row, self._search))
+        rank = self._rank(position_of(row, self._search))
         if self._cursor is None or self._cursor < rank:
             insort(self._ranked, (rank, row), key=itemgetter(0))
             del self._ranked[self._search.offset + self._search.limit :]
@@ -123,5 +88,6 @@ def cut_page(rows: Iterable[Row], search: Search) -> list[Row]:
     return page[::-1] if search.is_backward else page
 
 
-def _position(row: Row, search: Search) -> list[Any]:
+def position_of(row: Row, search: Search) -> list[Any]:
+    """Return the values by which a row is sorted. Its cursor holds them."""
     return [row[name] for name, _ in search.order]

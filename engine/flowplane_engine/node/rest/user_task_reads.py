@@ -24,7 +24,7 @@ from flowplane_engine.node.rest.reads import search_view
 from flowplane_engine.node.rest.request import RestRequest
 from flowplane_engine.node.rest.searches import describe_page, read_search
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.view.queries.searches.task_states import ENDED_STATES, OPEN_STATES, choose_states
+from flowplane_engine.protocol.searches.task_states import ENDED_STATES, OPEN_STATES, choose_states
 
 if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import RestHandler, RestRoutes

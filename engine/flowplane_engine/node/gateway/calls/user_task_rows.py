@@ -15,17 +15,16 @@ from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.variable_json import split
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.node.gateway.filters import (
-    NUMBER,
-    TEXT,
-    TIME,
     Field,
-    any_text_of,
+    column_field,
+    key_field,
     normalize_json,
     tags_field,
     variables_field,
 )
 from flowplane_engine.node.gateway.search import Columns
 from flowplane_engine.protocol.business_ids import write_business_id
+from flowplane_engine.protocol.searches.conditions import read_business_id, read_date, read_number
 
 if TYPE_CHECKING:
     from flowplane_engine.core.records.requests import AddForm
@@ -34,15 +33,30 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.filters import Row
 
 TASK_FILTERS: Final[dict[str, Field]] = {
-    **dict.fromkeys(("state", "assignee", "name", "elementId", "processDefinitionId", "tenantId"), TEXT),
-    **dict.fromkeys(("userTaskKey", "processDefinitionKey", "processInstanceKey", "elementInstanceKey"), TEXT),
-    "businessId": TEXT,
-    "tags": tags_field,
-    **dict.fromkeys(("creationDate", "completionDate", "followUpDate", "dueDate"), TIME),
-    **dict.fromkeys(("processInstanceVariables", "localVariables"), variables_field),
-    "priority": NUMBER,
-    "candidateGroup": any_text_of("candidateGroups"),
-    "candidateUser": any_text_of("candidateUsers"),
+    "state": column_field("state"),
+    "assignee": column_field("assignee"),
+    "name": column_field("name"),
+    "elementId": column_field("elementId"),
+    "processName": column_field("processName"),
+    "processDefinitionId": column_field("processDefinitionId"),
+    "tenantId": column_field("tenantId"),
+    "userTaskKey": key_field("userTaskKey"),
+    "processDefinitionKey": key_field("processDefinitionKey"),
+    "processInstanceKey": key_field("processInstanceKey"),
+    "rootProcessInstanceKey": key_field("rootProcessInstanceKey"),
+    "elementInstanceKey": key_field("elementInstanceKey"),
+    "businessId": column_field("searchedBusinessId", read_business_id),
+    "tags": tags_field("tags"),
+    "creationDate": column_field("creationDate", read_date),
+    "completionDate": column_field("completionDate", read_date),
+    "followUpDate": column_field("followUpDate", read_date),
+    "dueDate": column_field("dueDate", read_date),
+    "processInstanceVariables": variables_field("processInstanceVariables"),
+    "localVariables": variables_field("localVariables"),
+    "priority": column_field("priority", read_number),
+    "processDefinitionVersion": column_field("processDefinitionVersion", read_number),
+    "candidateGroup": column_field("candidateGroups"),
+    "candidateUser": column_field("candidateUsers"),
 }
 TASK_COLUMNS: Final = Columns(
     {
@@ -52,7 +66,7 @@ TASK_COLUMNS: Final = Columns(
     },
     unique="userTaskKey",
 )
-VARIABLE_FILTERS: Final[dict[str, Field]] = {"name": TEXT}
+VARIABLE_FILTERS: Final[dict[str, Field]] = {"name": column_field("name")}
 VARIABLE_COLUMNS: Final = Columns(
     dict.fromkeys(("name", "value", "scopeKey", "variableKey", "processInstanceKey", "tenantId"), str), unique="name"
 )
@@ -127,6 +141,8 @@ _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "tags": lambda row: row.job.process_instance.tags,
 }
 _FOR_FILTERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
+    # As in the view, a filter ignores the spaces around an id, and finds an id that is too long to be shown.
+    "searchedBusinessId": lambda row: row.job.owner.root.business_id.strip() or None,
     "processInstanceVariables": lambda row: _as_texts(row.job.process_instance.variables),
     "localVariables": lambda row: _as_texts(row.job.owner.variables),
 }

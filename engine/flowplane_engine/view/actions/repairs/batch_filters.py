@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.searches.conditions import read_tests
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
-from flowplane_engine.view.queries.searches.operators import Bindings, read_tests
+from flowplane_engine.view.queries.searches.operators import Bindings
 
 if TYPE_CHECKING:
     import sqlite3

@@ -5,9 +5,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
+from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.view.history.details import ELEMENT_TYPES
-from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, choose_words, compare, refuse, whether
+from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, compare, refuse, whether
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
     in_instance,

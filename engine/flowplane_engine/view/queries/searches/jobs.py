@@ -5,8 +5,9 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.view.history.jobs import MAX_DISTANCE
-from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, choose_words
+from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME
 from flowplane_engine.view.queries.searches.places import business_id_of, in_instance, in_model
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, document, flag, word
 

@@ -5,13 +5,22 @@ A page is found by its order and keys alone, which an index often has. Only its 
 
 from __future__ import annotations
 
-import base64
 import zlib
-from typing import TYPE_CHECKING, Annotated, Any, Final, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 
 import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.searches.pages import (
+    MAX_ROWS,
+    WRONG_CURSOR,
+    PageOption,
+    SortOption,
+    read_cursor,
+    read_page,
+    read_sort,
+    write_page,
+)
 from flowplane_engine.view.queries.request import not_found
 from flowplane_engine.view.queries.searches.operators import Bindings, all_of
 
@@ -22,32 +31,15 @@ if TYPE_CHECKING:
     from flowplane_engine.view.queries.request import ViewRequest
     from flowplane_engine.view.queries.searches.resource import Searchable
 
-# How far rows are counted, and how far `from` and `limit` reach. A cursor goes further.
-MAX_ROWS: Final = 10_000
-_DEFAULT_LIMIT: Final = 100
 _MAX_PAGE_BYTES: Final = 16 * 1024 * 1024
-_Count = Annotated[int, msgspec.Meta(ge=0)]
-_decode_cursor = msgspec.json.Decoder(list[str | Annotated[int, msgspec.Meta(ge=-(2**63), le=2**63 - 1)] | None]).decode
-
-
-class _SortOption(msgspec.Struct, forbid_unknown_fields=True):
-    field: str
-    order: Literal["ASC", "DESC", "asc", "desc"] | None = None
-
-
-class _PageOption(msgspec.Struct, forbid_unknown_fields=True):
-    offset: _Count | None = msgspec.field(default=None, name="from")
-    limit: _Count | None = None
-    after: str | None = None
-    before: str | None = None
 
 
 class SearchQuery(msgspec.Struct):
     """The body of a search. The node has refused other members (`node.rest.reads`)."""
 
     filter: dict[str, Any] | None = None
-    sort: list[_SortOption] | None = None
-    page: _PageOption | None = None
+    sort: list[SortOption] | None = None
+    page: PageOption | None = None
 
 
 class _Term(NamedTuple):
@@ -60,60 +52,78 @@ class _Term(NamedTuple):
 class _Order:
     """The order in which rows are read. Clients see missing values last, whether a member ascends or descends."""
 
-    def __init__(self, resource: Searchable, sort: Sequence[_SortOption], *, is_backward: bool) -> None:
+    def __init__(self, resource: Searchable, sort: Sequence[SortOption], *, is_backward: bool) -> None:
         terms: dict[str, _Term] = {}
         descends = False
-        for option in sort or map(_SortOption, resource.order):
-            if (member := resource.members.get(option.field)) is None or not member.filter:
-                names = ", ".join(name for name, it in resource.members.items() if it.filter)
-                raise Refused(f"Results cannot be sorted by {option.field[:100]!r}, only by: {names}.")
-            sql, descends = member.order or member.sql, option.order in ("DESC", "desc")
+        sortable = [name for name, member in resource.members.items() if member.filter]
+        for name, descends in read_sort(sort or map(SortOption, resource.order), sortable):
+            member = resource.members[name]
+            sql = member.order or member.sql
             terms.setdefault(sql, _Term(sql, descends, member.is_required or sql in resource.key, member.if_missing))
         for sql in resource.key:
             terms.setdefault(sql, _Term(sql, descends and not resource.ties_ascend, is_required=True))
-        self.key_places = [list(terms).index(sql) for sql in resource.key]
+        self._key_places = [list(terms).index(sql) for sql in resource.key]
         self.columns = ", ".join(terms)
         self._terms = [it._replace(descends=it.descends != is_backward) for it in terms.values()]
         self._is_backward = is_backward
-        shape = resource.noun, [it.field for it in sort], [it.descends for it in terms.values()]
-        self._signature = [] if resource.shares_cursors else [zlib.crc32(msgspec.json.encode(shape))]
+        # A cursor begins with a checksum of its order, unless a node must be able to read the cursor too.
+        self._signature: list[int] = []
+        if not resource.shares_cursors:
+            shape = (resource.noun, [option.field for option in sort], [term.descends for term in terms.values()])
+            self._signature.append(zlib.crc32(msgspec.json.encode(shape)))
 
     def write(self, *, is_part: bool = False) -> str:
+        """Return what follows ORDER BY, for all rows or for one of `list_parts`."""
         nulls = " NULLS FIRST" if self._is_backward else " NULLS LAST"
-        return ", ".join(
-            f"{number} {'DESC' if it.descends else 'ASC'}"
-            + ("" if it.is_required or (is_part and number == 1 and it.if_missing) else nulls)
-            for number, it in enumerate(self._terms, 1)
-        )
+        clauses = []
+        for number, term in enumerate(self._terms, 1):
+            clause = f"{number} {'DESC' if term.descends else 'ASC'}"
+            has_nulls_apart = is_part and number == 1 and term.if_missing
+            if not term.is_required and not has_nulls_apart:
+                clause += nulls
+            clauses.append(clause)
+        return ", ".join(clauses)
 
-    def write_cursor(self, row: Sequence[Any]) -> str:
-        if not self._signature:
-            row = [str(it) if place in self.key_places else it for place, it in enumerate(row)]
-        return base64.b64encode(msgspec.json.encode([*self._signature, *row])).decode()
+    def key_of(self, row: Sequence[Any]) -> list[Any]:
+        """Return the values by which the row can be read in full."""
+        return [row[place] for place in self._key_places]
+
+    def position_of(self, row: Sequence[Any]) -> list[Any]:
+        """Return what the row's cursor holds."""
+        if self._signature:
+            return [*self._signature, *row]
+        # A node's rows have their keys as strings.
+        position = list(row)
+        for place in self._key_places:
+            position[place] = str(row[place])
+        return position
 
     def list_parts(self, cursor: str | None, values: Bindings) -> list[str]:
         """Return conditions that divide the rows after a cursor's, so that an index can give each part's order."""
         first = self._terms[0]
-        start, beyond = self._follow(cursor, values) if cursor else ("1", "1")
+        start = "1"
+        beyond = "1"
+        if cursor:
+            start, beyond = self._follow(cursor, values)
         if first.if_missing:
             return [f"{first.sql} NOT NULL AND {start} AND {beyond}", f"{first.if_missing} AND {beyond}"]
-        return [f"{start} AND {beyond}" if first.is_required else beyond]
+        if first.is_required:
+            return [f"{start} AND {beyond}"]
+        return [beyond]
 
     def _follow(self, cursor: str, values: Bindings) -> tuple[str, str]:
         """Return the bound of the first term where it has a value, and the exact condition."""
-        try:
-            parts = _decode_cursor(base64.b64decode(cursor, validate=True))
-        except (ValueError, msgspec.DecodeError):
-            parts = []
-        signature, position = parts[: len(self._signature)], parts[len(self._signature) :]
-        if signature != self._signature or len(position) != len(self._terms):
-            raise Refused("The page's cursor is not from a search with the same sort order.")
+        signature_length = len(self._signature)
+        position = read_cursor(cursor, signature_length + len(self._terms))
+        if position[:signature_length] != self._signature:
+            raise Refused(WRONG_CURSOR)
         branches: list[str] = []
-        start = "1"
-        for (sql, descends, *_), value in zip(self._terms, position, strict=True):
-            bound, operator = values.add(value), "<" if descends else ">"
-            if not branches:
-                start = str(int(self._is_backward)) if value is None else f"{sql} {operator}= {bound}"
+        start = str(int(self._is_backward))
+        for (sql, descends, *_), value in zip(self._terms, position[signature_length:], strict=True):
+            bound = values.add(value)
+            operator = "<" if descends else ">"
+            if not branches and value is not None:
+                start = f"{sql} {operator}= {bound}"
             with_null = int(self._is_backward == (value is None))
             branches.append(f"WHEN ({sql}) IS NOT {bound} THEN coalesce(({sql}) {operator} {bound}, {with_null})")
         return start, f"CASE {' '.join(branches)} END"
@@ -126,16 +136,12 @@ def read_query(request: ViewRequest) -> SearchQuery:
 
 def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound: Any) -> dict[str, Any]:
     """Return the page that a request asks for. `scope` is a further condition, with these values. Raises `Refused`."""
-    query, values, database = read_query(request), Bindings(bound), request.database
-    page = query.page or _PageOption()
-    offset, limit = page.offset or 0, _DEFAULT_LIMIT if page.limit is None else page.limit
-    if offset + limit > MAX_ROWS:
-        raise Refused(f"A page's from and limit can add up to {MAX_ROWS:,}. Use its endCursor to go further.")
-    if page.after and page.before:
-        raise Refused("A page is either after or before a cursor.")
-    order = _Order(resource, query.sort or (), is_backward=bool(page.before))
+    query = read_query(request)
+    values = Bindings(bound)
+    database = request.database
+    offset, limit, cursor, is_backward = read_page(query.page or PageOption())
+    order = _Order(resource, query.sort or (), is_backward=is_backward)
     where = all_of([scope, resource.compile_filter(query.filter or {}, values)])
-    cursor = page.after or page.before
     candidates = " UNION ALL ".join(
         f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {part} AND {where} "
         f"ORDER BY {order.write(is_part=True)} LIMIT {offset + limit})"
@@ -143,23 +149,20 @@ def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound
         for source in resource.sources
     )
     rows = database.execute(f"{candidates} ORDER BY {order.write()} LIMIT {limit} OFFSET {offset}", values).fetchall()
-    if page.before:
+    if is_backward:
         rows.reverse()
-    total, max_total = len(rows), 2**62 if resource.counts_all or resource.total else MAX_ROWS
+    total = len(rows)
+    max_total = MAX_ROWS
+    if resource.counts_all or resource.total:
+        max_total = 2**62
     if resource.total is not None:
         total = resource.total
     elif cursor or offset or total == limit:
         counting = f"SELECT count(*) FROM ({_select(resource, '1', where)} LIMIT {max_total + 1})"
         (total,) = database.execute(counting, values).fetchone()
-    return {
-        "items": list(_read_items(resource, database, [[row[it] for it in order.key_places] for row in rows], bound)),
-        "page": {
-            "totalItems": min(total, max_total),
-            "hasMoreTotalItems": total > max_total,
-            "startCursor": order.write_cursor(rows[0]) if rows else None,
-            "endCursor": order.write_cursor(rows[-1]) if rows else None,
-        },
-    }
+    items = list(_read_items(resource, database, [order.key_of(row) for row in rows], bound))
+    positions = [order.position_of(row) for row in rows[:1] + rows[-1:]]
+    return write_page(items, positions, min(total, max_total), has_more=total > max_total)
 
 
 def get(resource: Searchable, request: ViewRequest) -> dict[str, Any]:

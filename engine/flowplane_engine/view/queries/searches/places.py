@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.protocol.business_ids import write_business_id
+from flowplane_engine.protocol.searches.conditions import list_tag_conditions, read_business_id
 from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, compare
 from flowplane_engine.view.queries.searches.resource import TENANT, ResultMember, column, lookup
 
@@ -55,15 +56,9 @@ def in_element(element: str, instance: str) -> ResultMember:
     return column(element, KEY, equals=equals)
 
 
-def _read_business_id(value: Any) -> str:
-    """It is stored without the spaces around it. A pattern would match more without them."""
-    text: str = TEXT.read(value)
-    return text if "*" in text or "?" in text else text.strip()
-
-
 def business_id_of(instance: str) -> ResultMember:
     """Return an instance's business id."""
-    return lookup("b.id", ValueKind(_read_business_id, write_business_id), "business_ids b", "b.instance", instance)
+    return lookup("b.id", ValueKind(read_business_id, write_business_id), "business_ids b", "b.instance", instance)
 
 
 def tags_of(instance: str) -> ResultMember:
@@ -71,7 +66,7 @@ def tags_of(instance: str) -> ResultMember:
     has_tag = compare("g.tag", within=f"{instance} IN (SELECT g.instance FROM tags g WHERE {{}})")
 
     def has_all(tags: Any, values: Bindings) -> str:
-        return all_of(has_tag(tag, values) for tag in (tags if isinstance(tags, list) else [tags]))
+        return all_of(has_tag(tag, values) for tag in list_tag_conditions(tags))
 
     return ResultMember(
         f"(SELECT json_group_array(g.tag) FROM tags g WHERE g.instance = {instance})", msgspec.Raw, has_all

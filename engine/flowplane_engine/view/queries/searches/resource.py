@@ -8,25 +8,14 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.view.queries.searches.operators import (
-    TEXT,
-    all_of,
-    any_of,
-    choose,
-    choose_words,
-    compare,
-    whether,
-)
+from flowplane_engine.protocol.searches.conditions import choose_words
+from flowplane_engine.protocol.searches.filters import compile_group, drop_unset, read_groups
+from flowplane_engine.view.queries.searches.operators import TEXT, all_of, any_of, choose, compare, whether
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from flowplane_engine.view.queries.searches.operators import Bindings, FieldFilter, ValueKind
-
-MAX_CONDITIONS: Final = 100
-# Clients send these as empty lists when they do not filter by them.
-_LISTS: Final = ("$or", "tags", "variables", "processInstanceVariables", "localVariables")
 
 
 @dataclass(frozen=True, slots=True)
@@ -132,34 +121,18 @@ class Searchable:
 
     def compile_filter(self, conditions: Mapping[str, Any], values: Bindings) -> str:
         """Return the SQL of a client's filter, including `where`. Raises `Refused`."""
-        required = dict(conditions)
-        alternatives = [] if (given := required.pop("$or", None)) is None else given
-        if not isinstance(alternatives, list) or not all(isinstance(it, dict) for it in alternatives):
-            raise Refused("The filter $or must be a list of filters.")
-        groups = [self.drop_unset(it) for it in (required, *alternatives)]
-        lists = [it for group in groups for name, it in group.items() if name in _LISTS and isinstance(it, list)]
-        if len(groups[0]) + len(alternatives) + sum(map(len, lists)) > MAX_CONDITIONS:
-            raise Refused(f"A filter can have at most {MAX_CONDITIONS} conditions.")
-        first, *others = (self._compile_group(group, values) for group in groups)
-        return all_of([self.where, first, *([any_of(others)] if others else [])])
+        required, alternatives = read_groups(conditions, self.all_filters)
+        tests = [self.where, self._compile_group(required, values)]
+        if alternatives:
+            tests.append(any_of(self._compile_group(group, values) for group in alternatives))
+        return all_of(tests)
 
     def drop_unset(self, conditions: Mapping[str, Any]) -> dict[str, Any]:
         """Return a filter without the members that clients send although nobody has set them."""
-        return {
-            name: it
-            for name, it in conditions.items()
-            if it is not None and (it != [] or (name in self.all_filters and name not in _LISTS))
-        }
+        return drop_unset(conditions, self.all_filters)
 
     def _compile_group(self, conditions: Mapping[str, Any], values: Bindings) -> str:
-        tests = {}
-        for name, condition in conditions.items():
-            if name not in self.all_filters:
-                raise Refused(f"There is no filter {name[:100]!r}. The filters are: {', '.join(self.all_filters)}.")
-            try:
-                tests[name] = self.all_filters[name](condition, values)
-            except ValueError as expected:
-                raise Refused(f"The filter {name} needs {expected}.") from None
+        tests = compile_group(conditions, self.all_filters, values)
         for within, names in self.joint_filters.items():
             if joint := [tests.pop(name) for name in names if name in tests]:
                 tests[within] = within.format(all_of(joint))

@@ -6,10 +6,11 @@ from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
-from flowplane_engine.languages.bpmn.assignments import read_time
+from flowplane_engine.protocol.searches.conditions import read_date, read_tests
+from flowplane_engine.protocol.searches.task_states import OPEN_STATES, choose_states
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.queries.scopes import name_scopes
-from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, ValueKind, compare, read_tests
+from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, ValueKind, compare
 from flowplane_engine.view.queries.searches.pages import get, read_query, search
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
@@ -20,7 +21,6 @@ from flowplane_engine.view.queries.searches.places import (
     tags_of,
 )
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, document
-from flowplane_engine.view.queries.searches.task_states import OPEN_STATES, choose_states
 from flowplane_engine.view.queries.searches.variables import VARIABLES, by_variables
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.queries.request import ViewRequest
 
-_DATE: Final = ValueKind(lambda value: read_time(str(value)), str)
+_DATE: Final = ValueKind(read_date, str)
 _LIST_KINDS: Final = ("assignee", "candidateUser", "candidateGroup")
 # An index finds the few tasks with one of these.
 _RARE: Final = ("userTaskKey", "processInstanceKey", "elementInstanceKey", "businessId")

@@ -11,9 +11,15 @@ import msgspec
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.searches.conditions import (
+    JSON_OPERAND,
+    list_variable_conditions,
+    read_tests,
+    read_value_tests,
+)
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
-from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare, read_tests
+from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare
 from flowplane_engine.view.queries.searches.places import in_element, in_instance
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag
 
@@ -59,7 +65,7 @@ def _read_json(value: Any) -> str:
     try:
         return compact_json(msgspec.json.format(TEXT.read(value), indent=-1))
     except (ValueError, msgspec.DecodeError, RecursionError):
-        raise ValueError('JSON as text, such as "12" or "\\"ada\\""') from None
+        raise ValueError(JSON_OPERAND) from None
 
 
 def _list_spellings(text: str) -> set[str]:
@@ -82,23 +88,25 @@ def _has_value(texts: list[str], values: Bindings) -> str:
 
 
 def _compare_value(condition: Any, values: Bindings, within: str = "{}") -> str:
-    if any(it.operator[0] in "<>" for it in read_tests(condition, _read_json)):
-        raise ValueError("another operator: it compares JSON as text, so it has no $gt, $gte, $lt, $lte")
+    read_value_tests(condition, _read_json)
     return compare(_VALUE, ValueKind(_read_json, str), within=within, equals=_has_value)(condition, values)
 
 
 def by_variables(within: str, *, differs_if_missing: bool = False) -> FieldFilter:
     """Return the filter for a list of names and values. `within` is as for `compare`, and reads `variables v`."""
 
-    def compile_one(item: Any, values: Bindings) -> str:
-        if not isinstance(item, dict) or item.keys() != {"name", "value"}:
-            raise ValueError('a list such as [{"name": "total", "value": "12"}]')
-        named = within.format(f"likelihood(v.name = {values.add(TEXT.read(item['name']))}, 0.1) AND {{}}")
-        test, tests = _compare_value(item["value"], values, named), read_tests(item["value"], _read_json)
-        only_excludes = all(it.is_negated and it.operator == "IN" for it in tests)
-        return all_of([named.format("1"), test]) if only_excludes and not differs_if_missing else test
+    def compile_one(name: str, condition: Any, values: Bindings) -> str:
+        named = within.format(f"likelihood(v.name = {values.add(name)}, 0.1) AND {{}}")
+        comparison = _compare_value(condition, values, named)
+        only_excludes = all(test.is_negated and test.operator == "IN" for test in read_tests(condition, _read_json))
+        if only_excludes and not differs_if_missing:
+            return all_of([named.format("1"), comparison])
+        return comparison
 
-    return lambda items, values: all_of(compile_one(it, values) for it in (items if type(items) is list else [None]))
+    def compile_all(items: Any, values: Bindings) -> str:
+        return all_of(compile_one(name, condition, values) for name, condition in list_variable_conditions(items))
+
+    return compile_all
 
 
 # A cursor holds the value that it is sorted by.

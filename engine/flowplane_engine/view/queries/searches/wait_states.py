@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
+from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.view.queries.searches.instances import ELEMENTS
-from flowplane_engine.view.queries.searches.operators import KEY, choose_words, compare
+from flowplane_engine.view.queries.searches.operators import KEY, compare
 from flowplane_engine.view.queries.searches.places import in_instance
 from flowplane_engine.view.queries.searches.resource import Searchable, document
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from flowplane_engine.view.queries.searches.operators import choose_words, read_tests
+from flowplane_engine.protocol.searches.conditions import choose_words, read_tests
 
 OPEN_STATES: Final = frozenset({"CREATING", "CREATED", "ASSIGNING", "UPDATING", "COMPLETING", "CANCELING"})
 ENDED_STATES: Final = frozenset({"COMPLETED", "CANCELED", "FAILED"})
@@ -16,23 +16,33 @@ def choose_states(conditions: dict[str, Any], *, is_test: bool) -> frozenset[str
 
     Task lists that were written for earlier releases name no state, and expect open tasks. Test libraries expect all.
     """
-    required, *alternatives = map(_read_states, [conditions, *(conditions.get("$or") or [{}])])
-    if required is None:
-        default = TASK_STATES if is_test else OPEN_STATES
-        return default if set(alternatives) == {None} else _unite(alternatives)
-    return required & _unite(alternatives)
+    required = _read_states(conditions)
+    alternatives = [_read_states(group) for group in conditions.get("$or") or [{}]]
+    if required is not None:
+        return required & _unite(alternatives)
+    if set(alternatives) == {None} and not is_test:
+        return OPEN_STATES
+    return _unite(alternatives)
 
 
 def _unite(alternatives: list[frozenset[str] | None]) -> frozenset[str]:
-    return frozenset().union(*(TASK_STATES if it is None else it for it in alternatives))
+    united: frozenset[str] = frozenset()
+    for states in alternatives:
+        if states is None:
+            return TASK_STATES
+        united |= states
+    return united
 
 
 def _read_states(conditions: dict[str, Any]) -> frozenset[str] | None:
-    state, dates = conditions.get("state"), read_tests(conditions.get("completionDate"), str)
-    if not dates and not read_tests(state, str):
+    """Return None if the conditions say nothing about the state."""
+    state = conditions.get("state")
+    dates = read_tests(conditions.get("completionDate"), str)
+    state_tests = read_tests(state, str)
+    if not dates and not state_tests:
         return None
-    # Earlier releases took any word.
-    words = TASK_STATES.union(*(it.operand for it in read_tests(state, str) if it.operator == "IN"))
+    # Earlier releases accepted any word as a state, so an unknown word is no error.
+    words = TASK_STATES.union(*(test.operand for test in state_tests if test.operator == "IN"))
     states = TASK_STATES.intersection(choose_words(state, sorted(words)))
     for test in dates:
         if not test.is_negated:
