@@ -172,3 +172,20 @@ def test_a_node_remembers_a_key_after_a_restart(tmp_path):
             assert [broadcast(it) for it in ("go", "stop")] == [200, 422]
             assert len(wait_until(client.keys)) == 1
             assert node.stop() == 0
+
+
+def test_a_view_at_its_limit_refuses_new_keys_and_forgets_none(scenario):
+    scenario.post("signals", SIGNAL, "oldest")
+    scenario.database.execute(
+        """WITH numbers (number) AS (SELECT 2 UNION ALL SELECT number + 1 FROM numbers WHERE number < 50000)
+        INSERT INTO first_attempts (request, expires_at) SELECT number, ? FROM numbers""",
+        (scenario.view.follower.progress.now + HOUR_MS,),
+    )
+    refusal = scenario.post("signals", SIGNAL, "new")
+    assert scenario.post("signals", SIGNAL, "oldest").is_replay
+    assert (refusal.status, refusal.title, len(scenario.commands)) == (409, "RESOURCE_EXHAUSTED", 1)
+    assert "Try again in 60 minutes" in refusal.detail
+    assert scenario.post("signals", SIGNAL, key="").status == 200
+    scenario.view.follower.progress.now += HOUR_MS
+    assert scenario.post("signals", SIGNAL, "new").status == 200
+    assert scenario.post("signals", SIGNAL, "oldest").is_replay

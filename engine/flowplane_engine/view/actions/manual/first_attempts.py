@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import asyncio
+import math
+from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, NamedTuple
 from weakref import WeakValueDictionary
 
-from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.support.times import MINUTE
+from flowplane_engine.view.stalls.stall import count_of
 
 if TYPE_CHECKING:
     import sqlite3
     from collections.abc import Awaitable, Callable
 
-# Every view and every backup has them all.
+# The table is limited, because every view and every backup has all its rows.
 _MAX_ROWS: Final = 50_000
 _TABLE: Final = """
 CREATE TABLE IF NOT EXISTS first_attempts (id INTEGER PRIMARY KEY AUTOINCREMENT, key BLOB, timeline INT, expires_at INT,
@@ -26,7 +30,8 @@ _FIND: Final = """
 SELECT request, command_id, sent_at, CASE WHEN timeline = ?3 THEN result END FROM first_attempts
 WHERE (key = ?1 OR (request = ?2 AND timeline = ?3)) AND +expires_at > ?4 ORDER BY key IS ?1 DESC"""
 _FINISH: Final = "UPDATE first_attempts SET timeline = ?, result = ? WHERE request = ?"
-_TRIM: Final = f"DELETE FROM first_attempts WHERE id <= (SELECT max(id) FROM first_attempts) - {_MAX_ROWS}"
+# The id of a released row is used again, because gaps would spread the rows over ever more replicated entries.
+_INSERT: Final = "INSERT INTO first_attempts VALUES ((SELECT max(id) + 1 FROM first_attempts), ?, ?, ?, ?, ?, ?, ?)"
 _EXPIRE: Final = (
     "DELETE FROM first_attempts WHERE id IN (SELECT id FROM first_attempts WHERE expires_at <= ? LIMIT 500)"
 )
@@ -66,18 +71,34 @@ class FirstAttempts:
         return FirstAttempt(*row) if row else None
 
     async def reserve(self, key: bytes | None, attempt: FirstAttempt, timeline: int, expires_at: int) -> None:
-        """Return when any view that takes over will know that the request may have been sent."""
-        with transaction(self._database):
-            row = (key, timeline, expires_at, *attempt)
-            self._database.execute("INSERT INTO first_attempts VALUES (NULL, ?, ?, ?, ?, ?, ?, ?)", row)
-            self._database.execute(_TRIM)
-            self._database.execute(_EXPIRE, (attempt.sent_at,))
+        """Return when any view that takes over will know that the request may have been sent.
+
+        Raises:
+            Refused: the table is full. Forgetting another request early would let its repeat take effect again.
+        """
+        self._database.execute(_EXPIRE, (attempt.sent_at,))
+        self._check_capacity(attempt.sent_at)
+        self._database.execute(_INSERT, (key, timeline, expires_at, *attempt))
         try:
             if self._replicate is not None:
                 await self._replicate()
         except asyncio.CancelledError:
             self.release(attempt)
             raise
+
+    def _check_capacity(self, now: int) -> None:
+        (count,) = self._database.execute("SELECT count(*) FROM first_attempts").fetchone()
+        if count < _MAX_ROWS:
+            return
+        (next_expiry,) = self._database.execute("SELECT min(expires_at) FROM first_attempts").fetchone()
+        minutes = max(math.ceil((next_expiry - now) / MINUTE), 1)
+        detail = (
+            f"This cluster already remembers {_MAX_ROWS:,} idempotency keys and request ids, which is its limit. "
+            f"Nothing was changed. Try again in {count_of(minutes, 'minute')}, when the next one expires, "
+            "or use the cluster's own REST or gRPC API."
+        )
+        # A 503 would leave open whether anything has changed.
+        raise Refused(detail, HTTPStatus.CONFLICT, "RESOURCE_EXHAUSTED")
 
     def finish(self, attempt: FirstAttempt, timeline: int, result: bytes) -> None:
         """Store the result for the repeats."""
