@@ -19,6 +19,9 @@ if TYPE_CHECKING:
 _Id: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 _Variables: TypeAlias = Annotated[dict[str, msgspec.Raw], about("For `set_variables`, and to set before a `retry`.")]
 _AT_ELEMENT = "? IN ('', (SELECT element_id FROM steps WHERE id = step))"
+# A repeat would apply an expression such as `amount * 100` to its own result.
+UNCONFIRMED_CHANGE = "The engine has not confirmed the change. Check the variable before you repeat it."
+_MAY_HAVE_CHANGED = "The variables may have been changed, so check them before you repeat the expressions. "
 
 
 class NothingToDo(Exception):
@@ -156,11 +159,12 @@ class Retry(VariableAction, tag="retry", kw_only=True, omit_defaults=True):
             (instance, last_key, self.element),
         ).fetchall()
         owners = {owner for key, owner, *_ in rows if self.includes(key)}
+        warning = _MAY_HAVE_CHANGED if self.expressions else ""
         for key, owner, ended_at, message in rows:
             if ended_at is None and key > last_key and owner in owners:
-                raise RepairFailed(f"The incident has come back: {message}")
+                raise RepairFailed(f"{warning}The incident has come back: {message}")
             if ended_at is None and self.includes(key):
-                return "The incident is still open."
+                return f"{warning}The incident is still open."
         return ""
 
 
@@ -210,7 +214,7 @@ class SetVariables(VariableAction, tag="set_variables", kw_only=True):
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
         if self.expressions:
-            raise RepairFailed("The engine has not confirmed the change. Check the variable before you repeat it.")
+            raise RepairFailed(UNCONFIRMED_CHANGE)
         query = "SELECT value FROM variables WHERE instance = ? AND scope = ? AND name = ?"
         for name, value in self.variables.items():
             if database.execute(query, (instance, self.scope_key or instance, name)).fetchone() != (

@@ -14,6 +14,7 @@ import msgspec
 from flowplane_engine.core.records.freeze import FROZEN_REASON
 from flowplane_engine.support.times import MINUTE, SECOND
 from flowplane_engine.view.actions.repairs.actions import (
+    UNCONFIRMED_CHANGE,
     Cancel,
     Delete,
     Modify,
@@ -260,10 +261,15 @@ class RepairRunner:
             answer = await self._send(command)
             if answer.status >= HTTPStatus.BAD_REQUEST:
                 detail = msgspec.json.decode(answer.body)["detail"]
-                if isinstance(action, Retry) and action.expressions and command is not commands[0]:
-                    # This also keeps a move from planning the instance again, which would compute the values twice.
-                    detail = f"The variables were changed, so retry without the expressions. {detail}"
                 is_unknown = answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+                if isinstance(action, Retry) and action.expressions:
+                    if command is not commands[0]:
+                        # This also keeps a move from planning the instance again, and so computing the values twice.
+                        detail = f"The variables were changed, so retry without the expressions. {detail}"
+                    elif is_unknown and detail != FROZEN_REASON:
+                        # The history cannot show whether the values were computed.
+                        self._mark(repair, instance, "failed", UNCONFIRMED_CHANGE)
+                        return
                 self._mark(repair, instance, "sent" if is_unknown else "failed", detail)
                 return
             if command is commands[0]:
