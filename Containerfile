@@ -48,6 +48,7 @@ COPY common common
 COPY config config
 COPY console console
 COPY docs docs
+COPY engine/flowplane_shared flowplane_shared
 COPY flowplane flowplane
 COPY provisioning provisioning
 COPY tenants tenants

@@ -93,10 +93,6 @@ contract: setup-development #: Export the routes that the engine declares below 
 	@mkdir -p build
 	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file > build/contract.json
 	@mv build/contract.json provisioning/workflows/contract.json
-	cp engine/flowplane_engine/support/proxy.py common/
-	cp engine/flowplane_engine/view/queries/conditions.py provisioning/workflows/
-	cp engine/flowplane_engine/view/outbound/addresses.py engine/flowplane_engine/support/retry_after.py tenants/outbound/
-	cp engine/flowplane_engine/view/outbound/notices.py engine/flowplane_engine/view/outbound/access.py tenants/outbound/
 
 shell: setup #: Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell

@@ -266,7 +266,7 @@ def compile_sources() -> None:
     Container images often tell Python to write no bytecode, and then every process would compile them again.
     """
     apps = ("billing", "common", "config", "console", "provisioning", "tenants")
-    for package in (*apps, "embedded", "engine/flowplane_engine", "examples", "flowplane", "tools"):
+    for package in (*apps, "embedded", "engine/flowplane_engine", "examples", "flowplane", "flowplane_shared", "tools"):
         compileall.compile_dir(CHECKOUT / package, quiet=2)
 
 

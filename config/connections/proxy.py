@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from django.core.exceptions import ImproperlyConfigured
 
-from common.proxy import Proxy
 from config.env import PREFIX, Environment
+from flowplane_shared.proxy import Proxy
 
 
 def read_proxy(env: Environment) -> Proxy:

@@ -6,7 +6,7 @@ import re
 
 from console.workflows.error_texts import headline
 from console.workflows.page import Json
-from provisioning.workflows.conditions import VariableCondition
+from flowplane_shared.conditions import VariableCondition
 
 # A mark of content.css and a word, by the kind of thing and its state in the view.
 STATES = {

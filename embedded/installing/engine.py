@@ -30,6 +30,7 @@ from embedded.setup import CHECKOUT
 from embedded.wheels import install_wheels
 
 SOURCE = CHECKOUT / "engine"
+PACKAGES = ("flowplane_engine", "flowplane_shared")
 # With the extra: all releases share its files, and a release cannot be changed once someone wants a comparison.
 LOCKS = [CHECKOUT / "requirements" / name for name in ("engine.txt", "log-server.txt", "conformance.txt")]
 PYTHON = Path(sys.executable).resolve()
@@ -95,7 +96,9 @@ def _version_of(release: Path) -> tuple[int, ...] | None:
 
 
 def _source_files() -> list[Path]:
-    files = (it for it in (SOURCE / "flowplane_engine").rglob("*") if it.suffix in (".py", ".bpmn", ".dmn", ".form"))
+    files: list[Path] = []
+    for package in PACKAGES:
+        files += (path for path in (SOURCE / package).rglob("*") if path.suffix in (".py", ".bpmn", ".dmn", ".form"))
     return [SOURCE / "pyproject.toml", *sorted(files)]
 
 
@@ -147,7 +150,8 @@ def _install_runtime(folder: Path) -> None:
 
 
 def _copy_python(target: Path) -> None:
-    base, standard = Path(sys.base_prefix), Path(sysconfig.get_path("stdlib"))
+    base = Path(sys.base_prefix)
+    standard = Path(sysconfig.get_path("stdlib"))
     (target / "bin").mkdir(parents=True)
     shutil.copy(PYTHON, target / "bin")
     shutil.copytree(standard, target / standard.relative_to(base), ignore=shutil.ignore_patterns(*EXCLUDED))

@@ -6,9 +6,9 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from common.errors import InvalidRequest
+from flowplane_shared.conditions import InvalidCondition, VariableCondition, parse_condition
 from provisioning import policy
 from provisioning.domain.releases import Feature, supports
-from provisioning.workflows.conditions import InvalidCondition, VariableCondition, parse_condition
 from provisioning.workflows.contract import members_of
 
 _SAMPLES = 5

@@ -11,13 +11,13 @@ from rest_framework import serializers, status
 from rest_framework.request import Request
 from rest_framework.response import Response
 
+from flowplane_shared.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL
 from tenants.api.base import StrictSerializer, actor_in, page_response, page_serializer, read_body
 from tenants.api.fields import NameField, one_of
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery, PageQuery
 from tenants.api.serializers import EmptyBody, Shape
 from tenants.api.strict import StrictView, accepts
-from tenants.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL
 from tenants.services.webhooks import subscriptions
 from tenants.services.webhooks.outbox import Event
 

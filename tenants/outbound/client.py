@@ -23,8 +23,8 @@ from requests.utils import get_environ_proxies
 
 from common import __version__, pools
 from common.errors import InvalidRequest, Temporary
-from common.proxy import UNREACHABLE, Proxy, ProxyFailed, check_tunnel
-from tenants.outbound.addresses import Target, check_url, parse_url, resolve_allowed
+from flowplane_shared.addresses import Target, check_url, parse_url, resolve_allowed
+from flowplane_shared.proxy import UNREACHABLE, Proxy, ProxyFailed, check_tunnel
 
 MAX_URL_LENGTH = 2000
 _CONNECT_SECONDS = 4.0

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tenants.outbound import addresses
+from flowplane_shared import addresses
 from tests.charts.cases import Object, Values, assert_matches_golden, find_ignored_values, get_object, run_helm
 from tests.charts.product_cases import (
     ALL,

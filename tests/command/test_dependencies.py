@@ -74,9 +74,14 @@ def test_every_imported_package_is_declared(project: str) -> None:
     sources = {path for package in packages for path in (CHECKOUT / project / package).rglob("*.py")}
     # Only pytest loads its plugin.
     sources -= {CHECKOUT / "engine/flowplane_engine/pytest_plugin/__init__.py"}
-    imported = set().union(*map(list_imports, sources)) - {*sys.stdlib_module_names, *packages}
+    imported = set().union(*map(list_imports, sources)) - {*sys.stdlib_module_names, *packages, "flowplane_shared"}
     wheels = packages_distributions()
     assert {name for name in imported if not declared & {*map(canonicalize_name, wheels.get(name, ()))}} == set()
+
+
+def test_the_shared_package_needs_only_the_standard_library() -> None:
+    imported = set().union(*map(list_imports, (CHECKOUT / "engine/flowplane_shared").rglob("*.py")))
+    assert imported - {*sys.stdlib_module_names, "flowplane_shared"} == set()
 
 
 @each_project

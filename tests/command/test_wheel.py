@@ -138,11 +138,12 @@ def source_files(*paths: str) -> list[str]:
 def test_wheel_has_one_package_with_every_file_of_the_product(wheel: Path) -> None:
     names = contents(wheel).keys()
     assert {name.partition("/")[0] for name in names} == {"flowplane", DIST_INFO}
-    engine = ("engine/flowplane_engine", "engine/pyproject.toml", "LICENSE", "NOTICE")
+    engine = ("engine/flowplane_engine", "engine/flowplane_shared", "engine/pyproject.toml", "LICENSE", "NOTICE")
     engine += tuple(
         f"requirements/{name}" for name in ("engine.txt", "log-server.txt", "conformance.txt", "programs.lock")
     )
     assert {f"flowplane/{name}" for name in source_files(*PACKAGES, *engine, "charts", "manage.py")} - names == set()
+    assert "flowplane/flowplane_shared/__init__.py" in names
 
 
 def test_wheel_has_only_the_front_end_files_that_pages_use_and_their_licences(wheel: Path) -> None:

@@ -1,9 +1,7 @@
 """Requests to customers' servers go only where they may, and end in time."""
 
 import time
-from pathlib import Path
 
-import flowplane_engine
 import pytest
 
 from config.connections.proxy import read_proxy
@@ -12,12 +10,6 @@ from tenants import outbound
 from tests.receiver import receiver, serve
 
 __all__ = ["receiver"]
-
-
-@pytest.mark.parametrize("path", ["outbound/addresses.py", "support/retry_after.py"])
-def test_the_rules_are_the_engines(path):
-    theirs = Path(flowplane_engine.__file__).parent / path
-    assert Path(outbound.__file__).with_name(theirs.name).read_text() == theirs.read_text()
 
 
 def test_a_private_address_and_a_private_ca_need_the_operator(receiver, settings, monkeypatch):

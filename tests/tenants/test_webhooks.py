@@ -1,6 +1,5 @@
 """An organization's webhooks get its events, signed and in order, and nobody else's."""
 
-import inspect
 import json
 import threading
 from datetime import timedelta
@@ -9,14 +8,11 @@ import pytest
 from cryptography.fernet import Fernet
 from django.db.models.functions import Now
 from django.urls import resolve
-from flowplane_engine.view.outbound import access as engine_access
-from flowplane_engine.view.outbound import notices as engine_notices
 from standardwebhooks import WebhookVerificationError
 
 from provisioning import reconciler, services
 from tenants import tokens
 from tenants.models import AuditEvent, Webhook, WebhookDelivery
-from tenants.outbound import access, notices
 from tenants.services.webhooks import delivery
 from tenants.services.webhooks.outbox import Event, queue_events
 from tests.automation import WEBHOOK, make_webhook
@@ -103,11 +99,6 @@ def test_an_eleventh_webhook_needs_a_deletion_first(alice, charlie, api):
     assert create(charlie).status_code == 201
     api(alice).delete(f"/api/v1/webhooks/{first.pk}")
     assert create(alice).status_code == 201
-
-
-def test_the_formats_are_the_engines():
-    assert inspect.getsource(notices) == inspect.getsource(engine_notices), "Run make contract."
-    assert inspect.getsource(access) == inspect.getsource(engine_access), "Run make contract."
 
 
 def test_a_test_at_pagerduty_is_resolved_after_retry_after(alice, api, browser, receiver):

@@ -14,8 +14,8 @@ from common.errors import ControlPlaneError
 from console.views.common import status_of
 from console.workflows.instances.filters import InstanceFilterForm
 from console.workflows.page import Json, ViewPage, view_page
+from flowplane_shared.conditions import InvalidCondition, parse_condition
 from provisioning.domain.releases import Feature, supports
-from provisioning.workflows.conditions import InvalidCondition, parse_condition
 from provisioning.workflows.contract import max_length
 from tenants.roles import Permission
 

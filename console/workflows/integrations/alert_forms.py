@@ -10,8 +10,8 @@ from django import forms
 from console.forms.headers import HeadersField
 from console.workflows.editing import SettingForm, url_field
 from console.workflows.page import Json
+from flowplane_shared.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL, SERVICES
 from provisioning.workflows.contract import max_length, members_of
-from tenants.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL, SERVICES
 
 REASONS = members_of("NewWebhook")["reasons"]["labels"]
 

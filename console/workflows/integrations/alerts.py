@@ -13,10 +13,10 @@ from console.workflows import editing
 from console.workflows.integrations.alert_forms import FORMS, REASONS, find_form
 from console.workflows.page import Json, ViewPage, find_item, view_page
 from console.workflows.probes import render_with_probe
+from flowplane_shared.notices import SERVICES
 from provisioning import selectors, services
 from provisioning.errors import ViewUnavailable
 from provisioning.workflows.changes import channels_refusal
-from tenants.outbound.notices import SERVICES
 from tenants.roles import Permission
 
 _MESSAGES = {

@@ -18,7 +18,7 @@ from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.versions import Origin
 from flowplane_engine.support.exit_codes import Problem
-from flowplane_engine.support.proxy import Proxy
+from flowplane_shared.proxy import Proxy
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence

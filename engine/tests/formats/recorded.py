@@ -87,7 +87,8 @@ def archive_of(version):
 
 def check_out(commit, folder):
     """Return the program that runs the engine of a commit."""
-    archive = subprocess.run(["git", "archive", commit, "flowplane_engine"], cwd=ROOT, capture_output=True, check=True)
+    # Earlier commits have no flowplane_shared, so a pattern selects the packages.
+    archive = subprocess.run(["git", "archive", commit, "flowplane_*"], cwd=ROOT, capture_output=True, check=True)
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
     # The node's view and backups are further processes, which must run that commit too.
     prepare = f"import os, sys; sys.path.insert(0, {str(folder)!r}); os.environ['PYTHONPATH'] = sys.path[0]"

@@ -6,7 +6,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from common.proxy import Proxy
+from flowplane_shared.proxy import Proxy
 from provisioning.backends.engine.start_settings import digest_settings
 from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.local.layout import RegionFolder

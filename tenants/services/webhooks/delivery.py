@@ -21,10 +21,10 @@ from django.db import transaction
 from django.db.models import Case, Count, OuterRef, Q, QuerySet, Subquery, When
 from django.db.models.functions import Now
 
+from flowplane_shared.notices import TEST
+from flowplane_shared.retry_after import read_retry_after
 from tenants import outbound, tokens
 from tenants.models import Webhook, WebhookDelivery
-from tenants.outbound.notices import TEST
-from tenants.outbound.retry_after import read_retry_after
 from tenants.services.webhooks.messages import encode_message, read_headers
 from tenants.services.webhooks.outbox import PROBE
 

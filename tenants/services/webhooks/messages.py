@@ -7,9 +7,9 @@ from typing import Any
 
 from django.conf import settings
 
+from flowplane_shared.notices import SERVICES, TEST, TEST_ENDED, Notice, describe_end, describe_test, encode_notice
 from tenants import tokens
 from tenants.models import Webhook, WebhookDelivery
-from tenants.outbound.notices import SERVICES, TEST, TEST_ENDED, Notice, describe_end, describe_test, encode_notice
 from tenants.services.webhooks.outbox import ENDS, INCIDENT_ENDED, PROBE, Event
 
 

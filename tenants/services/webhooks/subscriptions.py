@@ -16,13 +16,13 @@ from django.db.models import OuterRef, QuerySet, Subquery
 from django.db.models.functions import Now
 
 from common.errors import Conflict, EntitlementExceeded, InvalidRequest, NotFound
+from flowplane_shared import access, notices
 from tenants import audit, outbound, tokens
 from tenants.actor import Actor
 from tenants.db_time import database_now
 from tenants.errors import NameTaken
 from tenants.models import Webhook, WebhookDelivery
 from tenants.naming import clean_name
-from tenants.outbound import access, notices
 from tenants.paging import Page, Slice, slice_newest_first
 from tenants.roles import Permission
 from tenants.services.organizations import lock_organization

@@ -1,18 +1,10 @@
 """The control plane checks filters itself, because earlier engines do not."""
 
-from pathlib import Path
-
 import pytest
 
 from common.errors import InvalidRequest
 from provisioning.errors import NoView
-from provisioning.workflows import conditions
 from provisioning.workflows.filters import check_filter
-
-
-def test_it_reads_conditions_as_the_engine_does():
-    engines = Path(__file__).parents[3] / "engine/flowplane_engine/view/queries/conditions.py"
-    assert Path(conditions.__file__).read_bytes() == engines.read_bytes(), "Run `make contract`."
 
 
 def test_an_earlier_engine_gets_no_filter_that_it_would_misread_or_lacks():

@@ -8,7 +8,7 @@ from http import HTTPStatus
 from typing import Final, NamedTuple
 
 from flowplane_engine.node.backup.contents import Reason, TransferFailed
-from flowplane_engine.support.retry_after import read_retry_after
+from flowplane_shared.retry_after import read_retry_after
 
 # The status does not tell: S3 sends RequestTimeout with 400, and any error of a multipart upload's last step with 200.
 _BUSY: Final = re.compile(rb"<Code>(SlowDown|RequestTimeout|Throttling|RequestLimitExceeded|TooManyRequests)")

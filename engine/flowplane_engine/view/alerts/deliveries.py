@@ -12,8 +12,8 @@ from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import DAY, SECOND
 from flowplane_engine.view.destinations.base.channel import Reporter
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.notices import TEST, TEST_ENDED
 from flowplane_engine.view.outbound.rules import ALERT_BACKOFF, Outcome
+from flowplane_shared.notices import TEST, TEST_ENDED
 
 if TYPE_CHECKING:
     import sqlite3

@@ -11,8 +11,8 @@ from flowplane_engine.protocol.messages import Section
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import DAY, SECOND
 from flowplane_engine.view.destinations.base.channel import Channel, Reporter
-from flowplane_engine.view.outbound import notices
 from flowplane_engine.view.outbound.rules import ALERT_BACKOFF, Outcome
+from flowplane_shared import notices
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

@@ -24,15 +24,15 @@ from flowplane_engine.view.destinations.base.channel import LATER_REASONS, Chann
 from flowplane_engine.view.destinations.registry import CHANNELS, DEFAULT_CHANNEL
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.tables.rows import read_rows
-from flowplane_engine.view.outbound.access import clean_access
-from flowplane_engine.view.outbound.addresses import parse_url, warn_of_host
 from flowplane_engine.view.outbound.headers import change_headers
-from flowplane_engine.view.outbound.notices import TEST
 from flowplane_engine.view.outbound.probes import Inconclusive
-from flowplane_engine.view.outbound.signatures import make_secret
 from flowplane_engine.view.queries.listing import Listing
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
 from flowplane_engine.view.stalls.schemas import Alert
+from flowplane_shared.access import clean_access
+from flowplane_shared.addresses import parse_url, warn_of_host
+from flowplane_shared.notices import TEST
+from flowplane_shared.signatures import make_secret
 
 if TYPE_CHECKING:
     from flowplane_engine.view.alerts.alerts import Alerts

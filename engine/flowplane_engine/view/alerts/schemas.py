@@ -12,9 +12,9 @@ from flowplane_engine.protocol.routes.changes import (
 from flowplane_engine.protocol.types import ANY_OF, Before, From, Input, Opaque, PageQuery, Pausable, about
 from flowplane_engine.view.destinations.registry import CHANNELS, DEFAULT_CHANNEL
 from flowplane_engine.view.outbound.headers import HeaderNames, SecretHeaders
-from flowplane_engine.view.outbound.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL
 from flowplane_engine.view.outbound.probes import Probed
 from flowplane_engine.view.stalls.stall import Reason
+from flowplane_shared.notices import PAGERDUTY_EU_URL, PAGERDUTY_URL
 
 _ProcessId: TypeAlias = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
 _Kind: TypeAlias = Annotated[str, about(f"`{DEFAULT_CHANNEL}` by default.", enum=list(CHANNELS))]

@@ -12,7 +12,7 @@ from multipart import parse_options_header
 
 from flowplane_engine.languages.feel import EvaluationError, as_text, decode_json, due_time, encode_json, type_name
 from flowplane_engine.view.connectors.errors import Unusable
-from flowplane_engine.view.outbound.access import HEADER_NAME
+from flowplane_shared.access import HEADER_NAME
 
 if TYPE_CHECKING:
     from collections.abc import Iterable

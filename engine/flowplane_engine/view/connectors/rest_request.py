@@ -15,7 +15,7 @@ from flowplane_engine.view.connectors import content
 from flowplane_engine.view.connectors.content import FilePart, is_true, read_context, to_text
 from flowplane_engine.view.connectors.errors import Unusable
 from flowplane_engine.view.connectors.vault import URL_CHARACTERS
-from flowplane_engine.view.outbound.addresses import Target, parse_url
+from flowplane_shared.addresses import Target, parse_url
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json

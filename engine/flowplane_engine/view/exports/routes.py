@@ -17,8 +17,8 @@ from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.destinations.registry import EXPORTS
 from flowplane_engine.view.exports import schemas
-from flowplane_engine.view.outbound.addresses import warn_of_host
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, not_found, refusing_invalid, writing
+from flowplane_shared.addresses import warn_of_host
 
 if TYPE_CHECKING:
     from flowplane_engine.view.destinations.base.export import Export

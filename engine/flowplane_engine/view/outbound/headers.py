@@ -8,8 +8,8 @@ import msgspec
 
 from flowplane_engine.protocol.routes.changes import require_again
 from flowplane_engine.protocol.types import Json, about
-from flowplane_engine.view.outbound.access import MAX_HEADERS, MAX_LENGTH, split_credentials
-from flowplane_engine.view.outbound.addresses import parse_url
+from flowplane_shared.access import MAX_HEADERS, MAX_LENGTH, split_credentials
+from flowplane_shared.addresses import parse_url
 
 if TYPE_CHECKING:
     from collections.abc import Mapping

@@ -9,17 +9,17 @@ from typing import TYPE_CHECKING, Final, NamedTuple
 import h11
 
 from flowplane_engine import __version__
-from flowplane_engine.support.proxy import ProxyFailed
-from flowplane_engine.support.retry_after import read_retry_after
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.resolver import Resolver
 from flowplane_engine.view.outbound.tunnel import open_tunnel
+from flowplane_shared.proxy import ProxyFailed
+from flowplane_shared.retry_after import read_retry_after
 
 if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
-    from flowplane_engine.view.outbound.addresses import Target
     from flowplane_engine.view.outbound.rules import HttpRules
+    from flowplane_shared.addresses import Target
 
 _CONNECT_SECONDS: Final = 4.0
 _READ_BYTES: Final = 16 * 1024

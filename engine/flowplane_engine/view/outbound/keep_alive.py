@@ -14,7 +14,7 @@ from flowplane_engine.view.outbound.http_client import HttpClient, Response
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-    from flowplane_engine.view.outbound.addresses import Target
+    from flowplane_shared.addresses import Target
 
 # Less than common servers keep an idle connection.
 _IDLE_SECONDS: Final = 1.5

@@ -8,10 +8,10 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from functools import partial
 from typing import TYPE_CHECKING
 
-from flowplane_engine.support.proxy import Proxy
 from flowplane_engine.support.trust import make_client_context
-from flowplane_engine.view.outbound.addresses import UNENCRYPTED, resolve_allowed
 from flowplane_engine.view.outbound.errors import RemoteFailed
+from flowplane_shared.addresses import UNENCRYPTED, resolve_allowed
+from flowplane_shared.proxy import Proxy
 
 if TYPE_CHECKING:
     import ssl

@@ -6,12 +6,12 @@ import asyncio
 import re
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.support.proxy import UNREACHABLE, ProxyFailed, check_tunnel
+from flowplane_shared.proxy import UNREACHABLE, ProxyFailed, check_tunnel
 
 if TYPE_CHECKING:
     import socket
 
-    from flowplane_engine.support.proxy import Proxy
+    from flowplane_shared.proxy import Proxy
 
 _STEP_SECONDS: Final = 4.0
 

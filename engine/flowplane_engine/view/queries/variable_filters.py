@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
-from flowplane_engine.view.queries.conditions import InvalidCondition, VariableCondition, parse_condition
+from flowplane_shared.conditions import InvalidCondition, VariableCondition, parse_condition
 
 if TYPE_CHECKING:
     import sqlite3

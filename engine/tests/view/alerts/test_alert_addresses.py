@@ -1,7 +1,8 @@
 """Where a webhook may lead. Nothing here connects."""
 
 import pytest
-from flowplane_engine.view.outbound.addresses import is_allowed, parse_url
+
+from flowplane_shared.addresses import is_allowed, parse_url
 
 PUBLIC = "1.1.1.1 100.63.255.255 100.128.0.0 172.32.0.1 223.255.255.254 2606:4700::1 ::ffff:1.1.1.1 64:ff9b::1.1.1.1"
 NOT_PUBLIC = """

@@ -9,13 +9,14 @@ import pytest
 from flowplane_engine.protocol.messages import ViewSettings
 from flowplane_engine.view.actions.erasure.removal import redact_alerts
 from flowplane_engine.view.alerts import deliveries, retired
-from flowplane_engine.view.outbound.notices import PAGERDUTY_EU_URL
 from flowplane_engine.view.outbound.probes import run_probe
 from flowplane_engine.view.stalls.stall import Place, Reason, Stall
 from microsoft_teams.cards import AdaptiveCard, OpenUrlAction, RichTextBlock, TextRun
 from slack_sdk.models.blocks import Block
 from tests.view.receiver import NETWORK, Receiver
 from tests.view.scenario import ViewScenario
+
+from flowplane_shared.notices import PAGERDUTY_EU_URL
 
 KEY = "k3" * 16
 CONSOLE = "https://console.test/clusters/1"

@@ -10,7 +10,6 @@ from flowplane_engine.view.alerts import deliveries
 from flowplane_engine.view.alerts.deliveries import MAX_LOGGED, MAX_PENDING, Deliveries
 from flowplane_engine.view.destinations.webhook.channel import Webhook
 from flowplane_engine.view.history.tables.database import open_database
-from flowplane_engine.view.outbound.notices import TEST
 from flowplane_engine.view.outbound.rules import ALERT_BACKOFF
 from flowplane_engine.view.settings.replication.part import Origin
 from flowplane_engine.view.settings.replication.rows import Rows
@@ -18,6 +17,8 @@ from flowplane_engine.view.stalls.missing_nodes import find_missing_nodes
 from flowplane_engine.view.startup import REPLICATED_TABLES
 from tests.view.receiver import NETWORK, Receiver
 from tests.view.scenario import ViewScenario
+
+from flowplane_shared.notices import TEST
 
 OPENED = "alert.opened"
 

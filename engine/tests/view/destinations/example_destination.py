@@ -8,10 +8,11 @@ from flowplane_engine.view.destinations.base.channel import Channel
 from flowplane_engine.view.destinations.base.destination import Destination
 from flowplane_engine.view.destinations.base.export import Export, Origin
 from flowplane_engine.view.feeds.transitions.feed import TransitionFeed
-from flowplane_engine.view.outbound.addresses import check_url, parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.http_client import HttpClient
 from flowplane_engine.view.outbound.rules import HttpRules
+
+from flowplane_shared.addresses import check_url, parse_url
 
 RULES = HttpRules("log server")
 

@@ -5,8 +5,6 @@ import socket
 
 import pytest
 from flowplane_engine.node.settings import read_settings
-from flowplane_engine.support.proxy import Proxy
-from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.http_client import HttpClient
 from flowplane_engine.view.outbound.rules import HttpRules
@@ -15,6 +13,9 @@ from tests.servers.proxy import PASSWORD, VARIABLE, running_proxy
 from tests.view.client import find_view
 from tests.view.connectors.parts import OPTIONS, ConnectorClient, rest_task
 from tests.view.receiver import NETWORK, Receiver
+
+from flowplane_shared.addresses import parse_url
+from flowplane_shared.proxy import Proxy
 
 
 @pytest.fixture

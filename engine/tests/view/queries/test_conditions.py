@@ -3,9 +3,10 @@
 import pytest
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.view.dispatch import respond
-from flowplane_engine.view.queries.conditions import InvalidCondition, parse_condition
 from tests.languages.bpmn.build import end, loop, process, service_task, start
 from tests.view.scenario import ViewScenario
+
+from flowplane_shared.conditions import InvalidCondition, parse_condition
 
 UNCLEAR = """id != A-1 and id != A-2
 id != "A-1" AND id != "A-2"

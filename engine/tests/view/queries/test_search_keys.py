@@ -3,7 +3,8 @@
 import msgspec
 import pytest
 from flowplane_engine.view.destinations.search.settings import SearchDestination
-from flowplane_engine.view.outbound.addresses import parse_url
+
+from flowplane_shared.addresses import parse_url
 
 URL = "https://search-a.eu-west-1.es.amazonaws.com"
 KEY = {"aws_access_key_id": " TENANT\n", "aws_secret_access_key": "hidden ", "aws_session_token": "to\nken"}

@@ -10,7 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from common.errors import Permanent, Temporary
-from common.proxy import Proxy
+from flowplane_shared.proxy import Proxy
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
 from provisioning.backends.local import starting, status
 from provisioning.backends.local.capacity import DISK_WATERMARK_MIB

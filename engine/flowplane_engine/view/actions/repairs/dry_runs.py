@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.actions.repairs.previews import Previews
     from flowplane_engine.view.actions.repairs.schemas import DryRun
-    from flowplane_engine.view.queries.conditions import VariableCondition
     from flowplane_engine.view.queries.request import ViewRequest
+    from flowplane_shared.conditions import VariableCondition
 
 _SAMPLES: Final = 10
 _TOKENS: Final = 3

@@ -12,12 +12,12 @@ from flowplane_engine.protocol.routes.changes import (
     OutboundSetting,
 )
 from flowplane_engine.protocol.types import about
-from flowplane_engine.view.outbound.addresses import check_url, parse_url
 from flowplane_engine.view.outbound.probes import Inconclusive
 from flowplane_engine.view.outbound.rules import HttpRules
-from flowplane_engine.view.outbound.signatures import make_secret
 from flowplane_engine.view.stalls.schemas import Alert, Stall
 from flowplane_engine.view.stalls.stall import Reason
+from flowplane_shared.addresses import check_url, parse_url
+from flowplane_shared.signatures import make_secret
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

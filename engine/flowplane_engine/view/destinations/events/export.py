@@ -17,7 +17,7 @@ from flowplane_engine.view.destinations.base.event_types import PREFIX, VARIABLE
 from flowplane_engine.view.destinations.base.export import Export
 from flowplane_engine.view.destinations.events.settings import EventsDestination, ShownDestination
 from flowplane_engine.view.events.origin import name_source
-from flowplane_engine.view.outbound.signatures import make_secret
+from flowplane_shared.signatures import make_secret
 
 if TYPE_CHECKING:
     from flowplane_engine.view.destinations.base.destination import Destination

@@ -12,13 +12,13 @@ from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.destinations.base.event_batches import EventBatches
 from flowplane_engine.view.destinations.events.handshake import ORIGIN_HEADER, read_consent
-from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed, TooLarge
 from flowplane_engine.view.outbound.http_client import Response
 from flowplane_engine.view.outbound.keep_alive import KeepAliveClient
 from flowplane_engine.view.outbound.probes import Inconclusive
 from flowplane_engine.view.outbound.rules import HttpRules, Outcome
-from flowplane_engine.view.outbound.signatures import sign
+from flowplane_shared.addresses import parse_url
+from flowplane_shared.signatures import sign
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

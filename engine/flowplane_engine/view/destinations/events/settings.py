@@ -14,10 +14,10 @@ from flowplane_engine.protocol.routes.changes import (
 from flowplane_engine.protocol.types import Json, about
 from flowplane_engine.view.destinations.base.export import Format, Origin
 from flowplane_engine.view.destinations.kafka.settings import Kafka, KafkaConnection, clean_topic
-from flowplane_engine.view.outbound.access import clean_access
-from flowplane_engine.view.outbound.addresses import check_url, parse_url
 from flowplane_engine.view.outbound.certificates import Certificate, clean_certificate
 from flowplane_engine.view.outbound.headers import HeaderNames, SecretHeaders, change_headers
+from flowplane_shared.access import clean_access
+from flowplane_shared.addresses import check_url, parse_url
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -20,12 +20,12 @@ from aiokafka.abc import AbstractTokenProvider
 from aiokafka.conn import AIOKafkaConnection
 from aiokafka.protocol.admin import SaslAuthenticateRequest
 
-from flowplane_engine.support.proxy import Proxy, ProxyFailed
 from flowplane_engine.view.destinations.kafka.settings import join_address
 from flowplane_engine.view.destinations.kafka.tokens import TokenEndpoint, sign_msk_token
 from flowplane_engine.view.destinations.kafka.tunnels import TunnelingLoop
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.resolver import Resolver
+from flowplane_shared.proxy import Proxy, ProxyFailed
 
 if TYPE_CHECKING:
     import weakref

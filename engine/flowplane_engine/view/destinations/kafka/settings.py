@@ -14,13 +14,13 @@ from flowplane_engine.protocol.routes.changes import (
 )
 from flowplane_engine.protocol.types import Json, about
 from flowplane_engine.support.sigv4 import REGION_PATTERN
-from flowplane_engine.view.outbound.addresses import UNENCRYPTED, check_url, is_allowed, parse_url
 from flowplane_engine.view.outbound.certificates import Certificate, clean_certificate, find_pem
+from flowplane_shared.addresses import UNENCRYPTED, check_url, is_allowed, parse_url
 
 if TYPE_CHECKING:
     from collections.abc import Iterator, Sequence
 
-    from flowplane_engine.view.outbound.addresses import Target
+    from flowplane_shared.addresses import Target
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 _MAX_PEM: Final = 20_000

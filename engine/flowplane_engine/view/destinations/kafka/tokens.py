@@ -14,11 +14,11 @@ import msgspec
 
 from flowplane_engine import __version__
 from flowplane_engine.support.sigv4 import Signer
-from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.http_client import HttpClient, Response
 from flowplane_engine.view.outbound.oauth import read_token
 from flowplane_engine.view.outbound.rules import HttpRules
+from flowplane_shared.addresses import parse_url
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from flowplane_engine.view.outbound.tunnel import open_tunnel
 
 if TYPE_CHECKING:
-    from flowplane_engine.support.proxy import Proxy
+    from flowplane_shared.proxy import Proxy
 
 
 class TunnelingLoop:

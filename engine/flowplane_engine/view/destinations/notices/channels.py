@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Self
 import msgspec
 
 from flowplane_engine.view.destinations.webhook.channel import Webhook
-from flowplane_engine.view.outbound import notices
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.probes import Inconclusive
 from flowplane_engine.view.outbound.rules import HttpRules
+from flowplane_shared import notices
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 import msgspec
 
-from flowplane_engine.view.outbound.addresses import parse_url
 from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.http_client import HttpClient
 from flowplane_engine.view.outbound.rules import HttpRules, Outcome
+from flowplane_shared.addresses import parse_url
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

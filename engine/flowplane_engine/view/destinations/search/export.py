@@ -12,7 +12,7 @@ from flowplane_engine.protocol.routes.changes import (
 from flowplane_engine.protocol.types import Json
 from flowplane_engine.view.destinations.base.export import Export
 from flowplane_engine.view.destinations.search.settings import SearchDestination, ShownDestination
-from flowplane_engine.view.outbound.addresses import check_url
+from flowplane_shared.addresses import check_url
 
 if TYPE_CHECKING:
     from collections.abc import Sequence

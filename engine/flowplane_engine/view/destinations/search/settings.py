@@ -15,9 +15,9 @@ from flowplane_engine.protocol.routes.changes import (
 from flowplane_engine.protocol.types import Json, about
 from flowplane_engine.support.sigv4 import REGION_PATTERN, Signer
 from flowplane_engine.view.destinations.base.export import Origin
-from flowplane_engine.view.outbound.access import split_credentials
-from flowplane_engine.view.outbound.addresses import Target, parse_url
 from flowplane_engine.view.outbound.certificates import Certificate, clean_certificate
+from flowplane_shared.access import split_credentials
+from flowplane_shared.addresses import Target, parse_url
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 # Without a dot, which ends it. So no prefix's pattern matches the indices of another.

@@ -14,7 +14,7 @@ from flowplane_engine.protocol.routes.changes import (
 from flowplane_engine.protocol.types import Json, about
 from flowplane_engine.view.destinations.base.export import Export
 from flowplane_engine.view.destinations.traces.settings import ShownDestination, TracesDestination
-from flowplane_engine.view.outbound.addresses import check_url
+from flowplane_shared.addresses import check_url
 
 if TYPE_CHECKING:
     from collections.abc import Iterable, Sequence

@@ -10,10 +10,10 @@ import msgspec
 from flowplane_engine.protocol.routes.changes import merge
 from flowplane_engine.protocol.types import Json, about
 from flowplane_engine.view.destinations.base.export import Format, Origin
-from flowplane_engine.view.outbound.access import clean_access
-from flowplane_engine.view.outbound.addresses import Target, parse_url
 from flowplane_engine.view.outbound.certificates import Certificate, clean_certificate
 from flowplane_engine.view.outbound.headers import HeaderNames, SecretHeaders, change_headers
+from flowplane_shared.access import clean_access
+from flowplane_shared.addresses import Target, parse_url
 
 _Text = Annotated[str, msgspec.Meta(max_length=2000)]
 _DEFAULT_PATHS: Final = {"otlp": "/v1/traces", "zipkin": "/api/v2/spans"}

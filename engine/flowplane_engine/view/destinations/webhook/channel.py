@@ -6,8 +6,8 @@ import msgspec
 
 from flowplane_engine.support.times import to_datetime
 from flowplane_engine.view.destinations.base.channel import Channel, Reporter
-from flowplane_engine.view.outbound.signatures import sign
 from flowplane_engine.view.stalls.schemas import Alert
+from flowplane_shared.signatures import sign
 
 
 class Webhook(Channel, frozen=True, kw_only=True):

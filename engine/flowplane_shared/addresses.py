@@ -1,8 +1,6 @@
 """Decides where a request may go: to public addresses, and to the networks that an operator has named.
 
 The ranges are listed here because the answer of `is_global` differs between releases of Python.
-
-Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
 """
 
 from __future__ import annotations

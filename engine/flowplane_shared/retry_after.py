@@ -1,7 +1,4 @@
-"""After a failure, a sender waits for its own backoff or for the header Retry-After, whichever is longer.
-
-Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
-"""
+"""After a failure, a sender waits for its own backoff or for the header Retry-After, whichever is longer."""
 
 from __future__ import annotations
 

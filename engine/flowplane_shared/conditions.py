@@ -1,7 +1,6 @@
 """Reads conditions on variables as people type them: `orderId = 10482`, `customer.city = "Bonn"`, `total > 99`.
 
-Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
-It needs one because engines before 1.7.0 take whatever follows the operator as one text.
+The control plane checks them too, because engines before 1.7.0 take whatever follows the operator as one text.
 """
 
 from __future__ import annotations

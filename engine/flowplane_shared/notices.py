@@ -1,7 +1,4 @@
-"""Writes a message for people as Slack, Teams and PagerDuty take it. Its texts never become markup or mentions.
-
-Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
-"""
+"""Writes a message for people as Slack, Teams and PagerDuty take it. Its texts never become markup or mentions."""
 
 from __future__ import annotations
 

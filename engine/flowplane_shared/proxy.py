@@ -1,7 +1,4 @@
-"""The operator's proxy for requests to the servers that tenants name.
-
-Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
-"""
+"""The operator's proxy for requests to the servers that tenants name."""
 
 from __future__ import annotations
 

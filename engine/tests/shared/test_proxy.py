@@ -1,14 +1,6 @@
 """The control plane and its engines read the outbound proxy's settings alike."""
 
-import inspect
-
-from flowplane_engine.support import proxy as engine_proxy
-
-from common import proxy
-
-
-def test_the_module_is_the_engines():
-    assert inspect.getsource(proxy) == inspect.getsource(engine_proxy), "Run `make contract`."
+from flowplane_shared import proxy
 
 
 def test_the_settings_reach_an_engine_whole_and_hide_the_password():

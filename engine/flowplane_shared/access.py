@@ -1,7 +1,4 @@
-"""Cleans secret headers, and the credentials in a URL.
-
-Change the engine's file. The control plane imports nothing of the engine, so `make contract` gives it a copy.
-"""
+"""Cleans secret headers, and the credentials in a URL."""
 
 from __future__ import annotations
 
