@@ -75,10 +75,14 @@ def check_tenants(tenant_ids: Iterable[str]) -> None:
         check_tenant(tenant_id)
 
 
-def refuse_later_field(message: Message, number: int, reason: str) -> None:
-    """Reject a field from a later protocol version, which would otherwise be silently ignored, unless false."""
-    fields = UnknownFieldSet(message)
-    if fields and any(fields[index].field_number == number and fields[index].data != 0 for index in range(len(fields))):
+def refuse_field(message: Message, name: str, reason: str) -> None:
+    """Refuse a request that sets a field which the engine cannot follow, unless its value is false."""
+    number = message.DESCRIPTOR.fields_by_name[name].number
+    values = [value for field, value in message.ListFields() if field.name == name]
+    # A value of the wrong type is kept among the unknown fields, and must not be ignored either.
+    unknown = UnknownFieldSet(message)
+    values += [unknown[index].data for index in range(len(unknown)) if unknown[index].field_number == number]
+    if any(not isinstance(value, int) or value != 0 for value in values):
         raise Refused(reason, RpcStatus.UNIMPLEMENTED)
 
 

@@ -7,9 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.node.gateway.calls.cluster import ClusterCalls
-from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD
 from flowplane_engine.node.gateway.handlers import partition_handlers
-from flowplane_engine.node.gateway.later_fields import read_number
 from flowplane_engine.node.gateway.leaders import Leaders
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, gateway, health, path_of
 from flowplane_engine.node.gateway.routed_jobs import RoutedJobCalls
@@ -75,8 +73,8 @@ def _admit(authorize: Authorize, accepted: tuple[Scope, ...], header: str) -> No
     require_any(authorize(header), accepted)
 
 
-def _admit_deletion(authorize: Authorize, header: str, request: Message) -> None:
-    if read_number(request, DELETE_HISTORY_FIELD):
+def _admit_deletion(authorize: Authorize, header: str, request: gateway.DeleteResourceRequest) -> None:
+    if request.deleteHistory:
         _admit(authorize, (Scope.ERASE,), header)
 
 

@@ -6,8 +6,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
-from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD, read_deletion_batch
-from flowplane_engine.node.gateway.later_fields import encode_field
+from flowplane_engine.node.gateway.calls.deletions import read_deletion_batch
 from flowplane_engine.node.gateway.own_protocol import Found, Lookup
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.scopes import require_any
@@ -111,7 +110,7 @@ async def _delete(request: RestRequest) -> dict[str, Any]:
     deletion = gateway.DeleteResourceRequest(resourceKey=request.key)
     if deletes_history := request.read(_DeletionBody).delete_history:
         require_any(request.scopes, (Scope.ERASE,))
-    deletion.MergeFromString(encode_field(DELETE_HISTORY_FIELD, deletes_history))
+    deletion.deleteHistory = deletes_history
     response = await request.call("DeleteResource", deletion)
     return {"resourceKey": str(request.key), "batchOperation": read_deletion_batch(response)}
 

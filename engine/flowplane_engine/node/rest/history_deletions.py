@@ -8,8 +8,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD, describe_deletion
-from flowplane_engine.node.gateway.later_fields import read_number
+from flowplane_engine.node.gateway.calls.deletions import describe_deletion
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.request import read_view_response
 from flowplane_engine.protocol.messages import REST_TARGET, ClientRequest
@@ -32,7 +31,7 @@ def serve_history_deletions(handlers: Handlers, view: AskView) -> Handlers:
 
 async def _delete(delete: Callable[[Any], Any], view: AskView, request: gateway.DeleteResourceRequest) -> Any:
     """Ask the view first, so that its refusal changes nothing, and a repeat finishes what a crash has interrupted."""
-    if not read_number(request, DELETE_HISTORY_FIELD):
+    if not request.deleteHistory:
         return await delete(request)
     key = max(request.resourceKey, 0)
     if (batch := await _start_batch(view, key)) is None:

@@ -8,13 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argument
-from flowplane_engine.node.gateway.job_fields import (
-    describe_kind,
-    encode_subprocess_result,
-    encode_task_result,
-    encode_unreadable_result,
-)
-from flowplane_engine.node.gateway.labels import read_labels, read_root_key
+from flowplane_engine.node.gateway.job_fields import describe_kind, write_corrections
+from flowplane_engine.node.gateway.labels import read_labels
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
 from flowplane_engine.protocol.business_ids import write_business_id
@@ -65,12 +60,18 @@ class _Result(Part, forbid_unknown_fields=False):
     is_completion_condition_fulfilled: bool | None = None
     is_cancel_remaining_instances: bool | None = None
 
-    def encode(self) -> bytes:
-        corrections = msgspec.to_builtins(self.corrections) or {}
-        return encode_task_result(corrections, self.denied_reason, is_denied=self.denied) + encode_subprocess_result(
-            [(it.element_id, bytes(it.variables)) for it in self.activate_elements or ()],
-            is_fulfilled=self.is_completion_condition_fulfilled,
-            cancels_remaining=self.is_cancel_remaining_instances,
+    def to_message(self) -> gateway.JobResult:
+        elements = [
+            gateway.JobResultActivateElement(elementId=element.element_id, variables=bytes(element.variables).decode())
+            for element in self.activate_elements or ()
+        ]
+        return gateway.JobResult(
+            denied=self.denied,
+            deniedReason=self.denied_reason,
+            corrections=write_corrections(msgspec.to_builtins(self.corrections) or {}),
+            activateElements=elements,
+            isCompletionConditionFulfilled=self.is_completion_condition_fulfilled,
+            isCancelRemainingInstances=self.is_cancel_remaining_instances,
         )
 
 
@@ -120,7 +121,7 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
         "jobKey": str(job.key),
         "type": job.type,
         "processInstanceKey": str(job.processInstanceKey),
-        "rootProcessInstanceKey": str(read_root_key(job) or job.processInstanceKey),
+        "rootProcessInstanceKey": job.rootProcessInstanceKey or str(job.processInstanceKey),
         "tags": tags,
         "businessId": write_business_id(business_id),
         "processDefinitionId": job.bpmnProcessId,
@@ -143,10 +144,10 @@ async def _complete(request: RestRequest) -> None:
     completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text)
     if body.result != EMPTY:
         try:
-            result = msgspec.json.decode(body.result, type=_Result, strict=False).encode()
+            result = msgspec.json.decode(body.result, type=_Result, strict=False).to_message()
         except msgspec.DecodeError as error:
-            result = encode_unreadable_result(f"The job's result is not valid: {error}.")
-        completion.MergeFromString(result)
+            result = gateway.JobResult(problem=f"The job's result is not valid: {error}.")
+        completion.result.append(result.SerializeToString())
     await request.call("CompleteJob", completion)
 
 

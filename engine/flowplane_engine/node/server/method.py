@@ -28,6 +28,6 @@ class Method:
     handler: Callable[[Any], Awaitable[Message]] | Callable[[Any], AsyncIterator[Message]]
     is_streaming: bool = False
     authorize: Callable[[str], None] | None = None
-    take_metadata: Callable[[Message], list[tuple[str, str]]] | None = None
-    authorize_request: Callable[[str, Message], None] | None = None
+    take_metadata: Callable[[Any], list[tuple[str, str]]] | None = None
+    authorize_request: Callable[[str, Any], None] | None = None
     handle_with_header: Callable[[str, Message], Awaitable[Message]] | None = None

@@ -17,7 +17,7 @@ def test_a_failure_before_and_after_the_deletion_can_be_retried(answers, message
     handlers = serve_history_deletions({"DeleteResource": (delete := AsyncMock())}, AsyncMock(side_effect=responses))
 
     with pytest.raises(Refused) as raised:
-        asyncio.run(handlers["DeleteResource"](gateway.DeleteResourceRequest.FromString(bytes([3 << 3, True]))))
+        asyncio.run(handlers["DeleteResource"](gateway.DeleteResourceRequest(deleteHistory=True)))
 
     assert raised.value.detail.startswith(message)
     assert (raised.value.rpc_status, delete.await_count) == (RpcStatus.UNAVAILABLE, answers)

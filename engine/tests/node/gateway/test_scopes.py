@@ -10,9 +10,7 @@ import pytest
 from flowplane_engine.node.audit import audited_routes, change_journal
 from flowplane_engine.node.gateway.access.authentication import TokenVerifier
 from flowplane_engine.node.gateway.access.revocations import MAX_REVOCATIONS, Revocations
-from flowplane_engine.node.gateway.calls.deletions import DELETE_HISTORY_FIELD
-from flowplane_engine.node.gateway.later_fields import encode_field
-from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, path_of
+from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway, path_of
 from flowplane_engine.node.gateway.scopes import CALL_SCOPES
 from flowplane_engine.node.rest.scopes import ROUTE_SCOPES
 from flowplane_engine.node.rest.service import ROUTES
@@ -59,7 +57,8 @@ def test_every_grpc_call_needs_its_scope(guarded, issuer):
         needed = CALL_SCOPES[method.name]
         assert not is_denied(method, needed), method.name
         assert is_denied(method, set(Scope) - set(needed)) == (method.name != "Topology"), method.name
-    deletion, with_history = GATEWAY_SERVICE.methods_by_name["DeleteResource"], encode_field(DELETE_HISTORY_FIELD, 1)
+    deletion = GATEWAY_SERVICE.methods_by_name["DeleteResource"]
+    with_history = gateway.DeleteResourceRequest(deleteHistory=True).SerializeToString()
     assert is_denied(deletion, ["models:delete"], with_history)
     assert not is_denied(deletion, ["models:delete", "data:erase"], with_history)
 

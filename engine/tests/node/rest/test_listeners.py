@@ -1,4 +1,4 @@
-"""Listeners and job results by REST and gRPC. The protocol's bytes are written out, because our classes lack them."""
+"""Listeners and job results by REST and gRPC. The bytes are written out to check the field numbers independently."""
 
 from concurrent.futures import ThreadPoolExecutor
 

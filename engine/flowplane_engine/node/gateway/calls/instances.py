@@ -9,7 +9,7 @@ from flowplane_engine.languages.variable_json import split
 from flowplane_engine.node.gateway.arguments import (
     invalid_argument,
     read_variables,
-    refuse_later_field,
+    refuse_field,
 )
 from flowplane_engine.node.gateway.calls.pending_changes import submit_change
 from flowplane_engine.node.gateway.own_protocol import (
@@ -23,10 +23,6 @@ from flowplane_engine.node.gateway.protocol import gateway
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
-
-# Fields that change what runs, and are newer than our classes of the protocol.
-MOVE_INSTRUCTIONS_FIELD = 5
-TERMINATED_ELEMENT_ID_FIELD = 2
 
 
 class InstanceCalls:
@@ -42,15 +38,15 @@ class InstanceCalls:
 
     async def modify(self, request: gateway.ModifyProcessInstanceRequest) -> gateway.ModifyProcessInstanceResponse:
         """Activate or terminate elements of an instance."""
-        refuse_later_field(
+        refuse_field(
             request,
-            MOVE_INSTRUCTIONS_FIELD,
+            "moveInstructions",
             "This engine takes moveInstructions by REST only. Or activate the target and terminate the source.",
         )
         for termination in request.terminateInstructions:
-            refuse_later_field(
+            refuse_field(
                 termination,
-                TERMINATED_ELEMENT_ID_FIELD,
+                "elementId",
                 "This engine terminates an element by its id only by REST. Give its elementInstanceKey.",
             )
         activations = []

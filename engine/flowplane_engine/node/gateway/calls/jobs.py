@@ -16,7 +16,7 @@ from flowplane_engine.node.gateway.arguments import (
     read_variables,
 )
 from flowplane_engine.node.gateway.calls.pending_changes import wait_for_listeners
-from flowplane_engine.node.gateway.job_fields import NO_EVENT, encode_kind, read_result
+from flowplane_engine.node.gateway.job_fields import NO_EVENT, add_kind, read_result
 from flowplane_engine.node.gateway.labels import label_job
 from flowplane_engine.node.gateway.own_protocol import Done, ManualFailure
 from flowplane_engine.node.gateway.protocol import gateway
@@ -155,8 +155,10 @@ def read_request(
             deadline=job.deadline,
             variables=engine.job_variables(job, names).decode(),
             tenantId=DEFAULT_TENANT,
+            listenerEventType=NO_EVENT,
         )
-        activated.MergeFromString(encode_kind(job) if job.kind else NO_EVENT)
+        if job.kind:
+            add_kind(activated, job)
         if instance.rare_fields or instance.top:
             label_job(activated, instance)
         return activated
