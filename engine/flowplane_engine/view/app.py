@@ -24,7 +24,7 @@ from flowplane_engine.view.exports.exports import Exports
 from flowplane_engine.view.history.follower import Follower, ViewState
 from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.view.monitors.monitors import Monitors
-from flowplane_engine.view.queries.commands import NodeCommands
+from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.sender_keys.keys import SenderKeys
 from flowplane_engine.view.settings.damaged_files import was_set_aside
 from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS
@@ -65,11 +65,12 @@ class View:
         read_models: Callable[[list[int]], Awaitable[Models]] | None = None,
         catch_up: Callable[[], Awaitable[None]] | None = None,
     ) -> None:
-        """`send_command` runs the commands of routes, repairs and sources."""
+        """`send_command` runs the commands of routes, repairs, erasures, sources and connectors."""
         self._send_command = send_command
         self._replicator = replicator
         self._append_events = append_events
-        self.commands = NodeCommands(send_command, catch_up)
+        self.node = NodeClient(send_command, catch_up)
+        node_for_repairs = NodeClient(self._send_for_repair)
         self.database = database
         self.settings = settings
         self.store = store = SettingsStore(Path(settings.data))
@@ -86,7 +87,7 @@ class View:
             self.follower,
             self.events,
             store,
-            self._send_for_repair,
+            node_for_repairs,
             self._forget_copies,
             key_sources=settings.key_sources,
         )
@@ -96,17 +97,17 @@ class View:
         self.repairs = RepairRunner(
             database,
             self.follower,
-            self._send_for_repair,
+            node_for_repairs,
             lambda keys: self.erasures.delete(keys, settings.own_sources),
         )
         self.exports = Exports(database, self.follower, settings, store)
         self.sources = Sources(
-            Dependencies(self.events, self.follower, settings, send_command, self._append_for_source), store
+            Dependencies(self.events, self.follower, settings, self.node, self._append_for_source), store
         )
         self.monitors = Monitors(database, self.follower, self.events, self.stalls, settings, store, self.retention)
         catalogue = ConnectorCatalogue(database, read_models)
         self.connectors = HttpConnectors(
-            ConnectorSettings(store), catalogue, self.follower, settings.networks, send_command, Maskings(database)
+            ConnectorSettings(store), catalogue, self.follower, settings.networks, self.node, Maskings(database)
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
         self.drafts = DraftStore(store)

@@ -8,34 +8,33 @@ import logging
 import time
 from contextlib import asynccontextmanager, suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any, Final, NamedTuple
 from urllib.parse import unquote
 
-from flowplane_engine.languages.feel import EvaluationError, encode_json, type_name
+from flowplane_engine.languages.feel import EvaluationError, decode_json, encode_json, type_name
 from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.view.connectors import content
-from flowplane_engine.view.connectors.commands import EngineCommands
 from flowplane_engine.view.connectors.content import is_true, read_context, to_text
+from flowplane_engine.view.connectors.documents import store_document
 from flowplane_engine.view.connectors.errors import Unusable
 from flowplane_engine.view.connectors.inbound_access import IssuerKeys, authenticate
 from flowplane_engine.view.connectors.inbound_request import HookCall
 from flowplane_engine.view.connectors.vault import Vault
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.outbound.errors import RemoteFailed
 
 if TYPE_CHECKING:
     from collections.abc import AsyncIterator
 
-    from flowplane_engine.protocol.messages import InboundRequest
+    from flowplane_engine.protocol.messages import Command, InboundRequest
     from flowplane_engine.protocol.types import Json
     from flowplane_engine.view.connectors.catalogue import InboundHook
     from flowplane_engine.view.connectors.state import ConnectorState
 
 logger = logging.getLogger(__name__)
 
-_START: Final = "process-instances"
-_PUBLISH: Final = "messages/publication"
 _RETRY_SECONDS: Final = 0.1
 _CHEAP_SECONDS: Final = 0.002
 _MAX_RESPONSE_BYTES: Final = 1024 * 1024
@@ -46,12 +45,21 @@ _MASKED_KEY: Final = "The webhook cannot use this correlation key. Its team find
 _NOT_USABLE: Final = "This webhook is not set up correctly. Its team finds the reason on the page Connectors."
 
 
+class _Plan(NamedTuple):
+    """The command for a request, and what is needed to read its reply."""
+
+    command: Command
+    is_start: bool = False
+    awaits_completion: bool = False
+    is_publication: bool = False
+
+
 class InboundHooks:
     """The callers have no token, so no refusal quotes a model or names a secret."""
 
     def __init__(self, state: ConnectorState) -> None:
         self._state = state
-        self._engine = EngineCommands(state.send_command)
+        self._node = state.node
         self._keys = IssuerKeys(state.networks)
         self._working = asyncio.Lock()
 
@@ -118,11 +126,11 @@ class InboundHooks:
         for call in filter(_uses_documents, active):
             for file in call.files:
                 call.documents.append(
-                    await self._engine.store_document(file, call.vault, processDefinitionId=call.hook.process_id)
+                    await store_document(self._node, file, call.vault, processDefinitionId=call.hook.process_id)
                 )
         async with self._sharing_time(request):
-            commands = [_plan(it) for it in active]
-        correlations = [await self._correlate(request, *it) for it in commands]
+            plans = [_plan(call) for call in active]
+        correlations = [await self._correlate(request, plan) for plan in plans]
         async with self._sharing_time():
             return _describe_result(active[0], correlations[0])
 
@@ -166,24 +174,24 @@ class InboundHooks:
                 seconds = time.process_time() - began_at
                 await asyncio.sleep(seconds if seconds > _CHEAP_SECONDS else 0)
 
-    async def _correlate(self, request: InboundRequest, path: str, body: Json) -> Json:
-        reply = await self._engine.run(path, body)
+    async def _correlate(self, request: InboundRequest, plan: _Plan) -> Json:
+        reply = await self._node.send(plan.command)
         # A new version reaches the other partitions a moment after its deployment.
-        while path == _START and reply.status == HTTPStatus.NOT_FOUND and _find_seconds_left(request) > 0:
+        while plan.is_start and reply.status == HTTPStatus.NOT_FOUND and _find_seconds_left(request) > 0:
             await asyncio.sleep(_RETRY_SECONDS)
-            reply = await self._engine.run(path, body)
-        result = reply.content
+            reply = await self._node.send(plan.command)
         if reply.is_success:
+            result = decode_json(reply.body)
             keys = {name: int(result[name]) for name in ("processInstanceKey", "messageKey") if name in result}
-            variables = {"variables": result["variables"]} if body.get("awaitCompletion") else {}
+            variables = {"variables": result["variables"]} if plan.awaits_completion else {}
             return {**keys, "tenantId": result["tenantId"], **variables}
-        if path == _PUBLISH and result["title"] == "ALREADY_EXISTS":
+        if plan.is_publication and reply.title == "ALREADY_EXISTS":
             return {}
         if reply.status == HTTPStatus.GATEWAY_TIMEOUT:
             raise Refused("The instance has started, but has not ended in time.", HTTPStatus.GATEWAY_TIMEOUT)
         if reply.status in (HTTPStatus.BAD_REQUEST, HTTPStatus.NOT_FOUND):
-            raise Refused(f"No instance takes this request ({result['title']}).", HTTPStatus.UNPROCESSABLE_ENTITY)
-        detail = f"The engine has not confirmed this request ({result['title']}). Try again later."
+            raise Refused(f"No instance takes this request ({reply.title}).", HTTPStatus.UNPROCESSABLE_ENTITY)
+        detail = f"The engine has not confirmed this request ({reply.title}). Try again later."
         raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE)
 
 
@@ -214,30 +222,36 @@ def _uses_documents(call: HookCall) -> bool:
     return "resultVariable" in settings or any("documents" in it for it in settings.values() if it.startswith("="))
 
 
-def _plan(call: HookCall) -> tuple[str, Json]:
-    """Return the path and body of the engine's command."""
+def _plan(call: HookCall) -> _Plan:
     hook, settings = call.hook, call.hook.settings
     variables = {settings["resultVariable"]: call.masked} if "resultVariable" in settings else {}
     mapped = call.evaluate("resultExpression", call.masked)
     if not isinstance(mapped, dict | None):
         raise Refused("The webhook's resultExpression gives no context.", HTTPStatus.UNPROCESSABLE_ENTITY)
-    body: Json = {"variables": variables | (mapped or {})}
+    variables |= mapped or {}
     waits = is_true(settings.get("synchronousResponse"))
     if not hook.message:
-        waiting = {"awaitCompletion": waits, "requestTimeout": max(int(_find_seconds_left(call.request) * 1000), 1)}
-        return _START, body | waiting | {"processDefinitionKey": str(hook.process_key)}
+        creation: commands.InstanceCreation = {
+            "variables": variables,
+            "awaitCompletion": waits,
+            "requestTimeout": max(int(_find_seconds_left(call.request) * 1000), 1),
+            "processDefinitionKey": str(hook.process_key),
+        }
+        return _Plan(commands.start_instance(creation), is_start=True, awaits_completion=waits)
     needs_key = not hook.is_start or settings.get("correlationRequired") == "required"
     key = _read_key(call, "correlationKeyExpression", is_required=needs_key)
     # No instance would ever get this message, although its sender is told that it was accepted.
     if "***" in key and key != to_text(call.evaluate("correlationKeyExpression", call.masked | call.original)):
         raise Refused(_MASKED_KEY, HTTPStatus.UNPROCESSABLE_ENTITY)
-    body |= {"name": hook.message, "correlationKey": key}
+    message: commands.Message = {"variables": variables, "name": hook.message, "correlationKey": key}
     if waits:
-        return "messages/correlation", body
+        return _Plan(commands.correlate_message(message))
     message_id = _read_key(call, "messageIdExpression", is_required=False)
     # A callback may arrive before its instance waits for it.
     time_to_live = content.read_duration(call.read("messageTtl") or ("PT1H" if key or message_id else ""), "messageTtl")
-    return _PUBLISH, body | {"messageId": message_id, "timeToLive": time_to_live}
+    message["messageId"] = message_id
+    message["timeToLive"] = time_to_live
+    return _Plan(commands.publish_message(message), is_publication=True)
 
 
 def _read_key(call: HookCall, name: str, *, is_required: bool) -> str:

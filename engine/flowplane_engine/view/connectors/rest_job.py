@@ -16,16 +16,18 @@ from flowplane_engine.languages.feel import EvaluationError, decode_json, encode
 from flowplane_engine.languages.feel.arithmetic import drop_scale
 from flowplane_engine.view.connectors import content
 from flowplane_engine.view.connectors.content import read_context, to_text
+from flowplane_engine.view.connectors.documents import store_document
 from flowplane_engine.view.connectors.errors import RestCallFailed, Unusable
 from flowplane_engine.view.connectors.rest_request import READING_METHODS, make_request, read_method, read_target
 from flowplane_engine.view.connectors.vault import Vault
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
-    from flowplane_engine.view.connectors.commands import EngineCommands
     from flowplane_engine.view.connectors.rest_client import RestClient
     from flowplane_engine.view.connectors.secret_places import Places
     from flowplane_engine.view.connectors.state import ConnectorState
+    from flowplane_engine.view.node_client.client import NodeClient
+    from flowplane_engine.view.node_client.commands import JobOutcome
     from flowplane_engine.view.outbound.http_client import Response
 
 _ERROR_TYPE: Final = "io.camunda.connector.api.error.ConnectorException"
@@ -47,9 +49,9 @@ class TakenJob(msgspec.Struct, rename="camel"):
 
 
 class JobReport(NamedTuple):
-    """The end of a job's route, and the request's body."""
+    """How a job has ended, and the body of the command that reports it."""
 
-    action: str
+    action: JobOutcome
     body: Json
 
     @classmethod
@@ -93,12 +95,12 @@ class RestJob:
             return read_target(Vault(self._secrets).fill(url, self._places, ("url",))).origin
         return ""
 
-    async def run(self, client: RestClient, engine: EngineCommands) -> JobReport:
+    async def run(self, client: RestClient, node: NodeClient) -> JobReport:
         """Make the call. A fault of the model is an incident at once, because each retry would call again."""
         try:
             back_off_ms = self._check_headers()
             try:
-                response = await self._call(client, engine)
+                response = await self._call(client, node)
             except (Unusable, RestCallFailed) as cause:
                 return self._report_failure(self._describe_failure(cause), {}, back_off_ms)
             if response["status"] >= HTTPStatus.BAD_REQUEST:
@@ -146,15 +148,16 @@ class RestJob:
         text = self._headers.get("retryBackoff", "")
         return content.read_duration(self._evaluate("retryBackoff", {}) if text[:1] == "=" else text, "retryBackoff")
 
-    async def _call(self, client: RestClient, engine: EngineCommands) -> Json:
+    async def _call(self, client: RestClient, node: NodeClient) -> Json:
         inputs = self._read_inputs()
-        response = await client.call(await make_request(inputs, engine), inputs, self._vault)
+        response = await client.call(await make_request(inputs, node), inputs, self._vault)
         self._retry_after_ms = round(response.retry_after_seconds * 1000)
         groups = content.is_true(inputs.get("groupSetCookieHeaders"))
         if not content.is_true(inputs.get("storeResponse")) or response.status >= HTTPStatus.BAD_REQUEST:
             return self._describe_response(response, groups=groups)
         result = self._describe_response(response._replace(body=b""), groups=groups)
-        result["document"] = await engine.store_document(
+        result["document"] = await store_document(
+            node,
             content.FilePart("response", response.body, _read_content_type(response)),
             self._vault,
             processDefinitionId=self._job.process_definition_id,

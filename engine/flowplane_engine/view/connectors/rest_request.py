@@ -13,13 +13,14 @@ from flowplane_engine.languages.bpmn.http_settings import DOCUMENT_FUNCTION
 from flowplane_engine.languages.feel import encode_json
 from flowplane_engine.view.connectors import content
 from flowplane_engine.view.connectors.content import FilePart, is_true, read_context, to_text
+from flowplane_engine.view.connectors.documents import read_document
 from flowplane_engine.view.connectors.errors import Unusable
 from flowplane_engine.view.connectors.vault import URL_CHARACTERS
 from flowplane_shared.addresses import Target, parse_url
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.types import Json
-    from flowplane_engine.view.connectors.commands import EngineCommands
+    from flowplane_engine.view.node_client.client import NodeClient
 
 VARIABLES: Final = (
     *("method", "url", "headers", "queryParameters", "body", "authentication", "clientTls"),
@@ -67,7 +68,7 @@ def read_method(inputs: Json) -> str:
     return to_text(inputs.get("method")).strip().upper() or "GET"
 
 
-async def make_request(inputs: Json, engine: EngineCommands) -> OutgoingRequest:
+async def make_request(inputs: Json, node: NodeClient) -> OutgoingRequest:
     """Return the request without its authentication. Raises `Unusable` and `RestCallFailed`."""
     if (method := read_method(inputs)) not in _METHODS:
         raise Unusable(f"The method must be one of {', '.join(_METHODS)}.")
@@ -80,7 +81,7 @@ async def make_request(inputs: Json, engine: EngineCommands) -> OutgoingRequest:
     # Earlier templates have one timeout for both.
     request.read_seconds = _read_seconds(inputs, "readTimeoutInSeconds", request.connect_seconds)
     if method not in READING_METHODS and inputs.get("body") is not None:
-        await _BodyWriter(engine, drops_nulls=is_true(inputs.get("ignoreNullValues"))).write(request, inputs["body"])
+        await _BodyWriter(node, drops_nulls=is_true(inputs.get("ignoreNullValues"))).write(request, inputs["body"])
     return request
 
 
@@ -92,8 +93,8 @@ def _read_seconds(inputs: Json, name: str, default: float) -> float:
 
 
 class _BodyWriter:
-    def __init__(self, engine: EngineCommands, *, drops_nulls: bool) -> None:
-        self._engine = engine
+    def __init__(self, node: NodeClient, *, drops_nulls: bool) -> None:
+        self._node = node
         self._drops_nulls = drops_nulls
         self._document_bytes = 0
 
@@ -123,7 +124,7 @@ class _BodyWriter:
         return [await self._expand(it) for it in value] if isinstance(value, list) else value
 
     async def _read(self, reference: Json) -> FilePart:
-        file = await self._engine.read_document(reference)
+        file = await read_document(self._node, reference)
         self._document_bytes += len(file.content)
         if self._document_bytes > _MAX_DOCUMENT_BYTES:
             raise Unusable(f"The documents of a request can have at most {_MAX_DOCUMENT_BYTES >> 20} MB.")

@@ -7,13 +7,11 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
-    from flowplane_engine.protocol.messages import Command, Response
     from flowplane_engine.view.connectors.catalogue import ConnectorCatalogue
     from flowplane_engine.view.connectors.maskings import Maskings
     from flowplane_engine.view.connectors.settings import ConnectorSettings
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.node_client.client import NodeClient
 
 
 @dataclass
@@ -24,7 +22,7 @@ class ConnectorState:
     catalogue: ConnectorCatalogue
     follower: Follower
     networks: tuple[str, ...]
-    send_command: Callable[[Command], Awaitable[Response]]
+    node: NodeClient
     maskings: Maskings
     has_news: asyncio.Event = field(default_factory=asyncio.Event)
 

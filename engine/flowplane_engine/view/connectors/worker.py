@@ -20,10 +20,11 @@ from flowplane_engine.languages.bpmn.http_settings import REST_TYPE
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.tasks import cancel_all
-from flowplane_engine.view.connectors.commands import EngineCommands, EngineReply
 from flowplane_engine.view.connectors.rest_client import RestClient
 from flowplane_engine.view.connectors.rest_job import JobReport, RestJob, TakenJob
 from flowplane_engine.view.connectors.rest_request import VARIABLES
+from flowplane_engine.view.node_client import commands
+from flowplane_engine.view.node_client.client import Reply
 
 if TYPE_CHECKING:
     from flowplane_engine.view.connectors.state import ConnectorState
@@ -60,7 +61,7 @@ class RestWorker:
 
     def __init__(self, state: ConnectorState) -> None:
         self._state = state
-        self._engine = EngineCommands(state.send_command)
+        self._node = state.node
         self._client = RestClient(state.networks)
         self._hosts: dict[str, _Host] = {}
         # The latest activation of each job in progress.
@@ -89,15 +90,15 @@ class RestWorker:
         return max(len(self._jobs) / _MAX_CALLS, size / _MAX_INPUT_BYTES)
 
     async def _poll(self) -> list[TakenJob]:
-        poll = {
-            "type": REST_TYPE,
-            "worker": "flowplane-connectors",
-            "timeout": int(LEASE_SECONDS * 1000),
-            "maxJobsToActivate": min(_JOBS_PER_POLL, _MAX_CALLS - len(self._jobs)),
-            "fetchVariable": VARIABLES,
-            "requestTimeout": _POLL_MS,
-        }
-        reply = await self._engine.run("jobs/activation", poll)
+        poll = commands.activate_jobs(
+            REST_TYPE,
+            worker="flowplane-connectors",
+            timeout_ms=int(LEASE_SECONDS * 1000),
+            max_count=min(_JOBS_PER_POLL, _MAX_CALLS - len(self._jobs)),
+            variable_names=VARIABLES,
+            wait_ms=_POLL_MS,
+        )
+        reply = await self._node.send(poll)
         if not (jobs := _read_jobs(reply.body)["jobs"] if reply.is_success else []):
             await asyncio.sleep(_BUSY_SECONDS if reply.is_success else _RETRY_SECONDS)
         if any(int(it.process_definition_key) not in self._state.catalogue.versions for it in jobs):
@@ -153,14 +154,14 @@ class RestWorker:
 
     async def _call(self, key: str, work: RestJob) -> None:
         try:
-            reply = await self._report(key, report := await work.run(self._client, self._engine))
+            reply = await self._report(key, report := await work.run(self._client, self._node))
             if reply.status == HTTPStatus.CONFLICT:
                 # A jump of the clock may have ended the activation, and the next poll brings the job back.
                 await asyncio.sleep(_RETRY_SECONDS)
                 reply = await self._report(key, report)
             if reply.is_success or reply.status == HTTPStatus.NOT_FOUND:
                 return
-            message = f"The call was made, but its result cannot be stored: {reply.content['detail']}"
+            message = f"The call was made, but its result cannot be stored: {reply.detail}"
         except EvaluationError as error:
             message = f"The call was made, but its result cannot be stored: {error}."
         except Exception as error:  # noqa: BLE001 - one job must not stop the view, and a traceback may show a secret
@@ -168,10 +169,10 @@ class RestWorker:
             message = "The REST connector has failed unexpectedly. The call may have been made."
         await self._report(key, JobReport.fail(message))
 
-    async def _report(self, key: str, report: JobReport) -> EngineReply:
+    async def _report(self, key: str, report: JobReport) -> Reply:
         """Outlast a change of leader, so that the call need not be repeated."""
         while True:
-            reply = await self._engine.run(f"jobs/{key}/{report.action}", report.body)
+            reply = await self._node.send(commands.report_job(key, report.action, report.body))
             if reply.status not in (HTTPStatus.SERVICE_UNAVAILABLE, HTTPStatus.GATEWAY_TIMEOUT):
                 return reply
             await asyncio.sleep(_RETRY_SECONDS)
@@ -191,5 +192,5 @@ class RestWorker:
         except TimeoutError:
             logger.warning("rest_call_abandoned reason=job_not_renewed")
 
-    async def _keep(self, key: str, seconds: float) -> EngineReply:
-        return await self._engine.run(f"jobs/{key}", {"changeset": {"timeout": int(seconds * 1000)}}, "PATCH")
+    async def _keep(self, key: str, seconds: float) -> Reply:
+        return await self._node.send(commands.set_job_timeout(key, int(seconds * 1000)))

@@ -2,16 +2,15 @@
 
 from datetime import datetime
 from typing import Annotated, Final, TypedDict
-from urllib.parse import quote, urlencode
 
 import msgspec
 
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
-from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Router
 from flowplane_engine.protocol.types import Input, Key, Page, PageQuery, about
 from flowplane_engine.view.history.attachments import select_ids
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.listing import Listing
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 
@@ -82,7 +81,7 @@ def list_documents(request: ViewRequest, query: UploadedDocumentQuery) -> Page[U
 @route("GET", "documents/content", scope=Scope.WRITE, needs=Scope.READ_VARIABLES)
 async def get_document_content(request: ViewRequest, query: DocumentPartQuery) -> DocumentPart:
     """Read a document."""
-    await request.view.commands.catch_up()
+    await request.view.node.catch_up()
     return await read_part(request, query)
 
 
@@ -91,10 +90,8 @@ async def read_part(request: ViewRequest, query: DocumentPartQuery) -> DocumentP
     if (row := request.database.execute(_FILE, (query.id,)).fetchone()) is None:
         raise not_found("This file has expired or was deleted.")
     name, content_type, content_hash = row
-    target = (
-        f"/v2/documents/{quote(query.id, safe='')}?{urlencode({'contentHash': query.content_hash or content_hash})}"
-    )
-    content = await request.view.commands.fetch(Command("GET", target, b""))
+    command = commands.read_document(query.id, {"contentHash": query.content_hash or content_hash})
+    content = await request.view.node.fetch(command)
     starts = range(0, len(content) or 1, _PART_BYTES)
     if query.part >= len(starts):
         raise not_found(f"The last part of this file is {len(starts) - 1}.")

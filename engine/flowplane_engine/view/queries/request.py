@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.protocol.key_variables import KeyVariable
     from flowplane_engine.protocol.messages import ViewSettings
     from flowplane_engine.view.history.follower import Follower
-    from flowplane_engine.view.queries.commands import NodeCommands
+    from flowplane_engine.view.node_client.client import NodeClient
     from flowplane_engine.view.stalls.finder import StallFinder
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -65,7 +65,7 @@ class ReadSide(Protocol):
     database: sqlite3.Connection
     settings: ViewSettings
     follower: Follower
-    commands: NodeCommands
+    node: NodeClient
     stalls: StallFinder
 
     @property

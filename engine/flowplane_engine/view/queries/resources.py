@@ -50,7 +50,7 @@ class ResourceVersion(TypedDict):
 @route("GET", "resources")
 async def list_resources(request: ViewRequest, query: ResourceVersionQuery) -> Page[ResourceVersion]:
     """List deployed versions, the newest first."""
-    await request.view.commands.catch_up()
+    await request.view.node.catch_up()
     listing = Listing(_VERSIONS, ("key", "key"), is_descending=True)
     listing.filter("kind = ?", query.kind)
     listing.filter("id = ?", query.id)

@@ -10,15 +10,15 @@ from msgspec import UNSET, UnsetType
 from flowplane_engine.core.commands.task_work import TaskAction, TaskWork
 from flowplane_engine.languages.bpmn.assignments import MAX_PRIORITY
 from flowplane_engine.languages.forms.rules import check_submission
-from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
-from flowplane_engine.protocol.task_callers import READ_PATH, WORK_PATH, read_caller
+from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.task_forms import TaskContent
 from flowplane_engine.protocol.types import Input, about
 from flowplane_engine.protocol.variables import FormData, ValidateForm, VariablesInput, read_variables_input
 from flowplane_engine.support.times import to_ms
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import record_intervention
 from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
 
@@ -62,7 +62,8 @@ class ChangedTask(TypedDict):
 
 async def read_open_task(request: ViewRequest) -> TaskContent:
     """Return the form and variables of the task in the path, if it is open and the caller may see it."""
-    content = await _ask_node(request, TaskWork(read_caller(request), TaskAction.READ), READ_PATH)
+    work = TaskWork(read_caller(request), TaskAction.READ)
+    content = await request.view.node.fetch(commands.read_task(request.key, work))
     return msgspec.msgpack.decode(content, type=TaskContent)
 
 
@@ -121,7 +122,8 @@ async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTa
         await _check_form(request, work.variables)
     # A command of its own, because the task's listeners may deny it. Invalid variables refuse it too.
     if caller.address:
-        await _ask_node(request, msgspec.structs.replace(work, action=TaskAction.CLAIM))
+        claim = msgspec.structs.replace(work, action=TaskAction.CLAIM)
+        await request.view.node.fetch(commands.work_on_task(request.key, claim))
     return await _send(request, work)
 
 
@@ -137,14 +139,8 @@ async def _change(request: ViewRequest, changes: dict[str, str], expected: str |
     return await _send(request, TaskWork(read_caller(request), TaskAction.CHANGE, changes, expected_assignee=expected))
 
 
-async def _ask_node(request: ViewRequest, work: TaskWork, path: str = WORK_PATH) -> bytes:
-    return await request.view.commands.fetch(
-        Command("POST", path, msgspec.msgpack.encode({"key": request.key, "work": work}))
-    )
-
-
 async def _send(request: ViewRequest, work: TaskWork) -> ChangedTask:
-    await _ask_node(request, work)
+    await request.view.node.fetch(commands.work_on_task(request.key, work))
     _record(request, work)
     return {"key": str(request.key)}
 

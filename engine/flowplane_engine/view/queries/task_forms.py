@@ -12,6 +12,7 @@ from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
 from flowplane_engine.protocol.task_forms import ModelForm, describe_unlinked, upload_prefix
 from flowplane_engine.protocol.types import about
 from flowplane_engine.support.references import find_references
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.attachments import DocumentPart, DocumentPartQuery, read_part
 from flowplane_engine.view.queries.request import ViewRequest, not_found
 from flowplane_engine.view.queries.searches.user_tasks import FORM_KEY
@@ -69,7 +70,7 @@ async def get_task_document(request: ViewRequest, query: DocumentPartQuery) -> D
 
 
 async def _read(request: ViewRequest) -> TaskForm:
-    await request.view.commands.catch_up()
+    await request.view.node.catch_up()
     task = find_task(request)
     if task["state"] == "open":
         content = await read_open_task(request)
@@ -99,6 +100,6 @@ def _read_last_values(request: ViewRequest, task: Task) -> tuple[bytes, bool]:
 async def _read_ended_form(request: ViewRequest, task: Task) -> ModelForm:
     key, form_id, reference, xml = request.database.execute(_ENDED, (task["definition_key"], request.key)).fetchone()
     if key:
-        found = await request.view.commands.call(f"forms/{key}", method="GET")
+        found = await request.view.node.call(commands.read_form(key))
         return ModelForm("linked", found["formId"], found["schema"])
     return await asyncio.to_thread(describe_unlinked, xml, task["element_id"], form_id, reference)

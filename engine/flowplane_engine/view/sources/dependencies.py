@@ -7,9 +7,10 @@ from typing import TYPE_CHECKING, NamedTuple
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
-    from flowplane_engine.protocol.messages import Command, Response, ViewSettings
+    from flowplane_engine.protocol.messages import ViewSettings
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.node_client.client import NodeClient
 
 
 class Dependencies(NamedTuple):
@@ -18,5 +19,5 @@ class Dependencies(NamedTuple):
     events: EventStore
     follower: Follower
     settings: ViewSettings
-    send_command: Callable[[Command], Awaitable[Response]]
+    node: NodeClient
     append_events: Callable[[bytes], Awaitable[None]]

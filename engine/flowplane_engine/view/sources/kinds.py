@@ -7,8 +7,6 @@ from http import HTTPStatus
 from itertools import groupby
 from typing import TYPE_CHECKING, Final
 
-import msgspec
-
 from flowplane_engine.protocol.events.records import encode_record, split_events
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.outbound.errors import RemoteFailed
@@ -83,12 +81,11 @@ class MessageReader(Reader):
     async def _publish(self, command: Command) -> bool:
         """Wait until the engine has a message, and return whether it is new there. Raises `Unusable`."""
         seconds = SOURCE_BACKOFF.pauses()
-        while (answer := await self._view.send_command(command)).status != HTTPStatus.OK:
-            problem = msgspec.json.decode(answer.body)
-            if problem["title"] == "ALREADY_EXISTS":
+        while not (reply := await self._view.node.send(command)).is_success:
+            if reply.title == "ALREADY_EXISTS":
                 return False
-            if answer.status in _REJECTED:
-                raise Unusable(f"The engine rejects the message. {problem['detail']}")
-            self._note_failure(f"The engine takes no message now. {problem['detail']}")
+            if reply.status in _REJECTED:
+                raise Unusable(f"The engine rejects the message. {reply.detail}")
+            self._note_failure(f"The engine takes no message now. {reply.detail}")
             await asyncio.sleep(next(seconds))
         return True

@@ -14,6 +14,7 @@ from flowplane_engine.protocol.events.cloudevents import MAX_AHEAD_MS, MAX_EVENT
 from flowplane_engine.protocol.messages import Command
 from flowplane_engine.support.key_paths import MAX_KEY_LENGTH, find_key, split_path, to_key
 from flowplane_engine.support.times import SECOND
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.sources.formats import explain_format, strip_prefix
 
 if TYPE_CHECKING:
@@ -109,14 +110,14 @@ def _to_message(content: _Content, record: Record, rule: MessageRule) -> Command
         raise Unusable("The record is not a CloudEvent, so it has no type that could name its message.")
     if traceparent := clean_traceparent(_read_header(record, "traceparent")) or clean_traceparent(content.traceparent):
         variables["traceparent"] = msgspec.Raw(msgspec.json.encode(traceparent))
-    body = {
+    message: commands.Message = {
         "name": name,
         "correlationKey": _find_correlation_key(content, record, rule.correlation_key),
         "messageId": content.id,
         "timeToLive": rule.time_to_live_seconds * SECOND,
         "variables": variables,
     }
-    return Command("POST", "/v2/messages/publication", msgspec.json.encode(body))
+    return commands.publish_message(message)
 
 
 def _read_variables(data: bytes) -> dict[str, msgspec.Raw]:

@@ -6,7 +6,7 @@ import json
 import pytest
 from flowplane_engine.protocol.messages import ClientRequest, Response
 from flowplane_engine.view.dispatch import respond_later
-from flowplane_engine.view.queries.commands import NodeCommands
+from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.settings.replication.part import Origin
 from flowplane_engine.view.settings.replication.rows import Rows
 from flowplane_engine.view.startup import REPLICATED_TABLES
@@ -30,7 +30,7 @@ class RepeatScenario(ViewScenario):
         self.start()
         self.commands = []
         self.status = 200
-        self.view.commands = NodeCommands(self._answer)
+        self.view.node = NodeClient(self._answer)
 
     async def _answer(self, command):
         self.commands.append(command)

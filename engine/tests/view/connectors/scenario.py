@@ -10,9 +10,9 @@ from flowplane_engine.protocol.connectors import Models
 from flowplane_engine.protocol.messages import InboundRequest, Response, ViewSettings
 from flowplane_engine.support.form_data import read_parts
 from flowplane_engine.view.connectors.catalogue import ConnectorCatalogue
-from flowplane_engine.view.connectors.commands import EngineCommands
 from flowplane_engine.view.connectors.rest_client import RestClient
 from flowplane_engine.view.connectors.rest_job import RestJob, TakenJob
+from flowplane_engine.view.node_client.client import NodeClient
 from tests.languages.bpmn.build import process, start
 from tests.view.connectors.parts import REST, webhook
 from tests.view.scenario import ViewScenario
@@ -26,7 +26,7 @@ class ConnectorScenario(ViewScenario):
         self.commands = []
         self.files = []
         self.connectors = self.view.connectors
-        self.connectors.send_command = self._answer
+        self.connectors.node = NodeClient(self._answer)
         self.ask("connectors", method="PATCH", body={"is_enabled": True})
 
     def store_secret(self, name, value, **options):
@@ -51,7 +51,7 @@ class ConnectorScenario(ViewScenario):
         taken = TakenJob(str(job.key), str(key), "1", "process", "call", headers, job.retries, inputs)
         places = self.connectors.catalogue.versions[1].calls["call"]
         work = RestJob(taken, places, self.connectors)
-        return asyncio.run(work.run(RestClient(self.connectors.networks), EngineCommands(self._answer)))
+        return asyncio.run(work.run(RestClient(self.connectors.networks), NodeClient(self._answer)))
 
     def finish(self, task, **variables):
         """Return the variables with which the task is completed."""

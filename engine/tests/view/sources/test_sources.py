@@ -10,6 +10,7 @@ from flowplane_engine.protocol.messages import Response, ViewSettings
 from flowplane_engine.support.channel import ChannelClosed
 from flowplane_engine.view.destinations.kafka.client import Partition
 from flowplane_engine.view.destinations.kafka.consumer import Record
+from flowplane_engine.view.node_client.client import NodeClient
 from flowplane_engine.view.sources.dependencies import Dependencies
 from flowplane_engine.view.sources.kinds import EventReader, MessageReader
 from flowplane_engine.view.sources.reader import Page
@@ -67,7 +68,9 @@ def test_a_failure_in_publishing_keeps_its_kind_and_the_offsets(scenario):
 
     view, partition = scenario.view, Partition("a", 0)
     source = view.sources.readers[create(scenario)].source
-    reader = MessageReader(source, Dependencies(view.events, view.follower, view.settings, send_command, None), None)
+    reader = MessageReader(
+        source, Dependencies(view.events, view.follower, view.settings, NodeClient(send_command), None), None
+    )
     with pytest.raises(ChannelClosed):
         asyncio.run(reader._take(Page([Record(partition, 0, 0, None, b"{}", {})], {partition: 1})))
     assert reader.position.offsets == {}
@@ -85,7 +88,7 @@ def test_a_pause_lets_the_page_finish_so_that_no_message_is_published_twice(scen
 
     sources, source_id, partition = scenario.view.sources, create(scenario), Partition("a", 0)
     reader = sources.readers[source_id]
-    reader._view = reader._view._replace(send_command=send_command)
+    reader._view = reader._view._replace(node=NodeClient(send_command))
     with pytest.raises(asyncio.CancelledError):
         asyncio.run(take())
     assert reader.position.offsets == {partition: 1}

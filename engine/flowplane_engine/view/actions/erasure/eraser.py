@@ -3,33 +3,33 @@
 from __future__ import annotations
 
 import asyncio
-from http import HTTPStatus
-from typing import TYPE_CHECKING, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Final, TypeVar
 
 import msgspec
 
-from flowplane_engine.protocol.erasures import PURGE_PATH, Purge
-from flowplane_engine.protocol.messages import Command, Response
+from flowplane_engine.protocol.erasures import Purge
 from flowplane_engine.view.actions.erasure import removal
 from flowplane_engine.view.actions.erasure.search import Search, list_tree
-from flowplane_engine.view.actions.repairs.actions import Cancel, skip_listeners
 from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.node_client import commands
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Awaitable, Callable, Iterator
+    from collections.abc import Iterator
 
     from flowplane_engine.view.events.store import EventStore
+    from flowplane_engine.view.node_client.client import NodeClient
 
 _Item = TypeVar("_Item")
-Send: TypeAlias = "Callable[[Command], Awaitable[Response]]"
 _AT_ONCE: Final = 500
 
 
-async def send_purge(send: Send, purge: Purge) -> dict[int, int] | None:
+async def send_purge(node: NodeClient, purge: Purge) -> dict[int, int] | None:
     """Return where each log ends afterwards, or None if the engine cannot do it now."""
-    response = await send(Command("POST", PURGE_PATH, msgspec.json.encode(purge)))
-    return msgspec.json.decode(response.body, type=dict[int, int]) if response.status == HTTPStatus.OK else None
+    reply = await node.send(commands.purge(purge))
+    if not reply.is_success:
+        return None
+    return msgspec.json.decode(reply.body, type=dict[int, int])
 
 
 class Eraser:
@@ -40,20 +40,20 @@ class Eraser:
         self._events = events.database if events.exists else None
         self._search = search
 
-    async def erase_messages(self, send: Send | None) -> bool:
-        """Delete messages, with `send` also from the engine, and return whether that has worked."""
+    async def erase_messages(self, node: NodeClient | None) -> bool:
+        """Delete messages, with `node` also from the engine, and return whether that has worked."""
         database = self._database
         for keys in self._search.find_messages(database):
             # The engine also keeps a received message until it expires.
-            if keys and send is not None and await send_purge(send, Purge(keys)) is None:
+            if keys and node is not None and await send_purge(node, Purge(keys)) is None:
                 return False
             with transaction(database):
                 database.executemany("DELETE FROM messages WHERE key = ?", zip(keys))
             await asyncio.sleep(0)
         return True
 
-    async def erase_instances(self, send: Send | None) -> bool:
-        """Delete the trees that have ended, cancel the others with `send`, and return whether none is left."""
+    async def erase_instances(self, node: NodeClient | None) -> bool:
+        """Delete the trees that have ended, cancel the others with `node`, and return whether none is left."""
         database, ended, is_done = self._database, list[int](), True
         for keys in self._search.find_deleted(database):
             if keys:
@@ -65,10 +65,10 @@ class Eraser:
                 ended += [key for key, _ in tree]
                 continue
             is_done = False
-            if send is not None:
-                await send(*Cancel().plan(database, root))
+            if node is not None:
+                await node.send(commands.cancel_instance(root))
                 # An erasure cannot depend on the workers of listeners.
-                await send(skip_listeners(root))
+                await node.send(commands.skip_listeners(root))
         self._mark_attachments(self._search.list_attachments(database, ended))
         for first in range(0, len(ended), _AT_ONCE):
             removal.remove_instances(database, self._events, ended[first : first + _AT_ONCE])
@@ -86,13 +86,13 @@ class Eraser:
         with transaction(self._database):
             self._database.executemany("UPDATE attachments SET is_erased = 1 WHERE key = ?", zip(keys))
 
-    async def erase_attachments(self, send: Send | None) -> bool:
-        """Delete attachments, with `send` also from the engine, and return whether that has worked."""
+    async def erase_attachments(self, node: NodeClient | None) -> bool:
+        """Delete attachments, with `node` also from the engine, and return whether that has worked."""
         await self.hide_attachments()
         query = f"SELECT key FROM attachments WHERE is_erased LIMIT {_AT_ONCE}"
         while keys := [key for (key,) in self._database.execute(query)]:
             # A standby loses its rows by the log, because it needs them if it takes over before that.
-            if send is None or await send_purge(send, Purge(attachments=keys)) is None:
+            if node is None or await send_purge(node, Purge(attachments=keys)) is None:
                 return False
             with transaction(self._database):
                 self._database.executemany("DELETE FROM attachments WHERE key = ?", zip(keys))

@@ -17,7 +17,7 @@ from flowplane_engine.protocol.routes.changes import make_etag
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.view.actions.erasure.deletions import DeletionCollector, has_room, make_id
-from flowplane_engine.view.actions.erasure.eraser import Eraser, Send, send_purge
+from flowplane_engine.view.actions.erasure.eraser import Eraser, send_purge
 from flowplane_engine.view.actions.erasure.removal import remove_deleted, rewrite_file
 from flowplane_engine.view.actions.erasure.schemas import ErasedCounts
 from flowplane_engine.view.actions.erasure.search import Search, find_deletable, name_deletion
@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.node_client.client import NodeClient
     from flowplane_engine.view.settings.store import SettingsStore
 
 logger = logging.getLogger(__name__)
@@ -62,7 +63,7 @@ class Erasures:
         follower: Follower,
         events: EventStore,
         store: SettingsStore,
-        send: Send,
+        node: NodeClient,
         forget_copies: Callable[[], None],
         *,
         key_sources: frozenset[str],
@@ -78,7 +79,7 @@ class Erasures:
         self._follower = follower
         self._events = events
         self._store = store
-        self._send = send
+        self._node = node
         self._key_sources = key_sources
         self._forget_copies = forget_copies
         self._has_news = asyncio.Event()
@@ -218,11 +219,12 @@ class Erasures:
         return bool(self._database.execute("SELECT 1 FROM applied_erasures WHERE mark = ?", (mark,)).fetchone())
 
     async def _erase(self, erasures: list[Erasure]) -> bool:
-        search, send = Search(erasures, self._key_sources), self._send if self.is_active else None
+        search = Search(erasures, self._key_sources)
+        node = self._node if self.is_active else None
         eraser = Eraser(self._database, self._events, search)
         # Messages go first, because the end of an instance lets a kept one start the next.
-        is_done = await eraser.erase_messages(send) and await eraser.erase_instances(send)
-        is_done &= await eraser.erase_attachments(send)
+        is_done = await eraser.erase_messages(node) and await eraser.erase_instances(node)
+        is_done &= await eraser.erase_attachments(node)
         await eraser.erase_events()
         await eraser.erase_mentions()
         self._forget_copies()
@@ -282,7 +284,7 @@ class Erasures:
     async def _clean_logs(self) -> None:
         """Return when the logs have lost all that they have now. That takes two later snapshots on each node."""
         pause = _INTERVAL_SECONDS
-        while (ends := await send_purge(self._send, Purge(pads=True))) is None:
+        while (ends := await send_purge(self._node, Purge(pads=True))) is None:
             self._obstacle, pause = _NOT_PURGED, min(4 * pause, _MAX_PAUSE_SECONDS)
             await asyncio.sleep(pause)
         self._obstacle, pause = "", _INTERVAL_SECONDS
@@ -290,7 +292,7 @@ class Erasures:
             await asyncio.sleep(pause)
             progress = self._follower.progress
             if any(log.first <= ends[partition] for partition, log in progress.logs.items()):
-                await send_purge(self._send, Purge())
+                await send_purge(self._node, Purge())
                 pause = min(1.5 * pause, _MAX_PAUSE_SECONDS)
             elif not ends[EVENT_LOG] or (progress.events and progress.events.first > ends[EVENT_LOG]):
                 return

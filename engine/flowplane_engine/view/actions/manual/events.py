@@ -10,6 +10,7 @@ from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.repeats import RunRequest, once
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import record_intervention
 from flowplane_engine.view.stalls.near_misses import list_waiting_keys, pair_keys
 
@@ -61,14 +62,15 @@ def get_awaited_events(request: RunRequest, query: schemas.AwaitedQuery) -> sche
 @once
 async def publish_message(request: RunRequest, body: schemas.MessageToPublish) -> schemas.ReachedInstances:
     """Publish a message."""
-    message = {
+    message: commands.Message = {
         "name": body.name,
         "correlationKey": body.correlation_key,
         "variables": body.read_variables(),
         "timeToLive": body.time_to_live_seconds * SECOND,
         "messageId": request.idempotency_key,
     }
-    key = int((await request.view.commands.call("messages/publication", message))["messageKey"])
+    published = await request.view.node.call(commands.publish_message(message))
+    key = int(published["messageKey"])
     receivers = await find_receivers(request, body.correlation_key, key)
     return {"instance_keys": None} if receivers is None else _record(request, "publish_message", receivers)
 
@@ -78,7 +80,7 @@ async def find_receivers(request: RunRequest, correlation_key: str, key: int) ->
     with suppress(TimeoutError):
         async with asyncio.timeout(_CATCH_UP_SECONDS):
             while True:
-                await request.view.commands.catch_up()
+                await request.view.node.catch_up()
                 receivers = request.database.execute(_RECEIVERS, (correlation_key, key)).fetchall()
                 if receivers or not request.database.execute(_WAS_TAKEN, (key,)).fetchone():
                     return receivers
@@ -98,7 +100,7 @@ async def broadcast(
 ) -> schemas.ReachedInstances:
     """Send a signal. The log does not name its receivers, so they are those that have waited just before."""
     waiting, sent_at = request.database.execute(_SUBSCRIBERS, (name,)).fetchall(), request.view.follower.progress.now
-    await request.view.commands.call("signals/broadcast", {"signalName": name, "variables": body.read_variables()})
+    await request.view.node.call(commands.broadcast_signal(name, body.read_variables()))
     receivers = [*known, *((instance, owner) for instance, owner, _ in waiting if instance)]
     is_certain = await _catch_up(request)
     for definition, step in (row[1:] for row in waiting if not row[0]):
@@ -113,7 +115,7 @@ async def broadcast(
 
 async def _catch_up(request: RunRequest) -> bool:
     with suppress(TimeoutError):
-        await asyncio.wait_for(request.view.commands.catch_up(), _CATCH_UP_SECONDS)
+        await asyncio.wait_for(request.view.node.catch_up(), _CATCH_UP_SECONDS)
         return True
     return False
 

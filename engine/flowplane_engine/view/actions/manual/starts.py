@@ -18,6 +18,7 @@ from flowplane_engine.protocol.task_forms import ModelForm
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.repeats import RunRequest, once
 from flowplane_engine.view.actions.manual.suggestions import read_process, suggest_names
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import has_starter, record_intervention
 from flowplane_engine.view.queries.request import refusing_invalid
 
@@ -62,14 +63,14 @@ async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> sc
     if bool(body.definition_key) == bool(body.process_id):
         raise Refused("Give either definition_key or process_id.")
     is_from_form = body.form_data or body.validate_form
-    creation = {
+    creation: commands.InstanceCreation = {
         "processDefinitionKey": body.definition_key or 0,
         "processDefinitionId": body.process_id,
         "variables": await _add_form_data(request, body) if is_from_form else body.read_variables(),
         "businessId": body.business_key,
         "startInstructions": [{"elementId": it} for it in _list_first_steps(request, body)],
     }
-    started = await request.view.commands.call("process-instances", creation, idempotency_key=request.idempotency_key)
+    started = await request.view.node.call(commands.start_instance(creation, request.idempotency_key))
     key = int(started["processInstanceKey"])
     if not has_starter(request.database, key):
         record_intervention(request, "start", key)
@@ -94,7 +95,7 @@ def _list_first_steps(request: RunRequest, body: schemas.InstanceStart) -> list[
 async def _read_form(request: RunRequest, key: int) -> ModelForm:
     form_id = read_process(request, key).start_form_id
     try:
-        found = await request.view.commands.call(f"process-definitions/{key}/form", method="GET")
+        found = await request.view.node.call(commands.read_start_form(key))
     except Refused as error:
         # The history also has deleted versions.
         if error.status != HTTPStatus.NOT_FOUND:

@@ -3,13 +3,9 @@
 from __future__ import annotations
 
 from http import HTTPStatus
-from typing import Any, Final
-
-import msgspec
+from typing import Final
 
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
-from flowplane_engine.protocol.manual_actions import MANUAL_PATH
-from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
@@ -19,8 +15,9 @@ from flowplane_engine.view.actions.manual.repeats import RunRequest, once
 from flowplane_engine.view.actions.manual.suggestions import list_error_codes, read_process, suggest_names
 from flowplane_engine.view.history.jobs import JOIN_LISTENER
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, read_rows
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import record_intervention
-from flowplane_engine.view.queries.request import ViewRequest, not_found
+from flowplane_engine.view.queries.request import not_found
 
 _MAX_STEPS: Final = 50
 _KEYS: Final = f"""
@@ -82,7 +79,7 @@ async def complete_job(request: RunRequest, body: schemas.StepResult) -> schemas
     A worker that has the job is not stopped, and its result will be refused.
     """
     step = _find(request, "job")
-    await request.view.commands.call(f"jobs/{request.key}/completion", {"variables": body.read_variables()})
+    await request.view.node.call(commands.complete_job(request.key, body.read_variables()))
     return _record(request, "complete_job", step)
 
 
@@ -91,7 +88,7 @@ async def complete_job(request: RunRequest, body: schemas.StepResult) -> schemas
 async def fail_job(request: RunRequest, body: schemas.StepFailure) -> schemas.AffectedInstance:
     """Fail a job, also one that no worker has."""
     step, message = _find(request, "job"), body.message or "The job was failed by hand."
-    await call_manually(request, "FailAnyJob", key=request.key, retries=body.retries, message=message)
+    await request.view.node.call(commands.fail_any_job(request.key, retries=body.retries, message=message))
     return _record(request, "fail_job", step)
 
 
@@ -100,8 +97,7 @@ async def fail_job(request: RunRequest, body: schemas.StepFailure) -> schemas.Af
 async def throw_job_error(request: RunRequest, body: schemas.StepError) -> schemas.AffectedInstance:
     """Throw a BPMN error from a job."""
     step = _find(request, "job")
-    error = {"errorCode": body.code, "errorMessage": body.message, "variables": body.read_variables()}
-    await request.view.commands.call(f"jobs/{request.key}/error", error)
+    await request.view.node.call(commands.throw_job_error(request.key, body.code, body.message, body.read_variables()))
     return _record(request, "throw_error", step)
 
 
@@ -119,19 +115,14 @@ async def trigger_event(request: RunRequest, body: schemas.StepResult) -> schema
     if step["kind"] == "timer":
         if variables != b"{}":
             raise Refused("A timer takes no variables.")
-        await call_manually(request, "FireTimer", key=request.key)
+        await request.view.node.call(commands.fire_timer(request.key))
         return _record(request, "trigger_timer", step)
     # A published message could go to another instance with the same correlation key.
-    if not (await call_manually(request, "DeliverMessage", key=request.key, variables=variables))["instance_keys"]:
+    receivers = await request.view.node.call(commands.deliver_message(request.key, variables))
+    if not receivers["instance_keys"]:
         detail = "The step has not taken the message. It no longer waits, or has no room for these variables."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     return _record(request, "publish_message", step)
-
-
-async def call_manually(request: ViewRequest, name: str, **members: object) -> Any:
-    """Make a call that only the view may make. Raises `Refused`."""
-    command = Command("POST", MANUAL_PATH + name, msgspec.json.encode(members))
-    return msgspec.json.decode(await request.view.commands.fetch(command))
 
 
 def _find(request: RunRequest, *kinds: str) -> schemas.WaitingStep:

@@ -12,8 +12,8 @@ from flowplane_engine.languages.dmn.outline import list_variables
 from flowplane_engine.languages.dmn.reader import restore_file
 from flowplane_engine.languages.feel import Expression
 from flowplane_engine.languages.feel.names import find_variables
-from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.request import not_found
 
 if TYPE_CHECKING:
@@ -63,6 +63,6 @@ async def suggest_names(request: ViewRequest, process: Process) -> list[str]:
 async def _read_decision(request: ViewRequest, decision_id: str) -> list[str]:
     for (file,) in request.database.execute(_LATEST_FILE, (decision_id,)).fetchall():
         with suppress(Refused):
-            xml = await request.view.commands.fetch(Command("GET", f"/v2/decision-requirements/{file}/xml", b""))
+            xml = await request.view.node.fetch(commands.read_decision_file(file))
             return list_variables(list_in_order(next(it for it in restore_file(xml).decisions if it.id == decision_id)))
     return []

@@ -2,16 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Annotated, Any, TypeAlias
+from typing import TYPE_CHECKING, Annotated, TypeAlias
 
 import msgspec
 
-from flowplane_engine.protocol.manual_actions import MANUAL_PATH
 from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.types import Key, about
 from flowplane_engine.protocol.variable_changes import VariableChange
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW
 from flowplane_engine.view.history.tables.values import store_value
+from flowplane_engine.view.node_client import commands
 
 if TYPE_CHECKING:
     import sqlite3
@@ -101,7 +101,7 @@ class VariableAction(Action, kw_only=True, omit_defaults=True):
         """Return the command for a change that depends on the present values, or none for any other."""
         if not self.expressions and instance not in self.expected_versions:
             return []
-        return [call_partition("ChangeVariables", key=instance, change=self.describe_change(database, instance))]
+        return [commands.change_variables(instance, self.describe_change(database, instance))]
 
 
 class Retry(VariableAction, tag="retry", kw_only=True, omit_defaults=True):
@@ -119,17 +119,17 @@ class Retry(VariableAction, tag="retry", kw_only=True, omit_defaults=True):
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
-        commands = self.plan_checked_change(database, instance)
-        is_checked = bool(commands)
+        planned = self.plan_checked_change(database, instance)
+        is_checked = bool(planned)
         for key, owner in self._list_incidents(database, instance):
             if self.variables and not is_checked:
-                commands.append(_command("PUT", f"element-instances/{owner}/variables", variables=self.variables))
+                planned.append(commands.set_variables(owner, self.variables))
             for (job,) in database.execute("SELECT key FROM waits WHERE owner = ? AND state = 'blocked'", (owner,)):
-                commands.append(_command("PATCH", f"jobs/{job}", changeset={"retries": self.retries}))
-            commands.append(_command("POST", f"incidents/{key}/resolution"))
-        if not commands:
+                planned.append(commands.set_job_retries(job, self.retries))
+            planned.append(commands.resolve_incident(key))
+        if not planned:
             raise self._explain_no_incident(database, instance)
-        return commands
+        return planned
 
     def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
         """See `VariableAction`."""
@@ -173,18 +173,12 @@ class Cancel(Action, tag="cancel", kw_only=True):
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
-        return [_command("POST", f"process-instances/{instance}/cancellation")]
+        return [commands.cancel_instance(instance)]
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
         is_active = database.execute("SELECT 1 FROM instances WHERE key = ? AND state = 'active'", (instance,))
         return "The instance is running." if is_active.fetchone() else ""
-
-
-def skip_listeners(instance: int) -> Command:
-    """Return the command that ends a cancelled instance at once, if it still waits for listeners."""
-    path = f"process-instances/{instance}/modification"
-    return _command("POST", path, terminateInstructions=[{"elementInstanceKey": instance}])
 
 
 class SetVariables(VariableAction, tag="set_variables", kw_only=True):
@@ -197,7 +191,7 @@ class SetVariables(VariableAction, tag="set_variables", kw_only=True):
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
         (scope,) = self.list_scopes(database, instance)
-        plain = _command("PUT", f"element-instances/{scope}/variables", variables=self.variables, local=True)
+        plain = commands.set_variables(scope, self.variables, is_local=True)
         return self.plan_checked_change(database, instance) or [plain]
 
     def list_scopes(self, database: sqlite3.Connection, instance: int) -> list[int]:
@@ -230,16 +224,11 @@ class Move(Action, tag="move", kw_only=True):
     source: Annotated[_Id, about("For `move`: the id of the element that the tokens leave.")]
     target: Annotated[_Id, about("For `move`: the id of the element that they go to.")]
 
-    @property
-    def instruction(self) -> dict[str, Any]:
-        """The move as the engine's REST interface takes it."""
-        return {"sourceElementInstruction": {"sourceElementId": self.source}, "targetElementId": self.target}
-
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
         if not self._has_token(database, instance, 2**63 - 1):
             raise NothingToDo(f"It has no token at {self.source!r}.")
-        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=[self.instruction])]
+        return [commands.move_tokens(instance, [(self.source, self.target)])]
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
@@ -270,12 +259,7 @@ class Migrate(Action, tag="migrate", kw_only=True, omit_defaults=True):
         """See `Action`."""
         if not self.find_problem(database, instance, 0):
             raise NothingToDo("It runs on this version already.")
-        if self.renew:
-            plan = {"target_key": self.definition_key, "element_ids": self.elements, "renewed": self.renew}
-            return [call_partition("ApplyMigration", key=instance, **plan)]
-        mappings = [{"sourceElementId": old, "targetElementId": new} for old, new in self.elements.items()]
-        body = {"targetProcessDefinitionKey": self.definition_key, "mappingInstructions": mappings}
-        return [_command("POST", f"process-instances/{instance}/migration", **body)]
+        return [commands.migrate_instance(instance, self.definition_key, self.elements, self.renew)]
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
@@ -292,9 +276,10 @@ class Modify(Action, tag="modify", kw_only=True):
 
     def plan(self, database: sqlite3.Connection, instance: int) -> list[Command]:
         """See `Action`."""
-        if not (moves := [it.instruction for it in self.moves if it.find_problem(database, instance, 2**63 - 1)]):
+        moves = [(move.source, move.target) for move in self.moves if move.find_problem(database, instance, 2**63 - 1)]
+        if not moves:
             raise NothingToDo("It has no token at any of the sources.")
-        return [_command("POST", f"process-instances/{instance}/modification", moveInstructions=moves)]
+        return [commands.move_tokens(instance, moves)]
 
     def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
         """See `Action`."""
@@ -316,12 +301,3 @@ class DeleteEvaluation(Delete, tag="delete_evaluation", kw_only=True):
 AnyAction: TypeAlias = Retry | Cancel | SetVariables | Move | Migrate
 # Only batch operations have the others. The right to repair must not include that to delete.
 StoredAction: TypeAlias = AnyAction | Modify | Delete | DeleteEvaluation
-
-
-def call_partition(name: str, **members: object) -> Command:
-    """Return the command for a call that the engine's REST interface lacks."""
-    return Command("POST", MANUAL_PATH + name, msgspec.json.encode(members))
-
-
-def _command(method: str, path: str, **body: Any) -> Command:
-    return Command(method, f"/v2/{path}", msgspec.json.encode(body))

@@ -15,8 +15,8 @@ from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.previews.changes import list_changes
 from flowplane_engine.protocol.migrations import CheckedInstance, add_instance, begin_preview
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.view.actions.repairs.actions import call_partition
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.node_client import commands
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -61,15 +61,14 @@ async def _compare(request: ViewRequest, source_key: int, target_key: int) -> li
 
 async def _check_instances(request: ViewRequest, action: Migrate, keys: list[int]) -> MigrationPreview:
     preview = begin_preview()
-    plan = {"target_key": action.definition_key, "element_ids": action.elements, "renewed": action.renew}
     deadline = time.monotonic() + _MAX_SECONDS
-    for first, *further in _split(keys):
+    for portion in _split(keys):
         if time.monotonic() > deadline:
             preview["is_complete"] = False
             break
-        command = call_partition("CheckMigration", key=first, further_keys=further, **plan)
+        command = commands.check_migration(portion, action.definition_key, action.elements, action.renew)
         try:
-            response = await request.view.commands.fetch(command)
+            response = await request.view.node.fetch(command)
         except Refused:
             # The partition has no leader, or its leader runs an earlier release.
             preview["is_complete"] = False

@@ -31,10 +31,11 @@ from flowplane_engine.view.queries.interventions import INTERVENTION_TABLES, del
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Awaitable, Callable, Sequence
+    from collections.abc import Callable, Sequence
 
-    from flowplane_engine.protocol.messages import Command, Response
+    from flowplane_engine.protocol.messages import Command
     from flowplane_engine.view.history.follower import Follower
+    from flowplane_engine.view.node_client.client import NodeClient
 
 # The log does not have these, so a rebuild keeps them. An item is pending, suspended, sent, succeeded, failed or
 # skipped.
@@ -86,7 +87,7 @@ class RepairRunner:
         self,
         database: sqlite3.Connection,
         follower: Follower,
-        send: Callable[[Command], Awaitable[Response]],
+        node: NodeClient,
         delete: Callable[[list[int]], bool],
     ) -> None:
         """`delete` returns false while deletions have to wait."""
@@ -94,7 +95,7 @@ class RepairRunner:
         self._database = database
         self._follower = follower
         self._last_sent_at = math.inf
-        self._send = send
+        self._node = node
         self._delete = delete
         self.is_sending = False
         self._has_work = asyncio.Event()
@@ -208,13 +209,13 @@ class RepairRunner:
         """Cancel an instance whose present the view does not have. The engine's answer decides."""
         self._mark(repair, instance, "sent")
         now = self._follower.progress.now
-        answer = await self._send(*Cancel().plan(self._database, instance))
-        if answer.status < HTTPStatus.BAD_REQUEST:
+        reply = await self._node.send(*Cancel().plan(self._database, instance))
+        if reply.is_success:
             record_repaired(self._database, repair, instance, [], now)
             self._mark(repair, instance, "succeeded")
             return
-        state = "skipped" if answer.status == HTTPStatus.NOT_FOUND else "failed"
-        self._mark(repair, instance, state, msgspec.json.decode(answer.body)["detail"])
+        state = "skipped" if reply.status == HTTPStatus.NOT_FOUND else "failed"
+        self._mark(repair, instance, state, reply.detail)
 
     def _stop_outdated(self) -> None:
         """After a restore, a key may belong to another instance."""
@@ -258,19 +259,18 @@ class RepairRunner:
     async def _carry_out(self, action: StoredAction, repair: int, instance: int, commands: list[Command]) -> None:
         now, elements = self._follower.progress.now, action.list_elements(self._database, instance)
         for command in commands:
-            answer = await self._send(command)
-            if answer.status >= HTTPStatus.BAD_REQUEST:
-                detail = msgspec.json.decode(answer.body)["detail"]
-                is_unknown = answer.status >= HTTPStatus.INTERNAL_SERVER_ERROR
+            reply = await self._node.send(command)
+            if not reply.is_success:
+                detail = reply.detail
                 if isinstance(action, Retry) and action.expressions:
                     if command is not commands[0]:
                         # This also keeps a move from planning the instance again, and so computing the values twice.
                         detail = f"The variables were changed, so retry without the expressions. {detail}"
-                    elif is_unknown and detail != FROZEN_REASON:
+                    elif reply.is_outcome_unknown and detail != FROZEN_REASON:
                         # The history cannot show whether the values were computed.
                         self._mark(repair, instance, "failed", UNCONFIRMED_CHANGE)
                         return
-                self._mark(repair, instance, "sent" if is_unknown else "failed", detail)
+                self._mark(repair, instance, "sent" if reply.is_outcome_unknown else "failed", detail)
                 return
             if command is commands[0]:
                 record_repaired(self._database, repair, instance, elements, now)

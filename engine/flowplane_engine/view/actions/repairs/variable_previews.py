@@ -10,9 +10,10 @@ import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.variable_changes import STALE_CHANGE, ChangePreview
-from flowplane_engine.view.actions.repairs.actions import NothingToDo, call_partition
+from flowplane_engine.view.actions.repairs.actions import NothingToDo
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.business_keys import show_identity
 from flowplane_engine.view.queries.instances import INSTANCE
 
@@ -49,8 +50,8 @@ async def refuse_stale_change(request: ViewRequest, action: VariableAction, inst
 async def _ask(request: ViewRequest, action: VariableAction, instance: int, max_bytes: int) -> ChangePreview:
     try:
         change = action.describe_change(request.database, instance)
-        command = call_partition("PreviewVariables", key=instance, change=change, max_shown_bytes=max_bytes)
-        response = await request.view.commands.fetch(command)
+        command = commands.preview_variables(instance, change, max_bytes)
+        response = await request.view.node.fetch(command)
     except (NothingToDo, Refused) as reason:
         return ChangePreview(None, [], str(reason))
     return msgspec.json.decode(response, type=dict[str, ChangePreview])["preview"]

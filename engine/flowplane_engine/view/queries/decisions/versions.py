@@ -10,11 +10,11 @@ from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.dmn.outline import list_knowledge, list_variables, write_cells, write_logic
 from flowplane_engine.languages.dmn.reader import restore_file
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
-from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.decisions import schemas
 from flowplane_engine.view.queries.decisions.results import FIRST_DECISIONS, describe_outcome
 from flowplane_engine.view.queries.listing import Listing
@@ -76,7 +76,7 @@ async def _load(request: ViewRequest) -> tuple[schemas.DecisionVersion, Decision
         raise not_found(f"No decision with the key {request.key} is deployed.")
     file_key = int(found[0]["resource_key"])
     keys = dict(request.database.execute("SELECT id, key FROM decisions WHERE file = ?", (file_key,)))
-    xml = await request.view.commands.fetch(Command("GET", f"/v2/decision-requirements/{file_key}/xml", b""))
+    xml = await request.view.node.fetch(commands.read_decision_file(file_key))
     decisions = restore_file(xml).decisions
     for decision in decisions:
         decision.key = keys[decision.id]

@@ -7,6 +7,7 @@ import pytest
 from flowplane_engine.core.engine import Engine
 from flowplane_engine.protocol.messages import Response
 from flowplane_engine.view.history.retention import delete_instances
+from flowplane_engine.view.node_client.client import NodeClient
 from tests.core.uploads import upload
 from tests.languages.bpmn.build import end, process, service_task, start
 from tests.view.monitors.scenario import MonitorScenario
@@ -30,7 +31,8 @@ def apply(scenario):
         return Response(200, b"{}")
 
     scenario.catch_up()
-    scenario.view.erasures.is_active, scenario.view.erasures._send = True, send
+    scenario.view.erasures.is_active = True
+    scenario.view.erasures._node = NodeClient(send)
     asyncio.run(scenario.view.erasures.apply())
     ids = {it.id for it in scenario.engine.state.attachments.rows.values()}
     assert {it["id"] for it in scenario.ask("documents")["items"]} == ids

@@ -6,9 +6,9 @@ from http import HTTPStatus
 from importlib.resources import files
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.messages import Command
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.connectors.content import FilePart, encode_multipart
+from flowplane_engine.view.node_client import commands
 
 if TYPE_CHECKING:
     from flowplane_engine.view.queries.request import ViewRequest
@@ -40,8 +40,8 @@ async def deploy(request: ViewRequest) -> int:
             detail = f"You have deployed your own version of “{model_id}”, which the sample would replace."
             raise Refused(f"{detail} Nothing was changed.", HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     body = encode_multipart(("resources", FilePart(name, _read(it), "")) for it, name in _FILES.items())
-    await request.view.commands.fetch(Command("POST", "/v2/deployments", *body))
-    await request.view.commands.catch_up()
+    await request.view.node.fetch(commands.deploy(*body))
+    await request.view.node.catch_up()
     return max(find_definitions(request))
 
 
@@ -57,7 +57,7 @@ async def delete(request: ViewRequest) -> None:
     for model_id in reversed(_FILES):
         for key in [] if is_needed(request, model_id) else _list_versions(request, model_id):
             if await _is_own(request, model_id, key):
-                await request.view.commands.call(f"resources/{key}/deletion", {})
+                await request.view.node.call(commands.delete_resource(key))
 
 
 def _list_versions(request: ViewRequest, model_id: str) -> list[int]:
@@ -65,11 +65,12 @@ def _list_versions(request: ViewRequest, model_id: str) -> list[int]:
 
 
 async def _is_own(request: ViewRequest, model_id: str, key: int) -> bool:
-    commands = request.view.commands
+    node = request.view.node
     if model_id == _FORM_ID:
-        return str((await commands.call(f"forms/{key}", method="GET"))["schema"]).encode() == _read(model_id)
+        form = await node.call(commands.read_form(key))
+        return str(form["schema"]).encode() == _read(model_id)
     if model_id == _DECISION_ID:
-        return await commands.fetch(Command("GET", f"/v2/decision-requirements/{key}/xml", b"")) == _read(model_id)
+        return await node.fetch(commands.read_decision_file(key)) == _read(model_id)
     return key in find_definitions(request)
 
 

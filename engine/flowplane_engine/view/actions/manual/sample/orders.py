@@ -6,7 +6,7 @@ import asyncio
 from typing import TYPE_CHECKING, Final, Literal, NamedTuple
 
 from flowplane_engine.protocol.manual_actions import SAMPLE_MESSAGE
-from flowplane_engine.view.actions.manual.steps import call_manually
+from flowplane_engine.view.node_client import commands
 
 if TYPE_CHECKING:
     from flowplane_engine.view.queries.request import ViewRequest
@@ -46,33 +46,37 @@ async def place_orders(request: ViewRequest, definition: int) -> None:
         results = await asyncio.gather(*(step(request, definition, it) for it in _ORDERS), return_exceptions=True)
         if error := next(filter(None, results), None):
             raise error
-        await request.view.commands.catch_up()
+        await request.view.node.catch_up()
 
 
 async def _start(request: ViewRequest, definition: int, order: _Order) -> None:
     if request.database.execute(_INSTANCE, (order.id, definition)).fetchone()[0] is None:
         variables = {"orderId": order.id, "customer": order.customer, "amount": order.amount}
-        creation = {"processDefinitionKey": definition, "businessId": order.id, "variables": variables}
-        await request.view.commands.call("process-instances", creation)
+        creation: commands.InstanceCreation = {
+            "processDefinitionKey": definition,
+            "businessId": order.id,
+            "variables": variables,
+        }
+        await request.view.node.call(commands.start_instance(creation))
 
 
 async def _pay(request: ViewRequest, definition: int, order: _Order) -> None:
     """A published message could also reach a user's copy of the model."""
     wait = request.database.execute(_WAIT, (order.id, definition, "message")).fetchone()
     if wait and order.outcome in ("shipped", "incident"):
-        await call_manually(request, "DeliverMessage", key=wait[0], variables=b'{"paidBy":"card"}')
+        await request.view.node.call(commands.deliver_message(wait[0], b'{"paidBy":"card"}'))
 
 
 async def _ship(request: ViewRequest, definition: int, order: _Order) -> None:
     job = request.database.execute(_WAIT, (order.id, definition, "job")).fetchone()
     if job and order.outcome == "shipped":
-        await request.view.commands.call(f"jobs/{job[0]}/completion", {"variables": {"parcel": f"P-{order.id}"}})
+        await request.view.node.call(commands.complete_job(job[0], {"parcel": f"P-{order.id}"}))
     elif job and order.outcome == "incident":
-        await call_manually(request, "FailAnyJob", key=job[0], retries=0, message="The carrier does not answer.")
+        await request.view.node.call(commands.fail_any_job(job[0], retries=0, message="The carrier does not answer."))
 
 
 async def _misspell(request: ViewRequest, definition: int, order: _Order) -> None:
     execute, key = request.database.execute, order.id.lower()
     wait = execute(_WAIT, (order.id, definition, "message")).fetchone()
     if wait and order.outcome == "misspelt" and not execute(_WAS_LOST, (SAMPLE_MESSAGE, wait[1], key)).fetchone():
-        await request.view.commands.call("messages/publication", {"name": SAMPLE_MESSAGE, "correlationKey": key})
+        await request.view.node.call(commands.publish_message({"name": SAMPLE_MESSAGE, "correlationKey": key}))

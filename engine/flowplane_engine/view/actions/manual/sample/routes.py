@@ -12,6 +12,7 @@ from flowplane_engine.view.actions.manual.sample import models
 from flowplane_engine.view.actions.manual.sample.models import PROCESS_ID
 from flowplane_engine.view.actions.manual.sample.orders import place_orders
 from flowplane_engine.view.monitors.definition import MAX_MONITORS, Monitor
+from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, writing
 
 if TYPE_CHECKING:
@@ -51,7 +52,7 @@ async def add_sample(request: _Request) -> schemas.SampleShop:
     """
     view = request.view
     async with view.changing_sample:
-        await view.commands.catch_up()
+        await view.node.catch_up()
         await place_orders(request, await models.deploy(request))
         monitors = view.monitors.definitions
         if PROCESS_ID not in monitors and len(monitors) < MAX_MONITORS and view.events.has_room:
@@ -69,7 +70,7 @@ async def remove_sample(request: _Request) -> None:
     """
     view = request.view
     async with view.changing_sample:
-        await view.commands.catch_up()
+        await view.node.catch_up()
         if models.is_needed(request, PROCESS_ID):
             detail = "One of your processes calls the sample shop. Delete that process first. Nothing was changed."
             raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
@@ -78,9 +79,9 @@ async def remove_sample(request: _Request) -> None:
                 view.comparisons.put(PROCESS_ID, None)
                 view.monitors.delete(PROCESS_ID)
         for key in _list_instances(request, "state = 'active'"):
-            await view.commands.call(f"process-instances/{key}/cancellation", {})
+            await view.node.call(commands.cancel_instance(key))
         await models.delete(request)
-        await view.commands.catch_up()
+        await view.node.catch_up()
         ended = _list_instances(request, "state != 'active'")
         with writing("deletion"):
             view.erasures.delete(ended[:_MAX_DELETED], view.settings.own_sources)
