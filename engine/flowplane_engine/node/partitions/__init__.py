@@ -1,1 +1,1 @@
-"""Runs partitions: commands, jobs, snapshots and the watch on memory."""
+"""Runs partitions: commands, jobs, snapshots and the monitoring of disk and memory."""

@@ -23,9 +23,9 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# Below this limit, the node's own code leaves hardly any room for work.
+# Below this limit, the node's own code leaves hardly any memory for work.
 _MIN_LIMIT_MEGABYTES: Final = 80
-# From here to a shortage, memory is kept for the processes that have not run away.
+# Above this share of the limit, the remaining memory is reserved for the processes that are not growing out of control.
 _TIGHT_SHARE: Final = 0.7
 _CHECK_SECONDS: Final = 0.2
 # Finding the largest instance reads all of them.
@@ -33,11 +33,11 @@ _LARGEST_SECONDS: Final = 2.0
 _MEGABYTE: Final = 1024 * 1024
 # While memory is full, running instances may still grow into this much.
 _RESERVE_BYTES: Final = 16 * _MEGABYTE
-# Small results and messages fit for as long again, because they let instances finish.
+# Small results and messages let instances finish, so they are accepted until twice the reserve is used.
 _MIN_GROWTH_BYTES: Final = 2048
-# The log server and the view.
+# The memory of the log server and the view.
 _OTHER_PROCESSES_BYTES: Final = 128 * _MEGABYTE
-# Requests that are being read, and batches or blocks that are being written.
+# The memory for requests that are being read, and batches or blocks that are being written.
 _BUFFER_BYTES: Final = 16 * _MEGABYTE
 
 
@@ -54,7 +54,10 @@ class Shortage(StrEnum):
         """The error message for a rejected command."""
         if self is Shortage.DISK_FULL:
             return "The node's disk is full. All commands are rejected until space is freed."
-        resource = "disk" if self is Shortage.DISK_LOW else "memory"
+        if self is Shortage.DISK_LOW:
+            resource = "disk"
+        else:
+            resource = "memory"
         return f"The node's {resource} is nearly full, so new work is rejected. Running work can be completed."
 
 
@@ -75,11 +78,18 @@ class Capacity:
         self.measure_largest: Callable[[], int] = int
         self._largest_bytes = 0
         self._largest_due_at = 0.0
-        self.is_tight = self.is_exporting = False
+        self.is_tight = False
+        self.is_exporting = False
         self.memory_limit_bytes = memory_limit_bytes
-        self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes or inf
-        self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES if memory_size_bytes else inf
-        self._low_bytes = LOW_MEMORY_SHARE * memory_limit_bytes or inf
+        self._tight_bytes = inf
+        self._low_bytes = inf
+        if memory_limit_bytes:
+            self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes
+            self._low_bytes = LOW_MEMORY_SHARE * memory_limit_bytes
+        if memory_size_bytes:
+            self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES
+        else:
+            self._own_bytes = inf
         self._full_bytes = max(self._low_bytes, min(memory_limit_bytes, self._own_bytes - _RESERVE_BYTES))
         self._fork: BackgroundWork | None = None
         self._fork_bytes = 0
@@ -97,45 +107,61 @@ class Capacity:
 
     @property
     def full_bytes(self) -> int | None:
-        """The use at which memory is full. On a small size, that is below the limit."""
-        return int(self._full_bytes) if self.memory_limit_bytes else None
+        """The memory use that counts as full. On a small node, that is below the limit."""
+        if self.memory_limit_bytes:
+            return int(self._full_bytes)
+        return None
 
     @property
     def shortage(self) -> Shortage | None:
         """The most severe shortage, cached briefly."""
         if (now := time.monotonic()) >= self._next_check_at:
-            self._shortage, self._next_check_at = self._find_shortage(), now + _CHECK_SECONDS
+            self._shortage = self._find_shortage()
+            self._next_check_at = now + _CHECK_SECONDS
         return self._shortage
 
     @property
     def max_growth(self) -> int:
         """How many bytes one step may add while memory is full. It shrinks as the reserve is used up."""
         left = int(self._full_bytes + _RESERVE_BYTES - self.memory_bytes)
-        return max(left // 8, _MIN_GROWTH_BYTES) if left > -_RESERVE_BYTES else 0
+        if left > -_RESERVE_BYTES:
+            return max(left // 8, _MIN_GROWTH_BYTES)
+        return 0
 
     @property
     def is_forked(self) -> bool:
-        """Whether a snapshot is being written. Only one is at a time, because each fork may double the node."""
+        """Whether a snapshot is being written.
+
+        Only one is written at a time, because each fork may double the node's memory use.
+        """
         return self.is_exporting or (self._fork is not None and not self._fork.has_ended)
 
     def fork(self, work: Callable[[], None], rows: int) -> BackgroundWork | None:
-        """Start a process that copies a page for each of these rows, if the size allows for it and while it does."""
+        """Run `work` in a fork, or return None if the node has too little memory for one.
+
+        The fork is expected to copy one memory page for each of `rows`. It is cancelled later if the node needs that
+        memory.
+        """
         used = self.memory_bytes
         self._fork_bytes = min(used, _BUFFER_BYTES + rows * mmap.PAGESIZE)
-        self._fork = BackgroundWork(work) if used + self._fork_bytes <= self._own_bytes else None
+        if used + self._fork_bytes <= self._own_bytes:
+            self._fork = BackgroundWork(work)
+        else:
+            self._fork = None
         return self._fork
 
     def note_growth(self, size: int) -> None:
-        """Count bytes that the state has got. A model can add a hundred megabytes between two timed checks."""
+        """Count bytes added to the state. A model can add a hundred megabytes between two timed checks."""
         self._unchecked_bytes += size
         if self._unchecked_bytes > _MEGABYTE:
-            self._unchecked_bytes, self._next_check_at = 0, 0.0
+            self._unchecked_bytes = 0
+            self._next_check_at = 0.0
 
     def _find_shortage(self) -> Shortage | None:
         if (used := self.memory_bytes) >= self._tight_bytes:
             return_free_memory()
             used = self.memory_bytes
-        # On a busy machine, a fork lasts long enough for the node to grow into its room.
+        # On a busy machine, a fork lasts so long that the node may grow into the memory that was planned for the fork.
         if self._fork is not None and used + self._fork_bytes > self._own_bytes:
             self._fork.cancel()
         self.is_tight = used >= self._tight_bytes
@@ -146,10 +172,16 @@ class Capacity:
         if self.disk.is_low:
             return Shortage.DISK_LOW
         is_low = used >= self._low_bytes and used >= self._low_bytes + self._find_tolerance()
-        return Shortage.MEMORY_LOW if is_low else None
+        if is_low:
+            return Shortage.MEMORY_LOW
+        return None
 
     def _find_tolerance(self) -> float:
-        """One large instance may take half of the room for growth, so that it alone never has new work rejected."""
+        """Return by how many bytes memory use may exceed the threshold for low memory.
+
+        The largest instance may take half of the memory between low and full, so that one instance alone never causes
+        new work to be rejected.
+        """
         if (now := time.monotonic()) >= self._largest_due_at:
             self._largest_bytes = self.measure_largest()
             self._largest_due_at = now + _LARGEST_SECONDS

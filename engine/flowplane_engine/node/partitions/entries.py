@@ -1,4 +1,4 @@
-"""Keeps the view's documents on the log servers, sealed."""
+"""Keeps the view's entries, which are its replicated settings, encrypted on the log servers."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _BUCKET: Final = "settings"
 
 
 class Changes(NamedTuple):
-    """Sealed entries up to a revision. `origin` names their bucket and key, and is "" without a bucket."""
+    """Encrypted entries up to a revision. `origin` names their bucket and key, and is "" without a bucket."""
 
     origin: str
     revision: int
@@ -33,10 +33,10 @@ class Changes(NamedTuple):
 
 
 class EntryStore:
-    """Any node reads the documents, and the active view's node writes them. The bucket is created for the first one.
+    """Any node reads the entries, and the active view's node writes them. The bucket is created for the first one.
 
     Attributes:
-        on_loss: restarts the view, which then writes the documents that the log servers have lost.
+        on_loss: restarts the view, which then writes the entries that the log servers have lost.
     """
 
     def __init__(self, node: Node, cipher: Cipher, data: Path) -> None:
@@ -49,22 +49,25 @@ class EntryStore:
         self._failure = ""
 
     async def read_head(self) -> Head:
-        """Return how far the documents go. Raises `RequestFailed`."""
+        """Return the id and the last revision of the bucket. Raises `RequestFailed`."""
         return await self._bucket.read_head(await self._node.connect_for_view())
 
     async def read_changes(self, origin: str = "", revision: int = 0) -> Changes:
         """Return what has changed since earlier `Changes`, or all if their origin differs. Raises `RequestFailed`."""
         if not (head := await self.read_head()).id:
             return Changes("", 0, [])
-        # After a change of the key, a backup must not depend on what the old one has sealed.
+        # After a change of the key, a backup must not depend on what the old key has encrypted.
         current = f"{head.id}-{self._cipher.key_id.hex()}"
-        after = revision if origin == current and revision <= head.last else 0
+        if origin == current and revision <= head.last:
+            after = revision
+        else:
+            after = 0
         found = await self._read_without_loss(head.id, after)
         entries = [self._encrypt_again(entry) for entry in found.entries if entry.key != LEASE]
         return Changes(current, max([head.last, *(entry.revision for entry in entries)]), entries)
 
     async def purge(self) -> None:
-        """Take the replaced documents off the log servers' disks. Raises `RequestFailed`."""
+        """Take the replaced entries off the log servers' disks. Raises `RequestFailed`."""
         async with self._writing:
             if (found := await self._read_without_loss()).head.id:
                 await self._bucket.rewrite(await self._node.connect_for_view(writes=True), found)
@@ -72,7 +75,10 @@ class EntryStore:
     async def serve(self, request: ReadEntries | WriteEntries) -> bytes:
         """Answer the view."""
         try:
-            replica = await (self._read(request) if isinstance(request, ReadEntries) else self._write(request))
+            if isinstance(request, ReadEntries):
+                replica = await self._read(request)
+            else:
+                replica = await self._write(request)
         except RequestFailed as error:
             if self._node.is_ready and self._failure != str(error):
                 logger.warning("settings_not_replicated reason=%s", error)
@@ -82,10 +88,14 @@ class EntryStore:
         return messages.encode(replica)
 
     async def _read(self, request: ReadEntries) -> Replica:
-        client, seen = await self._node.connect_for_view(writes=request.creates), request.after or Mark()
+        client = await self._node.connect_for_view(writes=request.creates)
+        seen = request.after or Mark()
         head, entries, has_loss = await self._bucket.read(client, seen.id, seen.revision)
         if not head.id:
-            return Replica((await self._bucket.create(client)).id if request.creates else "")
+            if not request.creates:
+                return Replica("")
+            created = await self._bucket.create(client)
+            return Replica(created.id)
         return Replica(head.id, head.last, [open_entry(self._cipher, entry) for entry in entries], has_loss)
 
     async def _read_without_loss(self, bucket_id: str = "", after: int = 0) -> Found:
@@ -101,18 +111,24 @@ class EntryStore:
         async with self._writing:
             client = await self._node.connect_for_view(writes=True)
             for after, (name, content) in enumerate(request.contents.items(), request.after):
-                value = self._cipher.encrypt(name, content) if content and name != LEASE else content
+                if content and name != LEASE:
+                    value = self._cipher.encrypt(name, content)
+                else:
+                    value = content
                 await self._bucket.put(client, name, value, after)
         return Replica()
 
     def _encrypt_again(self, entry: KeyValue) -> KeyValue:
-        if self._cipher.is_current(entry.value) or not (content := self._cipher.decrypt(entry.key, entry.value)):
+        if self._cipher.is_current(entry.value):
+            return entry
+        content = self._cipher.decrypt(entry.key, entry.value)
+        if not content:
             return entry
         return entry._replace(value=self._cipher.encrypt(entry.key, content))
 
 
 def open_entry(cipher: Cipher, entry: KeyValue) -> Entry:
-    """Return the document in a sealed entry."""
+    """Decrypt a stored entry."""
     if not entry.value or entry.key == LEASE:
         return Entry(entry.key, entry.value, entry.revision)
     return Entry(entry.key, cipher.decrypt(entry.key, entry.value), entry.revision, not cipher.is_current(entry.value))

@@ -1,7 +1,7 @@
 """The event log: a stream that any node appends outside events to, and that each view reads.
 
-Its records are not conditional, because their order is free and a view stores each event once. It is a buffer: the
-views' files and the backups keep the events.
+Appends are unconditional, because the order of the records does not matter and a view stores each event once. The log
+is only a buffer: the views' files and the backups keep the events.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 KEPT_BYTES: Final = 16 * 1024 * 1024
 _KEPT_MS: Final = 7 * DAY
 MAX_BYTES: Final = 512 * 1024 * 1024
-# Beyond this share of the limit, neither the archive nor a slow standby holds the log.
+# Beyond this share of the limit, the log is truncated without waiting for the archive or a slow standby view.
 _HELD_SHARE: Final = 0.75
 # This outlasts most elections of the log servers.
 _APPEND_SECONDS: Final = 8.0
@@ -45,12 +45,12 @@ _DUPLICATE_NANOSECONDS: Final = 15 * 10**9
 
 
 class EventLog:
-    """The stream is created for the first event.
+    """Appends to the event log, reads it and truncates it. The stream is created for the first event.
 
     Attributes:
-        head: as this node last saw it; None before that.
+        head: the extent of the stream as this node last saw it; None until the node has seen it.
         archived_position: the last record that is known to be in the backup store.
-        purged_position: the records up to this one may have erased data, and go as soon as nothing needs them.
+        purged_position: the records up to this one may have erased data, and are deleted as soon as nothing needs them.
         on_change: is called when the log has grown.
     """
 
@@ -65,10 +65,12 @@ class EventLog:
     @property
     def last_position(self) -> int:
         """The last record that this node knows of."""
-        return self.head.last if self.head else 0
+        if self.head:
+            return self.head.last
+        return 0
 
     async def refresh(self) -> Head:
-        """Ask how far the log goes. Raises `RequestFailed`."""
+        """Read `head` from the log servers. Raises `RequestFailed`."""
         before = self.head
         head = await read_head(await self._node.connect_for_view(), EVENT_STREAM)
         # An append may have overtaken the answer.
@@ -81,23 +83,28 @@ class EventLog:
 
     async def append(self, record: bytes) -> Appended:
         """Return once a majority has a record on disk. Raises `Refused`."""
-        self._check_room()
-        headers, deadline = {"Nats-Msg-Id": secrets.token_hex(8)}, time.monotonic() + _APPEND_SECONDS
+        self._check_disk_space()
+        headers = {"Nats-Msg-Id": secrets.token_hex(8)}
+        deadline = time.monotonic() + _APPEND_SECONDS
         known = self.head
         while time.monotonic() < deadline:
             self._check_freeze()
             try:
                 client = await self._node.connect_for_view(writes=True)
-                head = known if known and known.id else await self._open()
+                if known and known.id:
+                    head = known
+                else:
+                    head = await self._open()
                 position = (await client.request(EVENT_STREAM, record, headers))["seq"]
             except RequestFailed:
                 known = None
                 await asyncio.sleep(_PAUSE_SECONDS)
                 continue
-            head = self.head if self.head and self.head.id == head.id else head
+            if self.head and self.head.id == head.id:
+                head = self.head
             self.head = head._replace(last=max(head.last, position), size=head.size + len(record))
             self.on_change()
-            # The others do not wait for a node that was cut off, so the move's backup may lack this record.
+            # The other nodes do not wait for a node that was cut off, so the move's backup may lack this record.
             if self._node.layout.is_cluster and not self._node.list_peer_views():
                 await asyncio.sleep(_HEARING_SECONDS)
             self._check_freeze()
@@ -116,10 +123,12 @@ class EventLog:
 
     async def truncate(self, stored_positions: Sequence[int]) -> None:
         """Delete old records, given how far each running view has stored the log. Raises `RequestFailed`."""
-        head, majority = self.head or Head(), self._node.layout.majority
+        head = self.head or Head()
+        majority = self._node.layout.majority
         if not head.size or len(stored_positions) < majority:
             return
-        unneeded = min(*stored_positions, self.archived_position if self._waits_for_archive else head.last)
+        archived = self.archived_position if self._waits_for_archive else head.last
+        unneeded = min(*stored_positions, archived)
         if head.size > _HELD_SHARE * self._max_bytes:
             unneeded = sorted(stored_positions)[-majority]
         elif read_wall_ms() - head.first_at < _KEPT_MS:
@@ -132,14 +141,17 @@ class EventLog:
 
     @property
     def _max_bytes(self) -> int:
-        # Archiving needs room for two copies.
-        return min(MAX_BYTES, (self._node.capacity.disk.spare_bytes + (self.head.size if self.head else 0)) // 4)
+        # Archiving needs disk space for two copies.
+        available_bytes = self._node.capacity.disk.spare_bytes
+        if self.head:
+            available_bytes += self.head.size
+        return min(MAX_BYTES, available_bytes // 4)
 
     def _check_freeze(self) -> None:
         if self._node.is_held:
             raise Refused("The cluster is moving.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
 
-    def _check_room(self) -> None:
+    def _check_disk_space(self) -> None:
         if self._node.capacity.disk.spare_bytes < SPARE_BYTES_FOR_EVENTS:
             detail = (
                 "The cluster's disk is too full for events, "
@@ -157,7 +169,7 @@ class EventLog:
         return await create_stream(client, EVENT_STREAM, self._node.layout.replicas, **settings)
 
     async def _read_some(self, position: int, limit: int) -> list[tuple[int, bytes]]:
-        """Any replica may answer, including one that lags."""
+        """Read records from a position on. This retries, because the replica that answers may lag."""
         for _ in range(_READ_ATTEMPTS):
             with suppress(RequestFailed):
                 client = await self._node.connect_for_view()

@@ -1,4 +1,7 @@
-"""The newest seal that this node knows of, from a request, a heartbeat, a log or its own file (ADR 30)."""
+"""Tracks whether the cluster is frozen for a move (ADR 30).
+
+The node learns of the newest freeze from a request, a heartbeat, a log or its own file.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +27,12 @@ logger = logging.getLogger(__name__)
 
 
 class FreezeSwitch:
-    """Has the partitions that this node leads log that seal. So one that any of them has reaches all.
+    """Writes the newest freeze to the logs of the partitions that this node leads.
+
+    Every node reads every log, so a freeze that one partition has reaches all partitions.
 
     Attributes:
-        quiet_for: the seal for which this node acknowledges nothing any more, or 0.
+        quiet_for: the number of the freeze for which this node has stopped acknowledging anything, or 0.
         listeners: called when `current` has changed.
     """
 
@@ -39,40 +44,47 @@ class FreezeSwitch:
         self._folder = folder
         self._tracing = tracing
         self._own_timeline = Origin.read(folder.path).timeline
-        # The logs have it too.
+        # An unreadable file does no harm, because the logs have the freeze too.
         with suppress(OSError, ValueError):
             self._use(msgspec.json.decode((folder.path / FREEZE_FILE).read_bytes(), type=Freeze))
         for replica in replicas:
-            replica.listeners.append(lambda it: self.follow(it.seal))
+            replica.listeners.append(lambda changed: self.follow(changed.seal))
 
     @property
     def timeline(self) -> int:
-        """The timeline that receivers see. A move does not change it."""
-        return self.current.timeline if self.current.number else self._own_timeline
+        """The timeline that the receivers of exported data see. A move does not change it."""
+        if self.current.number:
+            return self.current.timeline
+        return self._own_timeline
 
     @property
     def has_just_arrived(self) -> bool:
-        """Whether the seal came with the data, so that nothing has run here yet."""
+        """Whether the freeze came with the data, so that nothing has run here yet."""
         return self.current.sealed_for == self._own_timeline != self.timeline
 
     @property
     def sealed_for(self) -> int:
-        """The seal that holds any partition, or 0."""
-        return max(self.current.sealed_for, *(it.seal.sealed_for for it in self._replicas))
+        """The number of the freeze that is in force on any partition, or 0."""
+        return max(self.current.sealed_for, *(replica.seal.sealed_for for replica in self._replicas))
 
     def count_unlogged(self) -> int:
         """Count the partitions that do not have `current` on disk."""
-        return sum(it.seal != self.current for it in self._replicas)
+        return sum(replica.seal != self.current for replica in self._replicas)
 
     def request(self, number: int, *, is_lifted: bool = False) -> None:
-        """Freeze the cluster or lift the seal, unless it is past that."""
+        """Freeze the cluster or lift the freeze, unless a later request has already taken effect."""
         path = self._folder.path
-        name = Generation.read(path).folder or ("" if self._folder.layout.is_cluster else str(path.resolve()))
+        name = Generation.read(path).folder
+        if not name and not self._folder.layout.is_cluster:
+            name = str(path.resolve())
         self.follow(Freeze(number, is_lifted, self._own_timeline, name))
 
-    def follow(self, seal: Freeze) -> None:
-        """Take what is new in a seal."""
-        if not seal.number or seal == self.current or (merged := self.current.merge(seal)) == self.current:
+    def follow(self, freeze: Freeze) -> None:
+        """Merge a freeze into `current`. If that changes it, store it and pass it on."""
+        if not freeze.number or freeze == self.current:
+            return
+        merged = self.current.merge(freeze)
+        if merged == self.current:
             return
         logger.info("%s number=%d", "seal_lifted" if merged.is_lifted else "sealed", merged.number)
         try:
@@ -82,12 +94,13 @@ class FreezeSwitch:
         self._use(merged)
 
     def tell_partitions(self) -> None:
-        """Repeat this while a partition lacks the seal, because a full disk takes no record."""
+        """Pass `current` to the partitions. Repeat this while one lacks it, because a full disk takes no record."""
         for replica in self._replicas:
             replica.partition.follow_freeze(self.current)
 
-    def _use(self, seal: Freeze) -> None:
-        self.current, self.quiet_for = seal, 0
+    def _use(self, freeze: Freeze) -> None:
+        self.current = freeze
+        self.quiet_for = 0
         self._tracing.use_timeline(self.timeline)
         self.tell_partitions()
         for listener in self.listeners:

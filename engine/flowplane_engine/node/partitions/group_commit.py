@@ -20,7 +20,9 @@ class GroupCommit:
     """Counts the commands of one partition's batches."""
 
     def __init__(self) -> None:
-        self._open = self._written = self._expected = 0
+        self._open = 0
+        self._written = 0
+        self._expected = 0
         self._closed_at = 0.0
         self._is_full = asyncio.Event()
 
@@ -32,7 +34,9 @@ class GroupCommit:
 
     def note_closed(self) -> None:
         """Note that the open batch is about to be written."""
-        self._written, self._open, self._closed_at = self._open, 0, time.monotonic()
+        self._written = self._open
+        self._open = 0
+        self._closed_at = time.monotonic()
 
     async def wait(self) -> None:
         """Wait after a batch's callers have got their responses."""

@@ -1,4 +1,4 @@
-"""Adds the partitions that the nodes run beyond those of the log, one at a time (ADR 28)."""
+"""Adds partitions one at a time, until the log records as many as the nodes run (ADR 28)."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ logger = logging.getLogger(__name__)
 
 
 class PartitionGrowth:
-    """It keeps no progress of its own, so any leader of the first partition continues.
+    """Adds partitions. It stores no progress of its own, so any leader of the first partition can continue.
 
     Attributes:
         recorded: the highest number of partitions that this node has read in any log.
@@ -39,8 +39,12 @@ class PartitionGrowth:
     def count_open(self) -> int:
         """Count the partitions that take instances. All must know of the newest, or a signal might miss it."""
         newest = min(self._first.known_partitions, len(self._replicas))
-        is_known = all(it.known_partitions >= newest for it in self._replicas.values() if it.id <= newest)
-        return newest if is_known else newest - 1
+        is_known = all(
+            replica.known_partitions >= newest for replica in self._replicas.values() if replica.id <= newest
+        )
+        if is_known:
+            return newest
+        return newest - 1
 
     def aim_for(self, partitions: int) -> None:
         """Grow to this many partitions, of which every node has a replica now."""
@@ -57,7 +61,8 @@ class PartitionGrowth:
         self._add_next()
 
     def _add_next(self) -> None:
-        partition, added = self._first.partition, self._first.state.partitions
+        partition = self._first.partition
+        added = self._first.state.partitions
         if (
             added < self._target
             and added == self.count_open()

@@ -63,8 +63,8 @@ class JobDispatcher:
     """Serves the workers that wait at one partition.
 
     Attributes:
-        own: those that wait for this partition alone, while this node leads it.
-        shared: those that wait for all partitions (`node.partitions.ready_jobs`).
+        own: the workers that wait for this partition alone, while this node leads it.
+        shared: the workers that wait for all partitions (`node.partitions.ready_jobs`).
     """
 
     def __init__(self, host: Host) -> None:
@@ -110,14 +110,21 @@ class JobDispatcher:
     def find_waited_seconds(self, job_type: str) -> float:
         """Return the age of the first job of a type that has ready ones."""
         queue = self._host.engine.state.ready_jobs[job_type]
-        return inf if queue.paged else self.ages.find_age(next(iter(queue)))
+        if queue.paged:
+            return inf
+        return self.ages.find_age(next(iter(queue)))
 
     def hand_out(self) -> None:
         """Activate jobs for waiting workers. Their events are part of the open batch."""
         ready = self._host.engine.state.ready_jobs
-        for waiters in (self.own, self.shared) if self._host.accepts_commands else (self.own,):
+        groups = [self.own]
+        if self._host.accepts_commands:
+            groups.append(self.shared)
+        for waiters in groups:
             for job_type in ready.keys() & waiters.by_type.keys():
-                line = [it for it in waiters.by_type[job_type] if it.promised is self or not it.is_promised]
+                line = [
+                    waiter for waiter in waiters.by_type[job_type] if waiter.promised is self or not waiter.is_promised
+                ]
                 has_served = False
                 for place, waiter in enumerate(line):
                     if job_type not in ready:
@@ -125,14 +132,21 @@ class JobDispatcher:
                     if has_served and ready[job_type].paged and self._loading_seconds > _LOADING_SECONDS:
                         self._host.request_commit()
                         break
-                    room = waiter.find_memory_limits(self.find_waited_seconds(job_type) if waiter.pace else 0)
-                    share = -(-ready[job_type].total // (len(line) - place))
-                    self._hand_out_to(waiter, min(room, share) if waiter.is_stream else room, waiters)
-                    has_served |= room > 0
+                    waited_seconds = self.find_waited_seconds(job_type) if waiter.pace else 0
+                    free_slots = waiter.count_free_slots(waited_seconds)
+                    limit = free_slots
+                    if waiter.is_stream:
+                        # An equal share of the remaining jobs, rounded up.
+                        share = -(-ready[job_type].total // (len(line) - place))
+                        limit = min(free_slots, share)
+                    self._hand_out_to(waiter, limit, waiters)
+                    has_served |= free_slots > 0
 
     def take_activations(self) -> list[JobActivation]:
         """Return what was handed out in the open batch; `deliver` it once the batch is on disk."""
-        activations, self._activations, self._loading_seconds = self._activations, [], 0.0
+        activations = self._activations
+        self._activations = []
+        self._loading_seconds = 0.0
         return activations
 
     def deliver(self, activations: list[JobActivation]) -> None:
@@ -152,23 +166,36 @@ class JobDispatcher:
                 self.shared.add(waiter)
 
     def _hand_out_to(self, waiter: Waiter, limit: int, waiters: Waiters) -> None:
-        engine, request = self._host.engine, waiter.request
+        engine = self._host.engine
+        request = waiter.request
         handed: list[HandedJob] = []
-        while (count := min(limit - len(handed), CHUNK_SIZE)) > 0 and waiter.pending_bytes < MAX_RESPONSE_BYTES:
+        while waiter.pending_bytes < MAX_RESPONSE_BYTES:
+            count = min(limit - len(handed), CHUNK_SIZE)
+            if count <= 0:
+                break
             queue = engine.state.ready_jobs.get(request.type)
-            began = time.monotonic() if queue is not None and queue.paged else None
+            if queue is not None and queue.paged:
+                began = time.monotonic()
+            else:
+                began = None
             jobs = self._host.execute(engine.activate_jobs, request.type, count, request.timeout_ms, request.worker)
             is_full = False
             for job in jobs:
-                description = None if is_full else request.describe(engine, job)
-                size = 0 if description is None else request.size_of(description) + FRAMING_BYTES
+                if is_full:
+                    description = None
+                else:
+                    description = request.describe(engine, job)
+                if description is None:
+                    size = 0
+                else:
+                    size = request.size_of(description) + FRAMING_BYTES
                 if size > MAX_RESPONSE_BYTES:
                     self._refuse_large_job(job, size)
-                elif is_full or not waiter.has_room_for(size):
+                elif is_full or not waiter.can_fit(size):
                     is_full = True
                     self._host.execute(engine.release_job, job.key)
                 else:
-                    # With the first job, because a later command may fail.
+                    # The activation is recorded with the first job already, because a later command may fail.
                     if not handed:
                         self._activations.append((waiter, handed))
                         waiters.note_served(waiter)
@@ -194,7 +221,7 @@ class JobDispatcher:
             self._host.request_commit()
 
     def _release(self, job: HandedJob) -> None:
-        # After its deadline another worker may have it. A command that fails leaves it to the deadline as well.
+        # After its deadline, another worker may have the job. If the release fails, the deadline frees the job.
         if job.deadline > self._host.read_ms():
             with suppress(CommandRejected, CommandFailed, Unavailable):
                 self._host.execute(self._host.engine.release_job, job.key)

@@ -64,8 +64,8 @@ class Node(ABC):
         serve_view: answers what another node asks of this node's view.
         serve_access: takes another node's revocations and journal entries.
         view_report: what this node tells the others of its view; None if it runs without views.
-        replaced_by: the placement as which the cluster runs elsewhere, or 0.
-        hear_of_owner: gets that number from each other node.
+        replaced_by: the number of the placement that has replaced this copy of the cluster, or 0.
+        hear_of_owner: is called with the `replaced_by` that each other node reports.
     """
 
     def __init__(
@@ -76,7 +76,10 @@ class Node(ABC):
         self.clock = clock
         self.capacity = capacity
         self.growth = PartitionGrowth(replicas, folder)
-        self.relay = Relay(replicas) if len(replicas) > 1 else None
+        if len(replicas) > 1:
+            self.relay = Relay(replicas)
+        else:
+            self.relay = None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
         self.seal = FreezeSwitch(replicas.values(), folder, self.tracing)
@@ -88,7 +91,8 @@ class Node(ABC):
         self.serve_access: Callable[[bytes], Awaitable[bytes]] | None = None
         self.view_report: ViewReport | None = None
         self.view_lag = ViewLag(
-            lambda: [(it.log, it.snapshotting.viewed_position) for it in self.replicas.values()], capacity.disk
+            lambda: [(replica.log, replica.snapshotting.viewed_position) for replica in self.replicas.values()],
+            capacity.disk,
         )
         capacity.measure_largest = self._measure_largest
         self._folder = folder
@@ -121,7 +125,7 @@ class Node(ABC):
 
     @property
     def is_held(self) -> bool:
-        """Whether it is sealed or replaced."""
+        """Whether this node is frozen for a move, or has been replaced by a copy that runs elsewhere."""
         return bool(self.seal.sealed_for or self.replaced_by)
 
     # For the gateway --------------------------------------------------------------------------------------------------
@@ -147,7 +151,8 @@ class Node(ABC):
     @property
     def members(self) -> list[Member]:
         """The running nodes, by id."""
-        shortage, lag = self.capacity.shortage or "", self.view_lag.measure()
+        shortage = self.capacity.shortage or ""
+        lag = self.view_lag.measure()
         return [
             Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=lag, quiet_for=self.seal.quiet_for)
         ]
@@ -234,18 +239,24 @@ class Node(ABC):
         if self.problem:
             return "blocked"
         if self.is_ready:
-            return "blocked" if self.capacity.shortage is Shortage.DISK_FULL else "serving"
+            if self.capacity.shortage is Shortage.DISK_FULL:
+                return "blocked"
+            return "serving"
         return "starting"
 
     def _measure_largest(self) -> int:
-        return max((it.tree_size for state in self.list_states() for it in state.instances.values()), default=0)
+        largest = 0
+        for state in self.list_states():
+            sizes = (instance.tree_size for instance in state.instances.values())
+            largest = max(largest, max(sizes, default=0))
+        return largest
 
     async def take_snapshots(self) -> dict[int, int]:
         """Take a snapshot of each partition now, and return their positions.
 
         Raises:
             Unavailable: the node is not serving.
-            SnapshotFailed: one was not written.
+            SnapshotFailed: a snapshot was not written.
         """
         return {replica.id: await self._take_snapshot(replica) for replica in self.replicas.values()}
 

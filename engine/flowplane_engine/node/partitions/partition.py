@@ -12,6 +12,7 @@ import logging
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
+from itertools import chain
 from typing import Any, Protocol, TypeVar
 
 from flowplane_engine.core.engine import Engine, FinishedInstance
@@ -65,7 +66,7 @@ class CapacitySource(Protocol):
         """How many bytes one step may add while memory is full."""
 
     def note_growth(self, size: int) -> None:
-        """Count bytes that the state has got."""
+        """Count bytes added to the state."""
 
 
 @dataclass(slots=True)
@@ -102,14 +103,15 @@ class Partition:
     Attributes:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
         tracer: None while the cluster exports no traces.
-        is_sealed: it runs no command, although it may lead.
+        is_sealed: the partition runs no command, although this node may lead.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
-        """`is_replicated`: another node may have taken over, which this one learns only by an append."""
+        """If `is_replicated`, another node may take over, which this node learns only when it appends."""
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.tracer: Tracer | None = None
-        self.is_sealed = self._is_halted = False
+        self.is_sealed = False
+        self._is_halted = False
         self._seal = NO_FREEZE
         self._is_replicated = is_replicated
         self.engine = Engine()
@@ -162,7 +164,7 @@ class Partition:
         has_sent = self.engine.sent_requests != sent_before
         await self.wait_for_disk()
         if has_sent and self.wait_for_delivery is not None:
-            # The client's next command may depend on them, such as a message on a subscription.
+            # The client's next command may depend on those requests, such as a message on a subscription.
             await self.wait_for_delivery()
         return result
 
@@ -182,7 +184,7 @@ class Partition:
 
     @asynccontextmanager
     async def reading(self) -> AsyncIterator[State]:
-        """Lend the state. The block's result or rejection leaves only once what it has read is on disk.
+        """Yield the state for reading. The block is left only once everything that it has read is on disk.
 
         Raises:
             Unavailable: this node does not lead.
@@ -231,7 +233,7 @@ class Partition:
             raise Unavailable(self._unavailable_reason)
 
     def check_room(self, *, is_growing: bool = False) -> None:
-        """Raise `Overloaded` when disk or memory have no room for a command."""
+        """Raise `Overloaded` when there is too little disk space or memory for a command."""
         shortage = self._capacity.shortage
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
             self.counts.refusals += 1
@@ -249,11 +251,13 @@ class Partition:
         engine = self.engine
         engine.set_time(self._clock.read_ms())
         engine.set_tracer(self.tracer)
-        if (shortage := self._capacity.shortage) is not None or self.room.refusal:
+        shortage = self._capacity.shortage
+        if shortage is not None or self.room.refusal:
             self.room.refusal = "" if shortage is None else shortage.message
             self.room.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
         self.room.is_tight = self._capacity.is_tight
-        complete_events, written_bytes = len(engine.events), engine.written_bytes
+        complete_events = len(engine.events)
+        written_bytes = engine.written_bytes
         self.counts.commands += 1
         try:
             return command(*args, **kwargs)
@@ -346,7 +350,7 @@ class Partition:
         self._wake.set()
 
     def follow_freeze(self, seal: Freeze) -> None:
-        """Log a seal or its lifting now, or else before the first command that this node runs as the leader."""
+        """Log a freeze or its lifting now, or else before the first command that this node runs as the leader."""
         self._seal = seal
         self._log_freeze()
 
@@ -358,20 +362,23 @@ class Partition:
 
     def halt(self) -> None:
         """Run no further command in this process."""
-        self.is_sealed = self._is_halted = True
+        self.is_sealed = True
+        self._is_halted = True
 
     def end_waits(self, error: Exception) -> None:
-        """Fail those who wait for jobs or for the end of an instance."""
+        """Fail the calls that wait for jobs or for the end of an instance."""
         self.jobs.own.end_polls()
         self.jobs.own.fail_all(error)
-        ends, self._ends = self._ends, {}
-        for future in (future for waiting in ends.values() for future in waiting if not future.done()):
-            future.set_exception(error)
+        ends = self._ends
+        self._ends = {}
+        for future in chain.from_iterable(ends.values()):
+            if not future.done():
+                future.set_exception(error)
 
     # Internals --------------------------------------------------------------------------------------------------------
 
     def _log_freeze(self) -> None:
-        """A seal holds even before it can be logged. Its lifting counts only once it precedes the next events."""
+        """Log a changed freeze. A freeze applies at once, but its lifting applies only once it is in the open batch."""
         engine = self.engine
         seal = self._seal.merge(engine.state.seal)
         if seal != engine.state.seal and self.is_leading:
@@ -383,7 +390,7 @@ class Partition:
         self.is_sealed = self._is_halted or bool(seal.sealed_for or engine.state.seal.sealed_for)
 
     def _admit(self, command: Callable[..., Any], size: int) -> None:
-        """Refuse a command that there is no room for."""
+        """Refuse a command if the open batch is full, or if disk space or memory is short."""
         self.check_leading()
         if getattr(command, "__self__", self.engine) is not self.engine:
             raise RuntimeError(
@@ -405,10 +412,12 @@ class Partition:
             # The failure is recorded, and what was complete before it is still written.
             with suppress(CommandFailed):
                 self.jobs.hand_out()
-        events, finished = self.engine.take_events(), self.engine.take_finished()
+        events = self.engine.take_events()
+        finished = self.engine.take_finished()
         if self._failure is not None:
             # Some of these instances did not really finish, so their waiting callers get an error instead.
-            events, finished = events[: self._failure.complete_events], []
+            events = events[: self._failure.complete_events]
+            finished = []
         # An answer without events, such as "not found", is only true if this node still leads.
         needs_record = bool(events) or (self._is_replicated and bool(self._callers))
         batch = Batch(
@@ -451,7 +460,10 @@ class Partition:
             # Round to a fixed time, or steady traffic would postpone the timer forever.
             soon = (self._clock.read_ms() // SHORTAGE_PAUSE_MS + 1) * SHORTAGE_PAUSE_MS
             is_paused = shortage in {Shortage.DISK_FULL, Shortage.MEMORY_FULL}
-            due = soon if is_paused or due is None else min(due, soon)
+            if is_paused or due is None:
+                due = soon
+            else:
+                due = min(due, soon)
         # After a clock jump the same item is due sooner than the timer was set for.
         if self._timer is not None and due == self._timer_due > self.engine.state.now:
             return
@@ -465,13 +477,14 @@ class Partition:
 
     def _stop_leading(self, batch: Batch) -> None:
         """Fail all waiting callers and workers, because this node no longer leads."""
-        self._is_leading = self._is_writing = False
+        self._is_leading = False
+        self._is_writing = False
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
         error = Unavailable("The node stopped leading before the result was on disk. The call may have taken effect.")
         callers: list[asyncio.Future[Any]] = [*batch.callers, *self._callers]
-        callers += [future for waiting in self._ends.values() for future in waiting]
+        callers.extend(chain.from_iterable(self._ends.values()))
         self._callers = []
         self._ends = {}
         for caller in callers:

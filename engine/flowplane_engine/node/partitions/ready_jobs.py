@@ -60,7 +60,9 @@ class ReadyJobs:
         """Wait for jobs of any partition."""
         if len(self._polled_at) < _MAX_SERVED_TYPES:
             self._polled_at[_digest(request.type)] = time.monotonic()
-        return [] if self._has_ended else await self.waiters.poll(Waiter(request))
+        if self._has_ended:
+            return []
+        return await self.waiters.poll(Waiter(request))
 
     def check_open(self) -> None:
         """Raise `Unavailable` after `end_waits`."""
@@ -74,7 +76,7 @@ class ReadyJobs:
         waiting = [
             _digest(job_type)
             for job_type, waiters in self.waiters.by_type.items()
-            if any(it.pace is None or it.pace.limit(1, 0) for it in waiters)
+            if any(waiter.pace is None or waiter.pace.limit(1, 0) for waiter in waiters)
         ]
         return frozenset([*self._polled_at, *waiting[:_MAX_SERVED_TYPES]])
 
@@ -102,20 +104,21 @@ class ReadyJobs:
         if job_types := replica.state.ready_jobs.keys() & self.waiters.by_type.keys():
             self._offer_again_soon()
         # A leader has just handed out what it could. Another batch at once would only find the same.
-        for job_type in () if replica.partition.accepts_commands else job_types:
-            self._offer(job_type)
+        if not replica.partition.accepts_commands:
+            for job_type in job_types:
+                self._offer(job_type)
 
     def _offer(self, job_type: str) -> None:
-        ready = [it for it in self._replicas.values() if job_type in it.state.ready_jobs]
+        ready = [replica for replica in self._replicas.values() if job_type in replica.state.ready_jobs]
         if not ready:
             self._last_asked.pop(job_type, None)
             return
         self._offer_again_soon()
-        own = [it for it in ready if it.partition.accepts_commands]
+        own = [replica for replica in ready if replica.partition.accepts_commands]
         for replica in own:
             replica.partition.request_commit()
         for waiter in list(self.waiters.by_type.get(job_type, ())):
-            others = [it for it in ready if it not in own and self._count_free(job_type, it) > 0]
+            others = [replica for replica in ready if replica not in own and self._count_free(job_type, replica) > 0]
             if not others and len(own) <= 1:
                 return
             if not waiter.is_promised:
@@ -124,14 +127,15 @@ class ReadyJobs:
     def _serve(self, waiter: Waiter, replicas: list[Replica]) -> None:
         job_type = waiter.request.type
         last = self._last_asked.get(job_type, 0)
-        for replica in sorted(replicas, key=lambda it: (it.id <= last, it.id)):
-            if (room := waiter.find_memory_limits(replica.partition.jobs.find_waited_seconds(job_type))) <= 0:
+        for replica in sorted(replicas, key=lambda replica: (replica.id <= last, replica.id)):
+            free_slots = waiter.count_free_slots(replica.partition.jobs.find_waited_seconds(job_type))
+            if free_slots <= 0:
                 continue
             self._last_asked[job_type] = replica.id
             if replica.partition.accepts_commands:
                 waiter.promised = replica.partition.jobs
                 return
-            count = min(room, self._count_free(job_type, replica))
+            count = min(free_slots, self._count_free(job_type, replica))
             self._asked[job_type, replica.id] += count
             waiter.pending_jobs += count
             self.waiters.note_served(waiter)
@@ -148,7 +152,7 @@ class ReadyJobs:
         return replica.state.ready_jobs[job_type].total - self._asked[job_type, replica.id]
 
     async def _fetch(self, waiter: Waiter, partition: int, count: int) -> None:
-        """The answer must be read even if the worker leaves, or its jobs would stay locked."""
+        """Fetch jobs from another node. The answer is read even if the worker leaves, or its jobs would stay locked."""
         request = waiter.request
         assert request.fetch is not None
         jobs: list[HandedJob] = []
@@ -161,8 +165,9 @@ class ReadyJobs:
         self._asked -= Counter({(request.type, partition): count})
         waiter.pending_jobs -= count
         if jobs:
-            for job in () if waiter.is_closed else jobs:
-                waiter.expect(job)
+            if not waiter.is_closed:
+                for job in jobs:
+                    waiter.expect(job)
             waiter.deliver(jobs)
         else:
             self._empty[partition].add(request.type)

@@ -74,8 +74,11 @@ def _carry(source: Replica, target: Replica) -> None:
         or target.id not in source.state.outboxes
     ):
         return
-    engine, sent, arrived = partition.engine, source.sent.get(target.id, 0), source.received.get(target.id, 0)
-    received, outbox = engine.state.received[source.id], source.state.outboxes[target.id]
+    engine = partition.engine
+    sent = source.sent.get(target.id, 0)
+    arrived = source.received.get(target.id, 0)
+    received = engine.state.received[source.id]
+    outbox = source.state.outboxes[target.id]
     # A full disk is checked again with every batch, and a failed request is set aside once the state is loaded again.
     with suppress(Overloaded, CommandFailed):
         if arrived > engine.state.outboxes[source.id].delivered:

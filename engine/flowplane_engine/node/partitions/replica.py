@@ -40,8 +40,8 @@ class Replica:
 
     Attributes:
         sent, received: for each other partition, the number of the last request to it and from it that is on disk.
-        known_partitions: how many partitions the cluster has, by this one's records on disk.
-        seal: by the same records.
+        known_partitions: how many partitions the cluster has, according to this partition's records on disk.
+        seal: whether the partition is frozen for a move, according to the same records.
         listeners: called after each change that is on disk.
     """
 
@@ -92,7 +92,8 @@ class Replica:
     async def lead(self) -> None:
         """Accept commands until `partition.stop`. Raises as `Partition.lead`; the state must be loaded again then."""
         self._clock.continue_from(self.state.now)
-        failed_item, self._failed_item = self._failed_item, None
+        failed_item = self._failed_item
+        self._failed_item = None
         try:
             await self.partition.lead(self.partition.engine, self._write, failed_item)
         except MemoryInvalid as error:
@@ -105,12 +106,18 @@ class Replica:
 
     async def _write(self, batch: Batch) -> None:
         self._folder.raise_format(self.state.format)
-        records = self._writer.split(batch.time, batch.events) if batch.needs_record else []
-        position, is_valid = self.log.last_position + len(records), self.partition.is_leading
-        counts = self._count_requests() if is_valid else (self.sent, self.received, self.known_partitions, self.seal)
-        if is_valid:
+        if batch.needs_record:
+            records = self._writer.split(batch.time, batch.events)
+        else:
+            records = []
+        position = self.log.last_position + len(records)
+        if self.partition.is_leading:
+            counts = self._count_requests()
             self.paging.make_room(sum(map(len, records)))
             self._take_snapshot_if_due(position)
+        else:
+            # A command has failed partway, so the state in memory is invalid.
+            counts = (self.sent, self.received, self.known_partitions, self.seal)
         try:
             for record in records:
                 await self.log.append(record)
@@ -127,7 +134,7 @@ class Replica:
         if shortage is not Shortage.DISK_FULL:
             self.snapshotting.take_if_due(self.partition.engine, position, is_disk_low=shortage is Shortage.DISK_LOW)
             self.paging.confirm(self.log.last_position)
-            # Another snapshot is in the way, and an idle partition has no next batch.
+            # Another snapshot is still being written. An idle partition has no next batch, so a timer checks again.
             if self.state.wants_snapshot:
                 if self._snapshot_retry is not None:
                     self._snapshot_retry.cancel()
@@ -146,7 +153,10 @@ class Replica:
         self._notify(sent, received, partitions, seal)
 
     def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Freeze) -> None:
-        self.sent, self.received, self.known_partitions, self.seal = sent, received, partitions, seal
+        self.sent = sent
+        self.received = received
+        self.known_partitions = partitions
+        self.seal = seal
         for listener in self.listeners:
             listener(self)
 

@@ -47,7 +47,9 @@ class SingleNode(Node):
     @property
     def problem(self) -> str:
         """See `Node`."""
-        return self._problem.code if self._problem else ""
+        if self._problem:
+            return self._problem.code
+        return ""
 
     @property
     def log_access(self) -> LogAccess | None:
@@ -63,7 +65,9 @@ class SingleNode(Node):
 
     def find_leader(self, partition: int) -> int | None:
         """See `Node`."""
-        return self.layout.node_id if self.replicas[partition].partition.is_leading else None
+        if self.replicas[partition].partition.is_leading:
+            return self.layout.node_id
+        return None
 
     async def run(self) -> None:
         """See `Node`."""
@@ -99,8 +103,11 @@ class SingleNode(Node):
             logger.error("log_has_another_writer")
         except (LogUnavailable, OSError) as error:
             is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-            problem = Problem.DISK_FULL if is_full else Problem.LOG_SERVER_FAILED
-            # A damaged page file is only made again.
+            if is_full:
+                problem = Problem.DISK_FULL
+            else:
+                problem = Problem.LOG_SERVER_FAILED
+            # A damaged page file does not block the node, because it is simply rebuilt.
             if problem is not self._problem and (is_full or not isinstance(error, PagesFailed)):
                 self._problem = problem
                 logger.error("node_blocked problem=%s reason=%s", problem.code, error)
@@ -131,6 +138,6 @@ class SingleNode(Node):
                 await replica.lead()
                 await replica.snapshotting.take_last(replica.partition.engine)
         finally:
-            # Not at once: a partition that has not begun to lead yet would miss it.
+            # The call is deferred, because a partition that has not begun to lead yet would miss it.
             asyncio.get_running_loop().call_soon(self._pause_for_reload)
             await replica.snapshotting.cancel()

@@ -43,7 +43,7 @@ class Snapshotting:
     Attributes:
         archived_position: the last record that is known to be in the backup store.
         waits_for_archive: the log after that record is kept.
-        is_peer_short_of_disk: another log server has no room for that.
+        is_peer_short_of_disk: another log server has no disk space to keep that log.
         viewed_position: the last record that this node's view has stored; None without a view.
     """
 
@@ -64,7 +64,8 @@ class Snapshotting:
         self._disk = capacity.disk
         self._truncates = truncates
         self._written_bytes = 0
-        self._not_before = self._started_at = 0.0
+        self._not_before = 0.0
+        self._started_at = 0.0
         self._running: asyncio.Task[None] | None = None
         self._requested: asyncio.Future[int] | None = None
 
@@ -82,14 +83,14 @@ class Snapshotting:
             self._log, viewed, self._disk, is_peer_short_of_disk=self.is_peer_short_of_disk
         ):
             covered = min(covered, viewed)
-        waits = self.waits_for_archive and self._has_room_for(MAX_UNARCHIVED_BYTES)
+        waits = self.waits_for_archive and self._can_keep_log(MAX_UNARCHIVED_BYTES)
         if covered > self.archived_position and not waits:
             return covered
         # The last archived record shows that the log continues the archive.
         return min(covered, max(self.archived_position - 1, 0))
 
-    def _has_room_for(self, log_bytes: int) -> bool:
-        # Archiving needs room for a copy.
+    def _can_keep_log(self, log_bytes: int) -> bool:
+        # Archiving needs disk space for a copy.
         limit = min(log_bytes, self._disk.free_bytes // 2) // max(len(self._disk.snapshot_bytes), 1)
         return self._log.size <= limit and not self._disk.is_low and not self.is_peer_short_of_disk
 
@@ -101,12 +102,13 @@ class Snapshotting:
         """Reset the count to the log bytes after the newest snapshot."""
         self._written_bytes = log_bytes
         position = self.position
-        self._disk.snapshot_bytes[self._log.partition] = log_bytes + (self._snapshots.size(position) if position else 0)
+        snapshot_bytes = self._snapshots.size(position) if position else 0
+        self._disk.snapshot_bytes[self._log.partition] = log_bytes + snapshot_bytes
 
     def record_written(self, size: int) -> None:
         """Count bytes written to the log after the newest snapshot."""
         self._written_bytes += size
-        # It can hold no more than the last one and what was written since.
+        # The next snapshot can hold no more than the last one and what was written since.
         self._disk.snapshot_bytes[self._log.partition] += size
 
     def request(self) -> asyncio.Future[int]:
@@ -124,14 +126,18 @@ class Snapshotting:
             self._paging.write_checkpoint(position, self._written_bytes)
 
     def _take(self, engine: Engine, position: int) -> None:
-        is_paged, work = self._paging.write_checkpoint(position, self._written_bytes), None
+        is_paged = self._paging.write_checkpoint(position, self._written_bytes)
+        work = None
         engine.state.wants_snapshot = False
-        requested, self._requested = self._requested, None
-        state, write = engine.state, partial(self._snapshots.write, position, engine.list_tables)
+        requested = self._requested
+        self._requested = None
+        state = engine.state
+        write = partial(self._snapshots.write, position, engine.list_tables)
         rows = len(state.instances) + len(state.waits) + len(state.messages)
         try:
             if is_paged:
-                self._exported, self._capacity.is_exporting = position, True
+                self._exported = position
+                self._capacity.is_exporting = True
             elif (work := self._capacity.fork(write, rows)) is None:
                 # Callers wait meanwhile, which is better than a node that the kernel kills.
                 write()
@@ -140,7 +146,8 @@ class Snapshotting:
             if requested is not None:
                 requested.set_exception(SnapshotFailed())
             return
-        self._written_bytes, self._started_at = 0, time.monotonic()
+        self._written_bytes = 0
+        self._started_at = time.monotonic()
         self._running = asyncio.get_running_loop().create_task(self._finish(work, position, requested))
 
     async def take_last(self, engine: Engine) -> None:
@@ -226,10 +233,11 @@ class Snapshotting:
             self._capacity.is_exporting = False
             # The page file's journal could not be emptied meanwhile.
             self._paging.request_checkpoint()
-        self._running = self._exported = None
+        self._running = None
+        self._exported = None
 
     def _take_again(self, requested: asyncio.Future[int] | None) -> None:
-        """Repeat a snapshot whose fork has lost its room."""
+        """Repeat a snapshot whose fork was cancelled for lack of memory."""
 
         def pass_on(repeated: asyncio.Future[int]) -> None:
             error = repeated.exception()

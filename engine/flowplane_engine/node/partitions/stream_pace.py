@@ -20,7 +20,8 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
 
 _MIN_ALLOWANCE: Final = 4
-# For each second of work that a stream holds. So a lone worker's jobs are delayed by a small share of their duration.
+# The delay for each second of work that a stream holds. So a lone worker's jobs are delayed by a small share of their
+# duration.
 _DELAY_SECONDS: Final = 0.05
 _MAX_DELAY_SECONDS: Final = 2.0
 _MAX_COUNTED: Final = 10_000
@@ -40,29 +41,43 @@ class StreamPace:
         """`find_state` returns this node's state of a key's partition."""
         self.unfinished: dict[int, int] = {}
         self._find_state = find_state
-        self._finished = self._counted_at = 0.0
+        self._finished = 0.0
+        self._counted_at = 0.0
 
-    def limit(self, room: int, waited_seconds: float) -> int:
-        """Return how much of its room it may fill from a queue whose first job has waited this long."""
+    def limit(self, free_slots: int, waited_seconds: float) -> int:
+        """Return how many of its free slots the stream may fill from a queue whose first job has waited this long."""
         now = time.monotonic()
         if now - self._counted_at > len(self.unfinished) * _PAUSE_FOR_EACH_JOB_SECONDS:
             finished = self._finished * math.exp(self._counted_at - now) + self._drop_finished()
             # A worker has not become slower by having nothing to do.
-            self._finished = finished if self.unfinished else max(finished, self._finished)
+            if self.unfinished:
+                self._finished = finished
+            else:
+                self._finished = max(finished, self._finished)
             self._counted_at = now
-        allowance, held = _MIN_ALLOWANCE + int(self._finished), len(self.unfinished)
+        allowance = _MIN_ALLOWANCE + int(self._finished)
+        held = len(self.unfinished)
         if held < allowance:
-            return min(room, allowance - held)
-        return room if waited_seconds >= min(_DELAY_SECONDS * (1 + held / allowance), _MAX_DELAY_SECONDS) else 0
+            return min(free_slots, allowance - held)
+        if waited_seconds >= min(_DELAY_SECONDS * (1 + held / allowance), _MAX_DELAY_SECONDS):
+            return free_slots
+        return 0
 
     def _drop_finished(self) -> int:
-        """Return how many jobs it has answered in time since the last call."""
-        counted, self.unfinished, finished = list(self.unfinished.items())[-_MAX_COUNTED:], {}, 0
+        """Return how many jobs the worker has answered in time since the last call."""
+        counted = list(self.unfinished.items())[-_MAX_COUNTED:]
+        self.unfinished = {}
+        finished = 0
         for key, deadline in counted:
-            if deadline > (state := self._find_state(key)).now:
+            state = self._find_state(key)
+            if deadline > state.now:
                 # A follower may not show the activation yet.
                 job = state.waits.get(key)
-                if (job.is_active or job.is_ready) if isinstance(job, Job) else state.pages.has(key):
+                if isinstance(job, Job):
+                    is_open = job.is_active or job.is_ready
+                else:
+                    is_open = state.pages.has(key)
+                if is_open:
                     self.unfinished[key] = deadline
                 else:
                     finished += 1
@@ -74,18 +89,19 @@ class KeyAges:
 
     def __init__(self) -> None:
         self._last_key = 0
-        # The keys after each one came at its time.
+        # Each sample has a key, and the time at which the keys after it began to appear.
         self._samples = deque([(0, -math.inf)], maxlen=int(_MAX_DELAY_SECONDS / _SAMPLE_SECONDS) + 2)
 
     def note(self, last_key: int) -> None:
         """Note the partition's newest key."""
         if last_key > self._last_key:
-            if (now := time.monotonic()) - self._samples[-1][1] > _SAMPLE_SECONDS:
+            now = time.monotonic()
+            if now - self._samples[-1][1] > _SAMPLE_SECONDS:
                 self._samples.append((self._last_key, now))
             self._last_key = last_key
 
     def find_age(self, key: int) -> float:
-        """Return the seconds."""
+        """Return the age of a key in seconds."""
         if key > self._last_key:
             return 0.0
         return time.monotonic() - self._samples[max(bisect_left(self._samples, (key,)) - 1, 0)][1]

@@ -27,7 +27,10 @@ _MAX_PAUSE_MS: Final = 8000
 
 @dataclass(slots=True)
 class _SentJob:
-    """`row` is known from the first check on. After the job's end, it still tells who had the job."""
+    """A job that the stream got.
+
+    `row` is known from the first check on. After the job has ended, the row still shows which worker had it.
+    """
 
     key: int
     deadline: int
@@ -38,28 +41,31 @@ class StreamWatch:
     """Watches one stream.
 
     Attributes:
-        room: how many jobs it may get at a time. Once it has answered none, that is 0, or 1 for a trial.
-        on_memory_limits: called when it may get jobs again.
+        slots: how many jobs the stream may get at a time. While its worker answers no job, that is 0, or 1 for a trial.
+        on_free_slots: called when the stream may get jobs again.
     """
 
     def __init__(
-        self, job_type: str, room: int, list_states: Callable[[], Iterable[State]], read_ms: Callable[[], int]
+        self, job_type: str, slots: int, list_states: Callable[[], Iterable[State]], read_ms: Callable[[], int]
     ) -> None:
-        self.room = self._full_limits = room
-        self.on_memory_limits: Callable[[], None] = lambda: None
+        self.slots = slots
+        self._max_slots = slots
+        self.on_free_slots: Callable[[], None] = lambda: None
         self._type = job_type
         self._list_states = list_states
         self._read_ms = read_ms
         self._sent: list[_SentJob] = []
         self._timer: asyncio.TimerHandle | None = None
-        # These are 0 and empty unless it is silent.
-        self._pause_ms = self._marked_at = 0
+        # These are 0 and empty unless the worker has stopped answering.
+        self._pause_ms = 0
+        self._marked_at = 0
         self._marked: list[int] = []
 
     def note_sent(self, key: int, deadline: int) -> None:
         """Note a job that the stream gets."""
         if self._pause_ms:
-            self.room, self._pause_ms = 0, min(2 * self._pause_ms, _MAX_PAUSE_MS)
+            self.slots = 0
+            self._pause_ms = min(2 * self._pause_ms, _MAX_PAUSE_MS)
         # With less time, the check would come before any worker could answer.
         if self._timer is not None or deadline - self._read_ms() >= 2 * _MARGIN_MS:
             self._sent.append(_SentJob(key, deadline))
@@ -79,28 +85,40 @@ class StreamWatch:
     def _check(self) -> None:
         now = self._read_ms()
         if any(map(self._is_answered, self._sent)):
-            self._sent, self._marked, self._timer, self._pause_ms, self._marked_at = [], [], None, 0, 0
-            self.room = self._full_limits
+            self._sent = []
+            self._marked = []
+            self._timer = None
+            self._pause_ms = 0
+            self._marked_at = 0
+            self.slots = self._max_slots
         else:
             self._pause_ms = self._pause_ms or _FIRST_PAUSE_MS
             if not 0 <= now - self._marked_at < self._pause_ms:
-                queues = [it.ready_jobs[self._type] for it in self._list_states() if self._type in it.ready_jobs]
-                self.room = int(any(jobs.paged or not jobs.keys().isdisjoint(self._marked) for jobs in queues))
-                self._marked, self._marked_at = [next(reversed(jobs)) for jobs in queues if jobs], now
+                queues = [
+                    state.ready_jobs[self._type] for state in self._list_states() if self._type in state.ready_jobs
+                ]
+                self.slots = int(any(jobs.paged or not jobs.keys().isdisjoint(self._marked) for jobs in queues))
+                self._marked = [next(reversed(jobs)) for jobs in queues if jobs]
+                self._marked_at = now
             self._check_in(_SILENT_CHECK_MS)
-        if self.room:
-            self.on_memory_limits()
+        if self.slots:
+            self.on_free_slots()
 
     def _is_answered(self, sent: _SentJob) -> bool:
         job = self._find(sent.key)
         if job is None:
-            if any(it.pages.has(sent.key) for it in self._list_states()):
+            if any(state.pages.has(sent.key) for state in self._list_states()):
                 return False
             # A late completion counts too, unless another worker had the job by then.
             return sent.row is None or sent.row.due in (0, sent.deadline)
-        # It has failed, or has got more time. A follower may not show a trial's activation yet.
-        is_known, sent.row = sent.row is not None or not self._pause_ms, job
+        # The job has failed, or has got more time. A follower may not show a trial's activation yet.
+        is_known = sent.row is not None or not self._pause_ms
+        sent.row = job
         return is_known and job.due != sent.deadline and self._read_ms() < sent.deadline
 
     def _find(self, key: int) -> Job | None:
-        return next((job for it in self._list_states() if isinstance(job := it.waits.get(key), Job)), None)
+        for state in self._list_states():
+            job = state.waits.get(key)
+            if isinstance(job, Job):
+                return job
+        return None

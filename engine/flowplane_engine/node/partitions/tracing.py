@@ -1,4 +1,4 @@
-"""Whether this node traces instances. The view decides that, and each node keeps its last word in a file."""
+"""Whether this node traces instances. The view decides that, and each node keeps the last decision in a file."""
 
 from __future__ import annotations
 
@@ -55,12 +55,15 @@ class TracingSwitch:
         try:
             tracing: Tracing | None = msgspec.json.decode(self._file.read_bytes(), type=Tracing | None)
         except (OSError, ValueError):
-            # The view says it again.
+            # The view will send the setting again.
             return None
         return tracing
 
     def _use(self, tracing: Tracing | None) -> None:
         self.current = tracing
-        tracer = None if tracing is None else Tracer(tracing.cluster, self._timeline, tracing.sampling)
+        if tracing is None:
+            tracer = None
+        else:
+            tracer = Tracer(tracing.cluster, self._timeline, tracing.sampling)
         for partition in self._partitions:
             partition.tracer = tracer

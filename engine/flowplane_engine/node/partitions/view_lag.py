@@ -1,4 +1,4 @@
-"""Measures how much of its room in the log a view's lag takes. Above 1, the view may lose records."""
+"""Measures a view's lag as a share of the log that may be kept for the view. Above 1, the view may lose records."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 # For all partitions together. A single node copies its log at each start, which takes time and as much disk again.
 MAX_UNVIEWED_BYTES: Final = 1024 * 1024 * 1024
 # A log has this much between two snapshots anyway.
-_MIN_ROOM_BYTES: Final = 8 * 1024 * 1024
+_MIN_KEPT_BYTES: Final = 8 * 1024 * 1024
 HARMLESS_LAG: Final = 0.5
 PATIENCE_SECONDS: Final = 60.0
 
@@ -24,14 +24,14 @@ def measure_lag(log: Log, viewed_position: int, disk: DataDisk) -> float:
     """Return the lag in one log."""
     if not (unviewed_bytes := _measure_unviewed(log, viewed_position)):
         return 0.0
-    room = min(MAX_UNVIEWED_BYTES, disk.free_bytes // 2, disk.spare_bytes) // max(len(disk.snapshot_bytes), 1)
-    return unviewed_bytes / max(room, _MIN_ROOM_BYTES)
+    limit = min(MAX_UNVIEWED_BYTES, disk.free_bytes // 2, disk.spare_bytes) // max(len(disk.snapshot_bytes), 1)
+    return unviewed_bytes / max(limit, _MIN_KEPT_BYTES)
 
 
 def keeps_unviewed(log: Log, viewed_position: int, disk: DataDisk, *, is_peer_short_of_disk: bool) -> bool:
     """Return whether to keep the records that the view has not stored. Deleting them leaves a gap in the history."""
     unviewed_bytes = _measure_unviewed(log, viewed_position)
-    if unviewed_bytes <= _MIN_ROOM_BYTES:
+    if unviewed_bytes <= _MIN_KEPT_BYTES:
         return True
     if not disk.is_low:
         return not is_peer_short_of_disk and measure_lag(log, viewed_position, disk) <= 1
@@ -42,10 +42,15 @@ def keeps_unviewed(log: Log, viewed_position: int, disk: DataDisk, *, is_peer_sh
 
 
 def _measure_unviewed(log: Log, viewed_position: int) -> float:
-    """Return the bytes of those records. They are estimated from the mean size until the viewed ones are deleted."""
+    """Return the bytes of the records that the view has not stored.
+
+    They are estimated from the mean size of a record until the stored records are deleted.
+    """
     records = log.last_position - log.first_position + 1
     unviewed = min(log.last_position - viewed_position, records)
-    return log.size * unviewed / records if unviewed > 0 else 0.0
+    if unviewed > 0:
+        return log.size * unviewed / records
+    return 0.0
 
 
 class ViewLag:
@@ -60,7 +65,9 @@ class ViewLag:
 
     def measure(self) -> float | None:
         """Return the largest lag, or None if waiting saves no history: the view is off, stuck, or lacks records."""
-        lag, total, now = 0.0, 0, time.monotonic()
+        lag = 0.0
+        total = 0
+        now = time.monotonic()
         for log, position in self._list_positions():
             if position is None or position < log.first_position - 1:
                 return None
@@ -70,5 +77,8 @@ class ViewLag:
             total += position
         # A view that fails and reads the same records again does not advance.
         if lag <= HARMLESS_LAG or total > self._furthest:
-            self._furthest, self._advanced_at = total, now
-        return lag if now - self._advanced_at < PATIENCE_SECONDS else None
+            self._furthest = total
+            self._advanced_at = now
+        if now - self._advanced_at < PATIENCE_SECONDS:
+            return lag
+        return None

@@ -1,4 +1,4 @@
-"""The workers that wait for jobs. One long-polls (`poll`), or receives jobs until it disconnects (`stream`)."""
+"""The workers that wait for jobs. A worker long-polls (`poll`), or receives jobs until it disconnects (`stream`)."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ class JobRequest(Generic[T]):
 
 
 class JobSource(Protocol):
-    """A partition."""
+    """A partition, as a waiting worker sees it."""
 
     def can_serve(self, job_type: str) -> bool:
         """Return whether this node leads it, and it has ready jobs of a type."""
@@ -78,25 +78,35 @@ class Waiter:
         self.watch = watch
         self.pace = pace
         self.is_stream = watch is not None
-        self.is_closed = self.is_expired = False
+        self.is_closed = False
+        self.is_expired = False
         self.promised: JobSource | None = None
         self.error: Exception | None = None
-        self.pending_jobs = self.pending_bytes = 0
+        self.pending_jobs = 0
+        self.pending_bytes = 0
         self.arrived: deque[HandedJob] = deque()
         self.has_news = asyncio.Event()
 
     @property
     def is_promised(self) -> bool:
-        """Whether other partitions must leave it alone."""
+        """Whether other partitions must not serve this worker."""
         return self.promised is not None and self.promised.can_serve(self.request.type)
 
-    def find_memory_limits(self, waited_seconds: float) -> int:
+    def count_free_slots(self, waited_seconds: float) -> int:
         """Count the jobs that the worker can be given from a queue whose first job has waited this long."""
-        limit = self.request.limit if self.watch is None else self.watch.room
-        room = limit - self.pending_jobs if self.pending_bytes < MAX_RESPONSE_BYTES else 0
-        return room if self.pace is None else self.pace.limit(room, waited_seconds)
+        if self.watch is None:
+            limit = self.request.limit
+        else:
+            limit = self.watch.slots
+        if self.pending_bytes < MAX_RESPONSE_BYTES:
+            free_slots = limit - self.pending_jobs
+        else:
+            free_slots = 0
+        if self.pace is None:
+            return free_slots
+        return self.pace.limit(free_slots, waited_seconds)
 
-    def has_room_for(self, size: int) -> bool:
+    def can_fit(self, size: int) -> bool:
         """Return whether the response can take a job. Each job of a stream is a response of its own."""
         return self.is_stream or self.pending_bytes + size <= MAX_RESPONSE_BYTES
 
@@ -132,7 +142,7 @@ class Waiters:
     """The waiting workers of each job type, in the order in which they came."""
 
     def __init__(self, offer: Callable[[str], None]) -> None:
-        """`offer` is called when a worker of a type has room for jobs."""
+        """`offer` is called when a worker of a type can take more jobs."""
         self.by_type: dict[str, dict[Waiter, None]] = {}
         self._offer = offer
 
@@ -149,7 +159,8 @@ class Waiters:
             await waiter.has_news.wait()
             if waiter.error is not None and not waiter.arrived:
                 raise waiter.error
-            jobs, waiter.arrived = waiter.arrived, deque()
+            jobs = waiter.arrived
+            waiter.arrived = deque()
             return [job.description for job in jobs]
         finally:
             timer.cancel()
@@ -158,14 +169,15 @@ class Waiters:
     async def stream(self, waiter: Waiter) -> AsyncGenerator[Any]:
         """Yield jobs as they appear, until the iterator is closed. The job in hand and later ones are released."""
         assert waiter.watch is not None
-        waiter.watch.on_memory_limits = partial(self._offer, waiter.request.type)
+        waiter.watch.on_free_slots = partial(self._offer, waiter.request.type)
         try:
             self.add(waiter)
             while True:
                 while waiter.arrived:
-                    waiter.forget(job := waiter.arrived[0])
+                    job = waiter.arrived[0]
+                    waiter.forget(job)
                     if len(waiter.arrived) == 1:
-                        waiter.watch.on_memory_limits()
+                        waiter.watch.on_free_slots()
                     yield job.description
                     waiter.arrived.popleft()
                 if waiter.error is not None:
