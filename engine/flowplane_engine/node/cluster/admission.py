@@ -74,7 +74,8 @@ class Admission:
                 census = self._data.take_census()
                 if census.may_begin:
                     return
-                # A founder's snapshots continue no existing log, even if the lost disks have come back.
+                # A founder is a node that is about to create new logs. Its snapshots continue no existing log, even if
+                # the lost disks have come back.
                 if census.has_majority and not self._data.is_founder:
                     unconfirmed = [log for log in unconfirmed if not await self._is_on_majority(log, majority)]
                     if not unconfirmed:
@@ -87,7 +88,10 @@ class Admission:
                 await asyncio.sleep(TICK_SECONDS)
 
     async def _is_on_majority(self, log: ReplicatedLog, majority: int) -> bool:
-        """Until then, a record may be on only one remaining disk, and a second loss would go unnoticed."""
+        """Return whether a majority of the other log servers have all records of a log.
+
+        Until they do, a record may be on only one remaining disk, and a second loss would go unnoticed.
+        """
         try:
             await log.refresh()
         except LogUnavailable:

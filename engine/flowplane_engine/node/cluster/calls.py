@@ -57,10 +57,11 @@ class PeerCalls:
         """
         if (client := self._connection.client) is None:
             raise NotLeader
-        number, patience = next(self._numbers), asyncio.timeout(None)
-        self._waiting[patience] = peer
+        number = next(self._numbers)
+        timeout = asyncio.timeout(None)
+        self._waiting[timeout] = peer
         try:
-            async with patience:
+            async with timeout:
                 request = _encode(_Envelope(self._token, number, topic, content))
                 response = await client.exchange(_subject_of(peer), request, seconds)
         except (RequestFailed, TimeoutError):
@@ -69,16 +70,16 @@ class PeerCalls:
             self._background.start(self._connection.publish(_subject_of(peer), _encode(_Envelope(self._token, number))))
             raise
         finally:
-            self._waiting.pop(patience, None)
+            self._waiting.pop(timeout, None)
         if response is None:
             raise NotLeader
         return response
 
     def give_up_on(self, peer: str) -> None:
         """End the requests to a node that has died."""
-        for patience in [patience for patience, asked in self._waiting.items() if asked == peer]:
-            del self._waiting[patience]
-            patience.reschedule(0)
+        for timeout in [timeout for timeout, asked in self._waiting.items() if asked == peer]:
+            del self._waiting[timeout]
+            timeout.reschedule(0)
 
     @asynccontextmanager
     async def serving(self, handlers: Mapping[str, Callable[[bytes], Awaitable[bytes]]]) -> AsyncIterator[None]:
@@ -95,7 +96,8 @@ class PeerCalls:
         request = _decode(message)
         call = request.caller, request.number
         if request.topic:
-            task = self._answering[call] = self._background.start(self._answer(request, reply))
+            task = self._background.start(self._answer(request, reply))
+            self._answering[call] = task
             task.add_done_callback(lambda _: self._answering.pop(call))
         elif abandoned := self._answering.get(call):
             abandoned.cancel()

@@ -61,7 +61,10 @@ class Census:
         *,
         requires_data: bool,
     ) -> None:
-        """`known_survivors` were seen since the loss. The cluster does not continue while one of them restarts."""
+        """`known_survivors` are the nodes with data that were seen since the loss.
+
+        The cluster does not continue while one of them restarts.
+        """
         self._known_survivors = known_survivors
         self._layout = layout
         self._reports = reports
@@ -93,5 +96,8 @@ class Census:
         complete_until = max(report.complete_until for report in self._reports.values())
         absent = sorted({*self.absent_nodes, *self._known_survivors} - self._reports.keys())
         # Nodes without a log server go first. They are heard only for as long as a survivor's log server runs.
-        next_node = self._surviving[-1] if self._surviving and not absent else None
+        if self._surviving and not absent:
+            next_node = self._surviving[-1]
+        else:
+            next_node = None
         return DataLoss(self._empty, self._surviving, absent, complete_until or None, next_node)

@@ -22,11 +22,20 @@ class CommonTime:
 
     def hear(self, node_id: int, wall_ms: int) -> None:
         """Record the time in a node's heartbeat; 0 if it has none."""
-        self._offsets[node_id] = wall_ms - clock.read_steady_ms() if wall_ms else None
+        if wall_ms:
+            self._offsets[node_id] = wall_ms - clock.read_steady_ms()
+        else:
+            self._offsets[node_id] = None
 
     def read_ms(self) -> int:
         """Return the milliseconds since 1970."""
-        own, steady = clock.read_wall_ms(), clock.read_steady_ms()
-        median = median_low([own, *(own if offset is None else steady + offset for offset in self._offsets.values())])
+        own = clock.read_wall_ms()
+        steady = clock.read_steady_ms()
+        times = [own]
+        for offset in self._offsets.values():
+            times.append(own if offset is None else steady + offset)
+        median = median_low(times)
         # The other clocks seem slow by the time that their heartbeats take.
-        return own if 0 <= own - median <= clock.TOLERANCE_MS else median
+        if 0 <= own - median <= clock.TOLERANCE_MS:
+            return own
+        return median

@@ -39,10 +39,12 @@ class ClusterConnection:
     @property
     def client(self) -> LogClient | None:
         """The client, while it is connected."""
-        return self._client if self._client is not None and self._client.is_connected else None
+        if self._client is not None and self._client.is_connected:
+            return self._client
+        return None
 
     async def connect(self) -> LogClient:
-        """See `log.stream.Connection`. It is `stay_connected` that connects."""
+        """See `log.stream.Connection`. This only returns the client that `stay_connected` has connected."""
         if (client := self.client) is None:
             raise RequestFailed("not connected")
         return client
@@ -97,7 +99,8 @@ class ClusterConnection:
             client = LogClient(_REQUEST_SECONDS)
             try:
                 await client.connect(f"tls://{address}", USER, self._identity.password, self._identity.tls)
-                self._client, self._unsubscribers = client, {}
+                self._client = client
+                self._unsubscribers = {}
                 for subject, receive in list(self._receivers.items()):
                     self._unsubscribers[subject] = await client.subscribe(subject, receive)
             except RequestFailed as error:

@@ -85,7 +85,10 @@ class DataWatch:
 
     def take_census(self) -> Census:
         """Return what this node knows of all nodes now."""
-        reports = dict(self.waiting_peers) if self.lacks_log else {}
+        if self.lacks_log:
+            reports = dict(self.waiting_peers)
+        else:
+            reports = {}
         reports.update((node_id, peer.data) for node_id, peer in self._peers.alive.items())
         reports[self._folder.layout.node_id] = self.describe()
         return Census(self._folder.layout, reports, self._known_survivors, requires_data=self._requires_data)
@@ -131,7 +134,7 @@ class DataWatch:
         return json_response({"node_id": node_id})
 
     def _save_memory(self) -> None:
-        """Memory may have records that this node's log server never got. Raises `OSError`."""
+        """Save the states in memory, which may have records that this node's log server never got. Raises `OSError`."""
         for replica in self._replicas:
             files = self._folder.kept_states_of(replica.id)
             if replica.is_loaded and replica.log.last_position > max(files.positions, default=0):
@@ -141,4 +144,6 @@ class DataWatch:
 def _explain_refusal(loss: DataLoss) -> str:
     if loss.absent_nodes:
         return "nodes_absent"
-    return "another_node_first" if loss.surviving_nodes else "nothing_survives"
+    if loss.surviving_nodes:
+        return "another_node_first"
+    return "nothing_survives"

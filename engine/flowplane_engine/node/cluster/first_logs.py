@@ -42,7 +42,7 @@ async def _finish_conversion(folder: DataFolder, replicas: Collection[ClusterRep
             if conversion.step == "waiting":
                 if not _have_all_joined(folder, peers):
                     continue
-                _check(replicas)
+                _check_convertible(replicas)
                 conversion.commit()
             await _create_logs(replicas)
             conversion.finish()
@@ -93,13 +93,13 @@ def _move_ahead(folder: DataFolder, replica: ClusterReplica) -> None:
 
 async def _create_logs(replicas: Collection[ClusterReplica]) -> None:
     # Partition 1 is last, so that no node serves before all logs exist.
-    for replica in sorted(replicas, key=lambda it: -it.id):
+    for replica in sorted(replicas, key=lambda replica: -replica.id):
         if replica.log.end is None:
             replica.log.continue_after(replica.log.known_position)
             await replica.log.start()
 
 
-def _check(replicas: Collection[ClusterReplica]) -> None:
+def _check_convertible(replicas: Collection[ClusterReplica]) -> None:
     for replica in replicas:
         if replica.log.end is not None:
             raise CannotRun(
@@ -107,6 +107,7 @@ def _check(replicas: Collection[ClusterReplica]) -> None:
                 "The other nodes have logs of their own. Start them on empty folders, with --require-data yes.",
             )
         snapshot = replica.snapshots.load_newest()
-        if (snapshot.position if snapshot else 0) != replica.log.known_position:
+        position = snapshot.position if snapshot else 0
+        if position != replica.log.known_position:
             message = f"The snapshot of partition {replica.id} is damaged. Start as a single node, and convert again."
             raise CannotRun(Problem.DATA_DAMAGED, message)

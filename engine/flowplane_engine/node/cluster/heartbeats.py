@@ -30,8 +30,8 @@ class ReplicaReport(msgspec.Struct, frozen=True):
         position: the last record that the node has ever seen.
         is_current: it follows the log's end, and can take over.
         term: the position of the record with which it took over; 0 unless it leads.
-        snapshot_position: of its newest snapshot.
-        covered_position: up to which it does not need the log.
+        snapshot_position: the position of its newest snapshot.
+        covered_position: the position up to which the node does not need the log.
         kept_position: set if the log has lost records that the node has seen: how far the state that it keeps goes.
         archived_position: the last record that it knows to be archived.
     """
@@ -46,7 +46,7 @@ class ReplicaReport(msgspec.Struct, frozen=True):
 
 
 class Heartbeat(msgspec.Struct, frozen=True):
-    """One node.
+    """What one node reports about itself.
 
     Attributes:
         token: names its process, so that a call never reaches a successor or a second node of that id.
@@ -59,7 +59,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         tracing: how it traces instances. The others follow the active view's node.
         load: the share of a core that it has used lately.
         served_jobs: see `ReadyJobs.list_served`.
-        seal, quiet_for: see `FreezeSwitch`.
+        seal, quiet_for: `current` and `quiet_for` of `FreezeSwitch`.
         replaced_by: see `Node`.
         shares_access: it has `Node.serve_access`.
     """

@@ -72,7 +72,9 @@ def _make_certificate(key: Ed25519PrivateKey, hosts: list[str]) -> bytes:
 
 
 def _name_of(host: str) -> x509.GeneralName:
-    return x509.IPAddress(ipaddress.ip_address(host)) if is_ip_address(host) else x509.DNSName(host.rstrip("."))
+    if is_ip_address(host):
+        return x509.IPAddress(ipaddress.ip_address(host))
+    return x509.DNSName(host.rstrip("."))
 
 
 def is_ip_address(host: str) -> bool:

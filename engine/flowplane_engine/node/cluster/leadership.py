@@ -59,18 +59,20 @@ class Leadership:
 
     @property
     def common_partitions(self) -> int:
-        """How many partitions the cluster can grow to now: 0 unless all nodes with a log server are well."""
+        """How many partitions the cluster can grow to now: 0 unless all log servers' nodes run, and all can lead."""
         has_log_servers = {node.node_id for node in self._nodes}.issuperset(range(self._layout.replicas))
-        is_well = has_log_servers and all(map(_is_ready_for_more, self._nodes))
-        return self._shared if is_well else 0
+        if has_log_servers and all(map(_is_ready_for_more, self._nodes)):
+            return self._shared
+        return 0
 
     def rank_successors(self) -> dict[int, list[int]]:
         """Return for each partition without a leader the nodes that can take over, the least busy one first."""
-        load, ranks = self._count_load(), {}
+        load = self._count_load()
+        ranks = {}
         for partition in self._layout.partition_ids:
             if partition in self.leaders or partition in self.damaged:
                 continue
-            able = [it for it in self._nodes if it.replica(partition).is_current and not it.is_leaving]
+            able = [node for node in self._nodes if node.replica(partition).is_current and not node.is_leaving]
             able.sort(key=lambda node: (node.is_short_of_disk, load[node.node_id], node.node_id))
             ranks[partition] = [node.node_id for node in able]
             load.update(ranks[partition][:1])
@@ -78,12 +80,19 @@ class Leadership:
 
     def choose_handover(self, node_id: int) -> int | None:
         """Return a partition that this node should give up: another node has disk space, or leads two fewer."""
-        led = [it for it, leader in self.leaders.items() if leader.node_id == node_id and it <= self._shared]
+        led = [
+            partition
+            for partition, leader in self.leaders.items()
+            if leader.node_id == node_id and partition <= self._shared
+        ]
         if not led or len(self.leaders) < self._layout.partitions:
             return None
-        load, is_short = self._count_load(), self.leaders[led[0]].is_short_of_disk
+        load = self._count_load()
+        is_short = self.leaders[led[0]].is_short_of_disk
         ready = filter(_is_ready_for_more, self._nodes)
-        return led[-1] if any(is_short or load[node.node_id] + 2 <= len(led) for node in ready) else None
+        if any(is_short or load[node.node_id] + 2 <= len(led) for node in ready):
+            return led[-1]
+        return None
 
     def find_truncation(self, partition: int) -> int:
         """Return the position up to which a partition's log may be deleted.
@@ -92,12 +101,16 @@ class Leadership:
         was down fetches a snapshot when it returns.
         """
         layout = self._layout
-        covered = [it.replica(partition).covered_position for it in self._nodes if it.node_id < layout.replicas]
-        return min(covered) if len(covered) >= layout.majority and partition not in self.damaged else 0
+        covered = [node.replica(partition).covered_position for node in self._nodes if node.node_id < layout.replicas]
+        if len(covered) >= layout.majority and partition not in self.damaged:
+            return min(covered)
+        return 0
 
     def _count_load(self) -> Counter[int]:
-        return Counter(leader.node_id for it, leader in self.leaders.items() if it <= self._shared)
+        return Counter(leader.node_id for partition, leader in self.leaders.items() if partition <= self._shared)
 
 
 def _is_ready_for_more(node: Heartbeat) -> bool:
-    return not node.is_leaving and not node.is_short_of_disk and all(it.is_current for it in node.replicas.values())
+    if node.is_leaving or node.is_short_of_disk:
+        return False
+    return all(replica.is_current for replica in node.replicas.values())

@@ -61,14 +61,17 @@ class ClusterLogServer(LogServer):
     Attributes:
         address: where this node reaches it.
         is_current: it has caught up with every log and keeps up, so another log server may stop.
-        holes: the end of each log in which its replica lacks records, when that was found.
+        holes: for each log of which this server lacks records, the log's end at the time when that was found.
     """
 
     def __init__(self, folder: DataFolder, settings: ClusterSettings, identity: ClusterIdentity) -> None:
         node_id = folder.layout.node_id
         super().__init__(folder.log, f"log-{node_id}")
         own = settings.log_servers[node_id]
-        self.address = own if is_ip_address(own.host) else replace(own, host="127.0.0.1")
+        if is_ip_address(own.host):
+            self.address = own
+        else:
+            self.address = replace(own, host="127.0.0.1")
         self.is_current = False
         self._identity = identity
         self.holes: dict[int, int] = {}
@@ -107,7 +110,10 @@ class ClusterLogServer(LogServer):
         try:
             self.launch(self._settings, self._identity.password)
         except OSError as error:
-            problem = Problem.DISK_FULL if error.errno == errno.ENOSPC else Problem.LOG_SERVER_FAILED
+            if error.errno == errno.ENOSPC:
+                problem = Problem.DISK_FULL
+            else:
+                problem = Problem.LOG_SERVER_FAILED
             raise CannotRun(problem, f"The log server cannot be started: {error}") from error
 
     async def keep_running(self) -> None:
@@ -129,7 +135,8 @@ class ClusterLogServer(LogServer):
     def watch_disk(self, *, is_full: bool) -> None:
         """Restart a lagging server when its disk has space again: after a failed write, it never writes again."""
         if is_full:
-            self._had_full_disk, self._next_check = True, 0.0
+            self._had_full_disk = True
+            self._next_check = 0.0
         elif self._had_full_disk and not self.is_current:
             logger.warning("log_server_restarted reason=disk_was_full")
             self._had_full_disk = False
@@ -141,7 +148,7 @@ class ClusterLogServer(LogServer):
             logger.warning("log_server_lags details=%s", self.folder / "server.log")
             self.is_current = False
         has_caught_up = not self.is_current and all(self.name in log.current_servers for log in logs)
-        # Also without the leaders' word: if a majority has stopped storing, there are none.
+        # The periodic check does not wait for the leading servers. If a majority has stopped storing, no server leads.
         if not (has_caught_up or time.monotonic() >= self._next_check) or not self.is_running:
             return
         self._next_check = time.monotonic() + _SEARCH_SECONDS
@@ -158,19 +165,28 @@ class ClusterLogServer(LogServer):
         except RequestFailed:
             return
         except StorageDisabled:
-            self.is_current, self._had_full_disk = False, True
+            self.is_current = False
+            self._had_full_disk = True
             return
         except LogUnavailable as error:
             logger.error("log_server_unusable reason=%s", error)
             return
         if has_caught_up and health["data"]["status"] == "ok":
-            self.is_current, self._exits = True, 0
+            self.is_current = True
+            self._exits = 0
 
     async def _find_holes(self, observer: LogClient, logs: Sequence[ReplicatedLog]) -> None:
-        """A server drops damaged records and stays current. While it leads, a replay may find them nowhere."""
+        """Find the logs of which this server lacks records.
+
+        A server drops damaged records and still counts as current. While it leads, a replay may find those records
+        nowhere.
+        """
         wanted = {"server_name": self.name, "accounts": True, "streams": True}
         accounts = (await observer.request("$SYS.REQ.SERVER.PING.JSZ", wanted))["data"].get("account_details", ())
-        states = {it["name"]: it["state"] for account in accounts for it in account.get("stream_detail", ())}
+        states = {}
+        for account in accounts:
+            for stream in account.get("stream_detail", ()):
+                states[stream["name"]] = stream["state"]
         for log in logs:
             state = states.get(stream_name(log.partition), {})
             if not state.get("num_deleted"):
@@ -182,12 +198,17 @@ class ClusterLogServer(LogServer):
 
 def _to_bind(address: Address) -> Address:
     """Listen everywhere if the host is a name: it may not resolve until this node runs."""
-    return address if is_ip_address(address.host) else replace(address, host="0.0.0.0")  # noqa: S104
+    if is_ip_address(address.host):
+        return address
+    return replace(address, host="0.0.0.0")  # noqa: S104
 
 
 def _check_available(address: Address) -> None:
     """Raise `CannotRun` if the server could not listen there. It would only say so in its own log file."""
-    family = socket.AF_INET6 if ":" in address.host else socket.AF_INET
+    if ":" in address.host:
+        family = socket.AF_INET6
+    else:
+        family = socket.AF_INET
     try:
         socket.create_server((address.host, address.port), family=family).close()
     except OSError as error:

@@ -61,7 +61,8 @@ class LogWatch:
         except LogUnavailable:
             self._failures += 1
             return
-        self._answered_at, self._failures = time.monotonic(), 0
+        self._answered_at = time.monotonic()
+        self._failures = 0
         if self._log.end is None and may_create:
             with suppress(LogUnavailable):
                 await self._log.start()

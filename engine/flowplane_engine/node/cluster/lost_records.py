@@ -46,11 +46,14 @@ class KeptState:
 
     def keep(self, engine: Engine) -> None:
         """Save the state in memory, unless a file from before a restart goes further. The engine must not change."""
-        position, earlier = self._log.last_position, self._files.load_newest()
+        position = self._log.last_position
+        earlier = self._files.load_newest()
         if earlier is not None and earlier.position > position:
-            self.position, self._state = earlier.position, partial(read_tables, earlier.state)
+            self.position = earlier.position
+            self._state = partial(read_tables, earlier.state)
             return
-        self.position, self._state = position, engine.list_tables
+        self.position = position
+        self._state = engine.list_tables
         try:
             self._files.save(position, self._state)
         except OSError as error:
@@ -64,7 +67,8 @@ class KeptState:
                 async with self._salvaging:
                     if await self._log.has_last_record():
                         logger.info("log_continues partition=%d", self._log.partition)
-                        self.position, self._state = None, None
+                        self.position = None
+                        self._state = None
                         return
 
     async def salvage(self, highest_position: int) -> None:
@@ -83,7 +87,8 @@ class KeptState:
             position = known + _SKIPPED_POSITIONS
             # First the snapshot: if the node dies now, it finds the log too short again, and keeps this state.
             self._snapshots.save(position, state)
-            self.position, self._state = position, state
+            self.position = position
+            self._state = state
             self._log.continue_after(position)
             await self._log.start(replaces=True)
             logger.warning("log_salvaged partition=%d position=%d", self._log.partition, position)

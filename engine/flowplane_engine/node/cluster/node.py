@@ -26,6 +26,7 @@ from flowplane_engine.node.cluster.log_server import ClusterLogServer
 from flowplane_engine.node.cluster.replica import ClusterReplica
 from flowplane_engine.node.cluster.salvage import salvage_logs
 from flowplane_engine.node.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
+from flowplane_engine.node.cluster.succession import Succession
 from flowplane_engine.node.errors import NotLeader
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.node import Member, Node
@@ -54,8 +55,6 @@ logger = logging.getLogger(__name__)
 _CALL_TOPIC: Final = "call"
 _VIEW_TOPIC: Final = "view"
 _ACCESS_TOPIC: Final = "access"
-# Each successor in line waits this much longer than the one before it.
-_SUCCESSOR_SECONDS: Final = 0.5
 _CHECK_SECONDS: Final = 2.0
 _MAX_PAUSE_SECONDS: Final = 2.0
 _OWN_SERVER_ATTEMPTS: Final = 30
@@ -69,16 +68,24 @@ class ClusterNode(Node):
 
     def __init__(self, settings: Settings, folder: DataFolder, origin: Origin, capacity: Capacity) -> None:
         """Join a cluster with the data in a folder that this node has opened."""
-        cluster, layout, clock = settings.cluster, folder.layout, EngineClock(self._read_time)
+        cluster = settings.cluster
+        layout = folder.layout
+        clock = EngineClock(self._read_time)
         assert cluster is not None
         identity = ClusterIdentity(cluster, layout, origin)
-        self._server = ClusterLogServer(folder, cluster, identity) if layout.has_log_server else None
+        if layout.has_log_server:
+            self._server = ClusterLogServer(folder, cluster, identity)
+        else:
+            self._server = None
         first = layout.node_id % layout.replicas
         addresses = [*cluster.log_servers[first:], *cluster.log_servers[:first]]
         if self._server is not None:
             addresses[0] = self._server.address
         self._connection = ClusterConnection(addresses, identity)
-        replicas = {it: ClusterReplica(it, self._connection, folder, clock, capacity) for it in layout.partition_ids}
+        replicas = {
+            partition: ClusterReplica(partition, self._connection, folder, clock, capacity)
+            for partition in layout.partition_ids
+        }
         super().__init__(folder, replicas, clock, capacity)
         self._creates_logs = layout.has_log_server and not settings.requires_data
         self._pauses_appends = False
@@ -92,20 +99,25 @@ class ClusterNode(Node):
             # A converted node must see for itself that the others have no logs, and refuses to join them otherwise.
             if not self._server.has_files and not Conversion(folder.path).step:
                 self._data.note_missing_log()
-            others = {node_id: it for node_id, it in enumerate(cluster.log_servers) if node_id != layout.node_id}
+            others = {
+                node_id: address for node_id, address in enumerate(cluster.log_servers) if node_id != layout.node_id
+            }
             self._admission = Admission(self._server, others, identity, self._connection, self._data)
-        self._missing_since = {it: read_wall_ms() for it in range(layout.replicas) if it != layout.node_id}
+        self._missing_since = {
+            node_id: read_wall_ms() for node_id in range(layout.replicas) if node_id != layout.node_id
+        }
         self._time = CommonTime()
         self._calls = PeerCalls(self._connection, self._token)
         self._copies = SnapshotCopies(replicas, self._peers, self._calls)
         self._leadership = Leadership(layout, [self._describe()])
-        self._vacant_since: dict[int, float] = {}
+        self._succession = Succession(layout.node_id, replicas)
         self._connected_ticks = 0
         self._has_news = asyncio.Event()
         self.seal.listeners.append(self._has_news.set)
         self._replicas_may_run = asyncio.Event()
         for replica in replicas.values():
-            replica.report_change, replica.fetch_snapshot = self._has_news.set, self._copies.fetch
+            replica.report_change = self._has_news.set
+            replica.fetch_snapshot = self._copies.fetch
             replica.partition.room.find_common_format = lambda: self._leadership.common_format
 
     # See `Node` -------------------------------------------------------------------------------------------------------
@@ -130,15 +142,26 @@ class ClusterNode(Node):
             return "log_lost_records"
         if self._server is not None and self._server.has_failed:
             return Problem.LOG_SERVER_FAILED.code
-        return "log_unavailable" if any(replica.watch.is_unavailable for replica in self.replicas.values()) else ""
+        if any(replica.watch.is_unavailable for replica in self.replicas.values()):
+            return "log_unavailable"
+        return ""
 
     @property
     def members(self) -> list[Member]:
         """See `Node`."""
         nodes = sorted([self._describe(), *self._peers.alive.values()], key=lambda node: node.node_id)
         return [
-            Member(it.node_id, it.host, it.port, it.version, it.shortage, it.load, it.view_lag, it.quiet_for)
-            for it in nodes
+            Member(
+                node.node_id,
+                node.host,
+                node.port,
+                node.version,
+                node.shortage,
+                node.load,
+                node.view_lag,
+                node.quiet_for,
+            )
+            for node in nodes
         ]
 
     @property
@@ -149,12 +172,16 @@ class ClusterNode(Node):
     def describe_loss(self) -> dict[str, object] | None:
         """See `Node`."""
         loss = self._data.find_loss()
-        return None if loss is None else asdict(loss)
+        if loss is None:
+            return None
+        return asdict(loss)
 
     def find_leader(self, partition: int) -> int | None:
         """See `Node`."""
         leader = self._leadership.leaders.get(partition)
-        return None if leader is None or self.replicas[partition].watch.is_unavailable else leader.node_id
+        if leader is None or self.replicas[partition].watch.is_unavailable:
+            return None
+        return leader.node_id
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:
         """See `Node`."""
@@ -177,9 +204,17 @@ class ClusterNode(Node):
         return {node_id: peer.view for node_id, peer in self._peers.alive.items()}
 
     def list_missing_nodes(self) -> dict[int, int]:
-        """See `Node`. Only the log servers are fixed. Another node counts for a day, unless it was stopped."""
-        missing = self._missing_since.items() if self._is_settled else ()
-        return {it: since for it, since in missing if it < self.layout.replicas or read_wall_ms() - since < DAY}
+        """See `Node`.
+
+        A node without a log server counts as missing for only a day, and not at all if it was stopped.
+        """
+        if not self._is_settled:
+            return {}
+        return {
+            node_id: since
+            for node_id, since in self._missing_since.items()
+            if node_id < self.layout.replicas or read_wall_ms() - since < DAY
+        }
 
     async def call_view(self, node_id: int, content: bytes, seconds: float) -> bytes:
         """See `Node`."""
@@ -190,8 +225,8 @@ class ClusterNode(Node):
 
     def list_access_peers(self) -> list[str]:
         """See `Node`."""
-        peers = sorted(self._peers.alive.values(), key=lambda it: (it.node_id < self.layout.node_id, it.node_id))
-        return [it.token for it in peers if it.shares_access and not it.is_leaving]
+        peers = sorted(self._peers.alive.values(), key=lambda peer: (peer.node_id < self.layout.node_id, peer.node_id))
+        return [peer.token for peer in peers if peer.shares_access and not peer.is_leaving]
 
     async def call_access(self, peer: str, content: bytes, seconds: float) -> bytes:
         """See `Node`."""
@@ -271,7 +306,7 @@ class ClusterNode(Node):
             await self._send_heartbeat()
             await self._calls.finish(_LAST_RESPONSES_SECONDS)
         finally:
-            # Once only: a replica must finish what it does when it is cancelled.
+            # Each replica is cancelled only once, because it must finish its cleanup.
             for replica_task in tasks.intersection(replicas):
                 replica_task.cancel()
             await cancel_all(tasks.difference(replicas))
@@ -287,7 +322,7 @@ class ClusterNode(Node):
             server.start()
             self._has_joined.set()
             work = server.keep_running(), self._connection.stay_connected(_OWN_SERVER_ATTEMPTS)
-            tasks = [asyncio.create_task(it) for it in work]
+            tasks = [asyncio.create_task(coroutine) for coroutine in work]
             try:
                 done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
                 done.pop().result()
@@ -307,9 +342,14 @@ class ClusterNode(Node):
         return self._connected_ticks >= DEAD_TICKS
 
     def _read_time(self) -> int | None:
-        """A node that has just started relies on its own clock alone only if it has to lead."""
+        """Return the cluster's common time, or None if that is not known yet.
+
+        A node that has heard no other node relies on its own clock only if it has to lead.
+        """
         is_needed = self._time.has_other_clocks or any(replica.term for replica in self.replicas.values())
-        return self._time.read_ms() if is_needed else None
+        if is_needed:
+            return self._time.read_ms()
+        return None
 
     def _describe(self) -> Heartbeat:
         reports = {partition: replica.describe() for partition, replica in self.replicas.items()}
@@ -343,11 +383,15 @@ class ClusterNode(Node):
 
     async def _tick(self) -> None:
         while True:
-            began, used = time.monotonic(), time.thread_time()
+            began = time.monotonic()
+            used = time.thread_time()
             await asyncio.sleep(TICK_SECONDS)
             self._load = (self._load + (time.thread_time() - used) / (time.monotonic() - began)) / 2
             self._served_jobs = self.ready_jobs.list_served()
-            self._connected_ticks = self._connected_ticks + 1 if self._connection.client else 0
+            if self._connection.client:
+                self._connected_ticks += 1
+            else:
+                self._connected_ticks = 0
             for peer in self._peers.tick():
                 logger.info("node_gone node=%d", peer.node_id)
                 self._calls.give_up_on(peer.token)
@@ -375,7 +419,11 @@ class ClusterNode(Node):
         self.seal.follow(heartbeat.seal)
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
         self._missing_since.pop(heartbeat.node_id, None)
-        if heartbeat.view.is_active if heartbeat.view else heartbeat.node_id == EARLIER_VIEW_NODE:
+        if heartbeat.view:
+            has_active_view = heartbeat.view.is_active
+        else:
+            has_active_view = heartbeat.node_id == EARLIER_VIEW_NODE
+        if has_active_view:
             self.tracing.follow(heartbeat.tracing)
         previous = self._peers.hear(heartbeat)
         if previous is None or previous.token != heartbeat.token:
@@ -386,27 +434,14 @@ class ClusterNode(Node):
             self._direct_replicas()
 
     def _direct_replicas(self) -> None:
-        node_id, now = self.layout.node_id, time.monotonic()
-        leadership = self._leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
-        self.ready_jobs.served_at_leaders = {it: node.served_jobs for it, node in leadership.leaders.items()}
+        leadership = Leadership(self.layout, [self._describe(), *self._peers.alive.values()])
+        self._leadership = leadership
+        self.ready_jobs.served_at_leaders = {
+            partition: node.served_jobs for partition, node in leadership.leaders.items()
+        }
         self.growth.aim_for(leadership.common_partitions if self._is_settled else 0)
-        successors = leadership.rank_successors() if self._is_settled else {}
-        self._vacant_since = {partition: self._vacant_since.get(partition, now) for partition in successors}
-        surplus = leadership.choose_handover(node_id) if self._is_settled else None
         is_paused = self._pauses_appends or any(peer.pauses_appends for peer in self._peers.alive.values())
-        for partition, replica in self.replicas.items():
-            if is_paused:
-                replica.log.may_append.clear()
-            else:
-                replica.log.may_append.set()
-            line = successors.get(partition, [])
-            is_next = (
-                node_id in line and now - self._vacant_since[partition] >= line.index(node_id) * _SUCCESSOR_SECONDS
-            )
-            replica.direct(leadership.highest_position(partition), should_lead=is_next)
-            is_deposed = replica.term and leadership.leaders[partition].node_id != node_id
-            if is_deposed or partition == surplus or partition in leadership.damaged or replica.watch.doubts > 1:
-                replica.step_down()
+        self._succession.direct(leadership, is_settled=self._is_settled, is_paused=is_paused)
 
     # The logs ---------------------------------------------------------------------------------------------------------
 
@@ -425,8 +460,9 @@ class ClusterNode(Node):
             await asyncio.sleep(_CHECK_SECONDS if self.is_ready else TICK_SECONDS)
 
     async def _check_log(self, replica: ClusterReplica) -> None:
-        log, leadership = replica.log, self._leadership
-        # Only where no node knows of a record, so that an empty log never takes the place of a lost one.
+        log = replica.log
+        leadership = self._leadership
+        # A log is created only if no node knows of a record, so that an empty log never replaces a lost one.
         is_new = replica.is_loaded and not log.was_read and leadership.highest_position(replica.id) <= log.last_position
         first = self.replicas[FIRST_PARTITION]
         census = self._data.take_census()
@@ -436,9 +472,12 @@ class ClusterNode(Node):
         await replica.watch.check(may_create=may_create)
         replica.snapshotting.record_archived(leadership.archived_position(replica.id))
         replica.snapshotting.is_peer_short_of_disk = leadership.is_log_server_short_of_disk
-        replica.cover(max(it.holes.get(replica.id, 0) for it in (self._describe(), *self._peers.alive.values())))
+        replica.cover(max(node.holes.get(replica.id, 0) for node in (self._describe(), *self._peers.alive.values())))
         replica.count_snapshots()
-        if replica.term and (unneeded := self._leadership.find_truncation(replica.id)) >= log.first_position:
+        if not replica.term:
+            return
+        unneeded = self._leadership.find_truncation(replica.id)
+        if unneeded >= log.first_position:
             with suppress(LogUnavailable):
                 await log.delete_before(unneeded + 1)
 

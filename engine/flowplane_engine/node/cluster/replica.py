@@ -94,9 +94,11 @@ class ClusterReplica(Replica):
 
     def direct(self, highest_position: int, *, should_lead: bool) -> None:
         """Tell this replica how far other nodes have got, and whether it should take over."""
-        self._highest_position, self._should_lead = highest_position, should_lead
+        self._highest_position = highest_position
+        self._should_lead = should_lead
         if self._is_lagging and not self.log.is_appending:
-            # A successor may have come and gone unheard. An idle leader would never notice, and miss its timers.
+            # Another node may have led in between without this node hearing of it. An idle leader would never notice
+            # that, and would miss its timers.
             self.step_down()
         if should_lead or not self.is_current or self.watch.doubts or self._is_lagging:
             self._wake.set()
@@ -189,7 +191,9 @@ class ClusterReplica(Replica):
         async with self._connection.subscription(self.log.committed_subject, self._receive):
             while not self._is_stopping:
                 self._wake.clear()
-                announced, self._announced, self._announced_bytes = self._announced, deque(), 0
+                announced = self._announced
+                self._announced = deque()
+                self._announced_bytes = 0
                 self._apply(replay, announced)
                 if self._is_lagging:
                     await self._catch_up(replay)

@@ -21,12 +21,14 @@ async def salvage_logs(
     replicas: Mapping[int, ClusterReplica], peers: Sequence[Heartbeat], leadership: Leadership
 ) -> HttpResponse:
     """Continue each log that has lost records from this node's kept state, unless another node's goes further."""
-    kept = {it.id: it.kept.position for it in replicas.values() if it.kept.position is not None}
+    kept = {replica.id: replica.kept.position for replica in replicas.values() if replica.kept.position is not None}
     if not kept:
         return json_response({"error": "nothing_lost"}, HTTPStatus.CONFLICT)
-    salvaged, better = [], None
+    salvaged = []
+    better = None
     for partition, position in kept.items():
-        if further := [it for it in peers if (it.replica(partition).kept_position or 0) > position]:
+        further = [peer for peer in peers if (peer.replica(partition).kept_position or 0) > position]
+        if further:
             better = further[0].node_id
             continue
         try:

@@ -61,7 +61,7 @@ class SnapshotCopies:
         ]
         if not able:
             return False
-        # At random, so that one damaged file cannot block this node.
+        # The peer is chosen at random, so that one damaged file cannot block this node.
         peer = secrets.choice(able)
         position = peer.replica(replica.id).snapshot_position
         try:
@@ -76,6 +76,7 @@ class SnapshotCopies:
     async def _download(self, peer: Heartbeat, partition: int, position: int, add: Callable[[bytes], None]) -> None:
         for offset in count(0, _PIECE_BYTES):
             request = msgspec.msgpack.encode(_PieceRequest(partition, position, offset))
-            add(piece := await self._calls.request(peer.token, SNAPSHOT_TOPIC, request, _PIECE_SECONDS))
+            piece = await self._calls.request(peer.token, SNAPSHOT_TOPIC, request, _PIECE_SECONDS)
+            add(piece)
             if len(piece) < _PIECE_BYTES:
                 return
