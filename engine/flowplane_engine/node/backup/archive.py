@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import shutil
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -58,9 +59,13 @@ class Archive:
         """Write the newest manifest into the folder, unless there is none or its chain is damaged."""
         try:
             latest = read_wall_ms() + _MAX_CLOCK_DIFFERENCE_MS
-            kinds = map(self._read_manifests, (self._newest_points(), self._newest_backups()))
-            found = (next((it for it in manifests if it.taken_at <= latest), None) for manifests in kinds)
-            newest = max(filter(None, found), key=lambda manifest: manifest.taken_at, default=None)
+            candidates = []
+            for keys in (self._newest_points(), self._newest_backups()):
+                for manifest in self._read_manifests(keys):
+                    if manifest.taken_at <= latest:
+                        candidates.append(manifest)
+                        break
+            newest = max(candidates, key=lambda manifest: manifest.taken_at, default=None)
             if newest is None or newest.archive is None:
                 return
             if not self._is_intact(newest.archive, reads_content=reads_content):
@@ -104,7 +109,7 @@ class Archive:
         assert chain is not None
         if chain.segments:
             self._trace(chain)
-        files = [file for name in manifest.file_names if (file := self._folder / name).exists()]
+        files = [self._folder / name for name in manifest.file_names if (self._folder / name).exists()]
         if size := sum(file.stat().st_size for file in files):
             chain.digest = self._upload_segment(chain, files)
             chain.segments += 1
@@ -129,7 +134,7 @@ class Archive:
             (self._folder / ERASURES_FILE).write_bytes(erasures)
 
     def _check_owner(self) -> None:
-        """A replaced engine's restore points would mix with those of its successor."""
+        """Fail if this engine has been replaced, because its restore points would mix with those of its successor."""
         if self._placement is not None:
             owner = parse_owner(self._bucket.read(self._keys.owner, _MAX_MANIFEST_BYTES) or b"")
             if (owner or 0) > self._placement:
@@ -158,7 +163,10 @@ class Archive:
 
     def _read_manifests(self, keys: Iterator[str]) -> Iterator[Manifest]:
         """Leave out backups that were made from a restore point, whose numbers say nothing about their age."""
-        return (manifest for key in keys if (manifest := self._read_manifest(key)) and manifest.until is None)
+        for key in keys:
+            manifest = self._read_manifest(key)
+            if manifest and manifest.until is None:
+                yield manifest
 
     # Reading ----------------------------------------------------------------------------------------------------------
 
@@ -167,16 +175,21 @@ class Archive:
         return bool(self._bucket.read(self._keys.backup(number) + MANIFEST, _MAX_MANIFEST_BYTES))
 
     def download(self, source: Source, spare_bytes: int) -> None:
-        """Download a manifest and the files that it describes, and verify them. The folder may have a part."""
-        manifest = self._find_backup(source.number) if source.time is None else self._find_time(source.time)
-        size = manifest.archive.size if manifest.archive else sum(file.size for file in manifest.files.values())
-        # The view's checkpoint is only unpacked, which takes half as many copies.
-        size -= manifest.archive.checkpoint_size // 2 if manifest.archive else 0
+        """Download a manifest and the files that it describes, and verify them. The folder may have some already."""
+        if source.time is None:
+            manifest = self._find_backup(source.number)
+        else:
+            manifest = self._find_time(source.time)
+        if manifest.archive:
+            # The view's checkpoint is only unpacked, which takes half as many copies.
+            size = manifest.archive.size - manifest.archive.checkpoint_size // 2
+        else:
+            size = sum(file.size for file in manifest.files.values())
         present = self._keep_start_of(manifest.archive)
-        if (
-            shutil.disk_usage(self._folder).free + (present.size if present else 0)
-            < _COPIES_IN_A_RESTORE * size + spare_bytes
-        ):
+        available_bytes = shutil.disk_usage(self._folder).free
+        if present:
+            available_bytes += present.size
+        if available_bytes < _COPIES_IN_A_RESTORE * size + spare_bytes:
             raise TransferFailed(Reason.DISK_FULL)
         if manifest.archive is None:
             self._download_own_files(manifest, source.number)
@@ -188,7 +201,10 @@ class Archive:
 
     def _keep_start_of(self, chain: Chain | None) -> Chain | None:
         """Return the chain in the folder if this one continues it. Otherwise empty the folder."""
-        present = Manifest.read(self._folder).archive if (self._folder / MANIFEST).exists() else None
+        if (self._folder / MANIFEST).exists():
+            present = Manifest.read(self._folder).archive
+        else:
+            present = None
         if chain and present and chain.chain == present.chain:
             with suppress(TransferFailed):
                 if self._trace(chain)[: present.segments] == self._trace(present):
@@ -207,7 +223,8 @@ class Archive:
         start = self._keys.points_from(time)
         first_day = start.removeprefix(self._keys.points).partition("/")[0]
         days = (day for day in self._bucket.list_folder(self._keys.points) if day >= first_day)
-        later = (key for day in days for key in self._list_points(day) if key >= start)
+        keys = itertools.chain.from_iterable(map(self._list_points, days))
+        later = (key for key in keys if key >= start)
         point = next(self._read_manifests(later), None)
         if point is None or point.archive is None or point.archive.since > time:
             raise TransferFailed(Reason.TIME_NOT_ARCHIVED)
@@ -215,8 +232,11 @@ class Archive:
         return point
 
     def _download_chain(self, chain: Chain, file_names: list[str], present: Chain | None) -> None:
-        (packed := self._folder / "segments").mkdir()
-        left_bytes = chain.size - (present.size if present else 0)
+        packed = self._folder / "segments"
+        packed.mkdir()
+        left_bytes = chain.size
+        if present:
+            left_bytes -= present.size
         for name in self._read_chain(chain, packed, present):
             left_bytes -= segments.unpack(packed / name, self._folder, file_names, left_bytes)
             (packed / name).unlink()
@@ -225,21 +245,29 @@ class Archive:
     def _download_own_files(self, manifest: Manifest, number: int) -> None:
         """Download a backup of format 1 or 2, which has its files beside its manifest."""
         for name in manifest.file_names:
-            key, expected = self._keys.backup(number) + name, manifest.files.get(name)
+            key = self._keys.backup(number) + name
+            expected = manifest.files.get(name)
             if expected is None or self._bucket.download(key, self._folder / name, expected.size) != expected.sha256:
                 raise TransferFailed(Reason.BACKUP_DAMAGED)
 
     def _read_chain(self, chain: Chain, target: Path | None, present: Chain | None = None) -> list[str]:
         """Verify a chain's segments after those `present`, keep them in any `target`, and return their names."""
-        skipped, digest = (present.segments, present.digest) if present else (0, NO_DIGEST)
-        names, folder = self._trace(chain)[skipped:], self._keys.chain(chain.chain)
+        if present:
+            skipped = present.segments
+            digest = present.digest
+        else:
+            skipped = 0
+            digest = NO_DIGEST
+        names = self._trace(chain)[skipped:]
+        folder = self._keys.chain(chain.chain)
         max_bytes = 2 * chain.size + _SEGMENT_OVERHEAD_BYTES
 
         def download(name: str) -> str:
             key = folder + name
             # Backups share segments, so checking several of them reads each segment once.
             if target or key not in self._segment_digests:
-                self._segment_digests[key] = self._bucket.download(key, target and target / name, max_bytes)
+                file = target / name if target else None
+                self._segment_digests[key] = self._bucket.download(key, file, max_bytes)
             return self._segment_digests[key]
 
         with ThreadPoolExecutor(PARALLEL_REQUESTS) as pool:
@@ -256,4 +284,6 @@ class Archive:
 
     def _read_manifest(self, key: str) -> Manifest | None:
         content = self._bucket.read(key, _MAX_MANIFEST_BYTES)
-        return None if content is None else Manifest.decode(content)
+        if content is None:
+            return None
+        return Manifest.decode(content)

@@ -34,7 +34,7 @@ _POLL_SECONDS: Final = 0.5
 # A restore point begins this share of the interval early, plus twice the time of the slowest recent one.
 _EARLY_SHARE: Final = 0.15
 _RECENT_POINTS: Final = 5
-# Long enough for the control plane to read it after an outage of its own.
+# Damage is reported for this long, so that the control plane can read the report after an outage of its own.
 _DAMAGE_REPORTED_MS: Final = 24 * 3_600_000
 
 
@@ -57,11 +57,16 @@ class Archiver:
 
     def describe(self) -> dict[str, Any]:
         """Return the archive's part of the node's status."""
-        replicas = self._node.replicas.values()
-        pending = (it.log.last_position - it.snapshotting.archived_position for it in replicas)
+        unarchived = 0
+        if self._interval_ms:
+            for replica in self._node.replicas.values():
+                unarchived += max(replica.log.last_position - replica.snapshotting.archived_position, 0)
+        failure = ""
+        if self._is_responsible and self._failure:
+            failure = self._failure
         return {
-            "unarchived_records": sum(max(count, 0) for count in pending) if self._interval_ms else 0,
-            "archive_failure": (self._failure or "") if self._is_responsible else "",
+            "unarchived_records": unarchived,
+            "archive_failure": failure,
             "damaged_backups": [
                 (number, found_at)
                 for number, found_at in self._writer.damaged_backups.items()
@@ -81,8 +86,10 @@ class Archiver:
         # An older change of the settings or events is in another node's restore point.
         if changed_at is not None and (self._is_responsible or read_wall_ms() - changed_at < 2 * self._interval_ms):
             return None
-        archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
-        return [ends[partition] for partition in sorted(ends)] if ends == archived else None
+        archived = {replica.id: replica.snapshotting.archived_position for replica in self._node.replicas.values()}
+        if ends == archived:
+            return [ends[partition] for partition in sorted(ends)]
+        return None
 
     def start(self) -> None:
         """Archive from the moment that the node serves."""
@@ -117,13 +124,17 @@ class Archiver:
             # A new leader does not know how old the last restore point is, and a move's target has none.
             while not self._is_responsible:
                 await asyncio.sleep(_POLL_SECONDS)
-            await self._archive(time := read_wall_ms())
+            time = read_wall_ms()
+            await self._archive(time)
             pause_ms = find_pause_ms(self._interval_ms, max(self._durations_ms))
-            while 0 < (left := time + pause_ms - read_wall_ms()) <= pause_ms and self._is_responsible:
-                await asyncio.sleep(left / 1000)
+            while self._is_responsible:
+                left_ms = time + pause_ms - read_wall_ms()
+                if not 0 < left_ms <= pause_ms:
+                    break
+                await asyncio.sleep(left_ms / 1000)
 
     async def _keep_counting(self) -> None:
-        """Count at round times, also while a slow store takes several intervals."""
+        """Count the running work at each multiple of the interval, even while an upload takes several intervals."""
         while True:
             time = await self._wait_for_interval()
             if self._is_responsible and self._node.is_ready:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 PARALLEL_REQUESTS: Final = 8
 _TIMEOUT: Final = urllib3.Timeout(connect=5.0, read=30.0)
-# Only for requests without a response.
+# This retries only the requests that got no response.
 _RETRY: Final = urllib3.Retry(total=3, backoff_factor=0.25, respect_retry_after_header=False, redirect=False)
 
 
@@ -36,13 +36,19 @@ class Bucket:
         address = urlsplit(store.endpoint)
         is_secure = address.scheme == "https"
         # Reading the system's certificates takes a fifth of a small transfer's time.
-        context = make_client_context() if is_secure else None
+        if is_secure:
+            context = make_client_context()
+        else:
+            context = None
+        credentials = None
+        if not store.access_key:
+            credentials = StoreIdentity(store, TRANSFER_RETRIES)
         self._name = store.bucket
         self._client = Minio(
             address.netloc,
             access_key=store.access_key,
             secret_key=store.secret_key,
-            credentials=None if store.access_key else StoreIdentity(store, TRANSFER_RETRIES),
+            credentials=credentials,
             region=store.region,
             secure=is_secure,
             http_client=RetryingPool(

@@ -60,12 +60,12 @@ class Chain(msgspec.Struct):
     Attributes:
         since: the time of the first segment, in milliseconds since 1970.
         first_ends: each log's position in the first segment.
-        checksums: of each log's last record, by which a node knows that its log continues the chain.
+        checksums: the checksum of each log's last record, by which a node knows that its log continues the chain.
         size, snapshot_size: the bytes of all files and of the snapshots among them, unpacked.
-        documents: the origin and revision of the view's documents that it has (`node.backup.entries`).
-        events: the id of the event log, and its last record that it has.
-        generation, checkpoint_size: of the view's files in the first segment (`node.backup.view_data`).
-        clean_at: the end of the last erasure before it began (`node.backup.erasures`).
+        entries: the origin and revision of the view's entries in the chain (`node.backup.entries`).
+        events: the id of the event log, and the position of its last record in the chain.
+        generation, checkpoint_size: describe the view's files in the first segment (`node.backup.view_data`).
+        clean_at: when the last erasure before the chain's beginning was finished (`node.backup.erasures`).
     """
 
     chain: str
@@ -76,7 +76,7 @@ class Chain(msgspec.Struct):
     segments: int = 0
     digest: str = NO_DIGEST
     size: int = 0
-    documents: tuple[str, int] | None = None
+    entries: tuple[str, int] | None = msgspec.field(default=None, name="documents")
     events: tuple[str, int] | None = None
     generation: int = 0
     checkpoint_size: int = 0
@@ -84,13 +84,13 @@ class Chain(msgspec.Struct):
 
     @property
     def lacks_checkpoint(self) -> bool:
-        """Whether it began without room for the view's files. It then has only the record of a gap in their place."""
+        """Whether the chain began without disk space for the view's files. It then records a gap in their place."""
         return self.checkpoint_size > 0 and not self.generation
 
     @property
     def has_view_data(self) -> bool:
         """Whether it has settings, events or history."""
-        return bool(self.documents or self.events or self.checkpoint_size)
+        return bool(self.entries or self.events or self.checkpoint_size)
 
 
 class Counts(msgspec.Struct, frozen=True):
@@ -117,9 +117,9 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     Attributes:
         taken_at: it has every command that was acknowledged before this time, in milliseconds since 1970.
         snapshot_position, position: those of the first partition, as in `PartitionContent`.
-        counts: from the previous manifest on.
+        counts: the running work, as counted since the previous manifest.
         until: a restore leaves out the records after this time.
-        message_partitions: 0 unless partitions were added. One that is younger than the chain has no snapshot.
+        message_partitions: 0 unless partitions were added. A partition that is younger than the chain has no snapshot.
         keeps_connector_jobs: the cluster's connectors are off by default.
     """
 
@@ -141,7 +141,10 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         """Return a manifest for these partitions, as of the chain's beginning."""
         first, *further = contents
         positions = first.snapshot_position, first.position
-        needed = BACKUP_FORMAT if chain.has_view_data else _WITHOUT_VIEW
+        if chain.has_view_data:
+            needed = BACKUP_FORMAT
+        else:
+            needed = _WITHOUT_VIEW
         return cls(needed, __version__, chain.since, *positions, further_partitions=further, archive=chain)
 
     @classmethod
@@ -159,7 +162,7 @@ class Manifest(msgspec.Struct, omit_defaults=True):
         return msgspec.json.encode(self)
 
     def fits(self, layout: Layout) -> bool:
-        """Return whether its messages have the homes that they have in this layout."""
+        """Return whether the backup assigns messages to the same partitions as this layout does."""
         return (self.message_partitions or len(self.partitions)) == layout.message_partitions
 
     @property
@@ -175,9 +178,13 @@ class Manifest(msgspec.Struct, omit_defaults=True):
     @property
     def file_names(self) -> list[str]:
         """The files that belong to the backup, besides the manifest."""
-        names = [name for partition in self.partitions for name in file_names(partition)]
+        names: list[str] = []
+        for partition in self.partitions:
+            names.extend(file_names(partition))
         of_view = [ENTRIES_FILE, EVENT_RECORDS, *ORIGINALS, *map(name_earlier_log, self.partitions)]
-        return names + of_view if self.archive and self.archive.has_view_data else names
+        if self.archive and self.archive.has_view_data:
+            return names + of_view
+        return names
 
     @classmethod
     def read(cls, folder: Path) -> Manifest:

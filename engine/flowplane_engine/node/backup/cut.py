@@ -42,11 +42,15 @@ def replay_together(replays: Mapping[int, Replay], batches: Mapping[int, Iterato
     while has_advanced:
         has_advanced = False
         for partition, replay in replays.items():
-            while (found := upcoming[partition]) is not None and _has_causes(found[1], partition, states):
-                replay.position = found[0]
-                replay.apply_batch(found[1])
-                replay.make_room(len(msgspec.msgpack.encode(found[1].events)))
-                upcoming[partition], has_advanced = next(batches[partition], None), True
+            while (found := upcoming[partition]) is not None:
+                position, batch = found
+                if not _has_causes(batch, partition, states):
+                    break
+                replay.position = position
+                replay.apply_batch(batch)
+                replay.make_room(len(msgspec.msgpack.encode(batch.events)))
+                upcoming[partition] = next(batches[partition], None)
+                has_advanced = True
 
 
 def _has_causes(batch: StoredBatch, partition: int, states: Mapping[int, State]) -> bool:
@@ -54,7 +58,8 @@ def _has_causes(batch: StoredBatch, partition: int, states: Mapping[int, State])
     for event in events:
         match event:
             case RequestReceived():
-                if (outbox := states[event.sender].outboxes.get(partition)) is None or event.number > outbox.sent:
+                outbox = states[event.sender].outboxes.get(partition)
+                if outbox is None or event.number > outbox.sent:
                     return False
             case RequestsDelivered() if event.number > states[event.receiver].received.get(partition, 0):
                 return False

@@ -1,4 +1,4 @@
-"""The view's documents in a backup. Each segment adds a line of JSON to one file, with the sealed changes."""
+"""The view's entries in a backup. Each segment adds a line of JSON to one file, with the encrypted changes."""
 
 from __future__ import annotations
 
@@ -21,16 +21,17 @@ if TYPE_CHECKING:
 def write_changes(changes: Changes, chain: Chain, folder: Path) -> None:
     """Write the changes that a chain lacks into the folder of its next segment, and note them in the chain."""
     # A bucket that is gone says nothing about the settings: the view is about to fill a new one.
-    if changes.origin and (changes.origin, changes.revision) != chain.documents:
+    if changes.origin and (changes.origin, changes.revision) != chain.entries:
         (folder / ENTRIES_FILE).write_bytes(msgspec.json.encode(changes) + b"\n")
-        chain.documents = changes.origin, changes.revision
+        chain.entries = changes.origin, changes.revision
 
 
 def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]:
-    """Return the documents of a downloaded backup or restore point. Raises `TransferFailed`.
+    """Return the entries of a downloaded backup or restore point. Raises `TransferFailed`.
 
-    Only the last value before each restore point is known. So a time gets those of the following point, which has all
-    that was acknowledged. It keeps a document that was deleted later, and earlier offsets: a source would skip records.
+    Only the last value before each restore point is known. So a restore to a time gets the values of the following
+    point, which has all that was acknowledged. There are two exceptions: an entry that was deleted after that time is
+    kept, and so are a source's earlier offsets, because the source would otherwise skip records.
     """
     entries: dict[str, KeyValue] = {}
     origin = ""
@@ -38,7 +39,8 @@ def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]
         with (folder / ENTRIES_FILE).open("rb") as file:
             for changes in map(msgspec.json.Decoder(Changes).decode, file):
                 if changes.origin != origin:
-                    origin, entries = changes.origin, {}
+                    origin = changes.origin
+                    entries = {}
                 for entry in changes.entries:
                     is_later = until is not None and entry.time > until and entry.key in entries
                     if not is_later or (entry.value and not entry.key.startswith(OFFSETS)):

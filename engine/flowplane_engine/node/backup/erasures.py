@@ -1,4 +1,4 @@
-"""Keeps the cluster's erasures in the store beside its backups, because the backups from before lack them."""
+"""Keeps the cluster's erasures in the store beside its backups, because a backup lacks later erasures."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _STOP_SECONDS: Final = 20.0
 
 
 class ErasureCopy:
-    """Follows the file of this node's view. The node of the active view uploads it.
+    """Watches the file in which this node's view lists the erasures. The node of the active view uploads it.
 
     Attributes:
         uploaded_ids: the unfinished erasures of the last upload; None without a store.
@@ -48,7 +48,7 @@ class ErasureCopy:
 
     def find_clean_at(self) -> int:
         """Return when the last erasure has finished, or 0."""
-        return max((it.clean_at for it in _read(self._file)), default=0)
+        return max((erasure.clean_at for erasure in _read(self._file)), default=0)
 
     def may_be_undone(self) -> bool:
         """Return whether the data may be older than some of its erasures, as after a restore."""
@@ -57,15 +57,23 @@ class ErasureCopy:
         return bool(self._versions.current.timeline) and self._file.exists()
 
     def ends(self, chain: Chain | None, *, counts_unfinished: bool) -> bool:
-        """Return whether a chain may have erased data. A standby's file lags, so an unfinished one may be clean."""
+        """Return whether a chain must end because it may contain data that has been erased.
+
+        With `counts_unfinished`, unfinished erasures count too. A standby view's file lags, so they may in fact have
+        finished.
+        """
         clean_at = chain.clean_at if chain else 0
-        return any(it.clean_at > clean_at or (counts_unfinished and not it.clean_at) for it in _read(self._file))
+        return any(
+            erasure.clean_at > clean_at or (counts_unfinished and not erasure.clean_at) for erasure in _read(self._file)
+        )
 
     async def run(self, is_active: Callable[[], bool]) -> None:
         """Run until this is cancelled."""
         while self._settings.store is not None:
             self._was_active = is_active()
-            failure = self._was_active and await run_transfer("erasure_copy", self._upload())
+            failure = None
+            if self._was_active:
+                failure = await run_transfer("erasure_copy", self._upload())
             await asyncio.sleep(_RETRY_SECONDS if failure else _POLL_SECONDS)
 
     async def finish(self) -> None:
@@ -80,19 +88,24 @@ class ErasureCopy:
 
     async def _upload(self) -> None:
         settings = self._settings
-        # Until the view has taken over those of a restore, the store has more.
+        # Until the view has taken over the erasures of a restore, the store has more of them than the file.
         if not (settings.store and self._file.exists()) or (settings.data / RESTORED_ERASURES).exists():
             return
-        if (changed_at := self._file.stat().st_mtime_ns) == self._uploaded or not (erasures := _read(self._file)):
+        changed_at = self._file.stat().st_mtime_ns
+        if changed_at == self._uploaded:
+            return
+        erasures = _read(self._file)
+        if not erasures:
             return
         folder = self._versions.make_scratch_folder()
         try:
-            sealed = Cipher(settings.sealing_keys).encrypt(ERASURES_FILE, msgspec.json.encode(erasures))
-            (folder / ERASURES_FILE).write_bytes(sealed)
+            encrypted = Cipher(settings.sealing_keys).encrypt(ERASURES_FILE, msgspec.json.encode(erasures))
+            (folder / ERASURES_FILE).write_bytes(encrypted)
             await Transfer(StoreErasures(), settings.store, str(folder), settings.placement).run()
         finally:
             shutil.rmtree(folder, ignore_errors=True)
-        self._uploaded, self.uploaded_ids = changed_at, tuple(it.id for it in erasures if not it.clean_at)
+        self._uploaded = changed_at
+        self.uploaded_ids = tuple(erasure.id for erasure in erasures if not erasure.clean_at)
 
 
 def _read(file: Path) -> list[Erasure]:

@@ -51,7 +51,10 @@ def _choose_provider(store: StoreSettings, retries: RetryRule) -> providers.Prov
     if variable != "AWS_WEB_IDENTITY_TOKEN_FILE":
         return providers.IamAwsProvider(http_client=pool)
     is_amazon = (urlsplit(store.endpoint).hostname or "").endswith(".amazonaws.com")
-    default = f"https://sts.{store.region}.amazonaws.com" if is_amazon else store.endpoint
+    if is_amazon:
+        default = f"https://sts.{store.region}.amazonaws.com"
+    else:
+        default = store.endpoint
     file = Path(os.environ[variable])
     return providers.WebIdentityProvider(
         jwt_provider_func=lambda: {"access_token": file.read_text(encoding="ascii").strip()},

@@ -30,7 +30,10 @@ async def run_transfer(kind: str, work: Awaitable[None], seconds: float = TIMEOU
     except Exception as error:  # noqa: BLE001 - report any failure and keep the node running
         logger.error("%s_broke_off reason=%s", kind, describe_failure(error))
         is_full = isinstance(error, OSError) and error.errno == errno.ENOSPC
-        reason = Reason.DISK_FULL if is_full else Reason.NODE_FAILED
+        if is_full:
+            reason = Reason.DISK_FULL
+        else:
+            reason = Reason.NODE_FAILED
     else:
         return None
     logger.error("%s_failed reason=%s", kind, reason)

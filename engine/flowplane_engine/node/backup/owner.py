@@ -1,4 +1,8 @@
-"""Finds out which placement may run. It is asked too often for a subprocess, and the S3 library is too large."""
+"""Finds out which placement of the cluster may run.
+
+This module sends its own requests: the lookup is too frequent for a subprocess, and the S3 library would take too much
+of the node's memory.
+"""
 
 from __future__ import annotations
 
@@ -55,37 +59,44 @@ class OwnerLookup:
         self._identity: StoreIdentity | None = None
 
     async def ask_store(self) -> int | None:
-        """Return the store's number, or 0 if it has none."""
+        """Return the placement number in the store, or 0 if it has none."""
         with suppress(*_ERRORS):
             if self._store is not None:
                 return await self._read_object(self._store)
         return None
 
     async def ask_url(self) -> int | None:
-        """Return the URL's number."""
+        """Return the placement number that the URL answers with."""
         with suppress(*_ERRORS):
             if self._url:
-                status, _, body = await _get(url := urlsplit(self._url), {"host": url.netloc})
-                return msgspec.json.decode(body, type=_Answer).placement if status == HTTPStatus.OK else None
+                url = urlsplit(self._url)
+                status, _, body = await _get(url, {"host": url.netloc})
+                if status == HTTPStatus.OK:
+                    return msgspec.json.decode(body, type=_Answer).placement
         return None
 
     async def _read_object(self, store: StoreSettings) -> int | None:
-        url, signer = _locate(store), Signer("s3", store.region, *await self._find_key(store))
+        url = _locate(store)
+        signer = Signer("s3", store.region, *await self._find_key(store))
         for attempt in count(1):
             status, retry_after, body = await _get(url, signer.sign("GET", url.netloc, url.path))
-            if (pause := LOOKUP_RETRIES.find_pause(attempt, status, retry_after, body)) is None:
+            pause = LOOKUP_RETRIES.find_pause(attempt, status, retry_after, body)
+            if pause is None:
                 break
             await asyncio.sleep(pause)
         if status == HTTPStatus.NOT_FOUND and b"NoSuchKey" in body:
             return 0
-        return parse_owner(body) if status == HTTPStatus.OK else None
+        if status == HTTPStatus.OK:
+            return parse_owner(body)
+        return None
 
     async def _find_key(self, store: StoreSettings) -> tuple[str, str, str]:
         """Return the access key, its secret and its session token. Only a cloud identity needs the S3 library."""
         if store.access_key:
             return store.access_key, store.secret_key, ""
         if path := os.environ.get("AWS_SHARED_CREDENTIALS_FILE"):
-            (file := configparser.ConfigParser()).read(path)
+            file = configparser.ConfigParser()
+            file.read(path)
             read = partial(file.get, os.environ.get("AWS_PROFILE") or "default")
             return read("aws_access_key_id"), read("aws_secret_access_key"), read("aws_session_token", fallback="")
         from flowplane_engine.node.backup.identity import StoreIdentity  # noqa: PLC0415
@@ -96,9 +107,13 @@ class OwnerLookup:
 
 
 def _locate(store: StoreSettings) -> SplitResult:
-    url, key = urlsplit(store.endpoint), Keys(store.prefix).owner
+    url = urlsplit(store.endpoint)
+    key = Keys(store.prefix).owner
     # Amazon's global address only redirects to a bucket's region.
-    host = f"s3.{store.region}.amazonaws.com" if url.netloc == "s3.amazonaws.com" else url.netloc
+    if url.netloc == "s3.amazonaws.com":
+        host = f"s3.{store.region}.amazonaws.com"
+    else:
+        host = url.netloc
     if store.is_path_style:
         return url._replace(netloc=host, path=f"/{store.bucket}/{key}")
     return url._replace(netloc=f"{store.bucket}.{host}", path=f"/{key}")
@@ -106,8 +121,13 @@ def _locate(store: StoreSettings) -> SplitResult:
 
 async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, str, bytes]:
     """Return a response's status, Retry-After and body. A thread could not be stopped while a server answers slowly."""
-    tls = _find_context() if url.scheme == "https" else None
-    target = (url.path or "/") + (f"?{url.query}" if url.query else "")
+    if url.scheme == "https":
+        tls = _find_context()
+    else:
+        tls = None
+    target = url.path or "/"
+    if url.query:
+        target += f"?{url.query}"
     lines = [f"GET {target} HTTP/1.1", *map(": ".join, headers.items()), "connection: close", "", ""]
     content = b""
     async with asyncio.timeout(_TIMEOUT_SECONDS):

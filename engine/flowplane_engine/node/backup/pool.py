@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
 
 class RetryingPool(urllib3.PoolManager):
-    """Repeats what a busy or failing store has turned away. The library's bodies are bytes, so they can go again."""
+    """Repeats requests that a busy or failing store has refused. Their bodies are bytes, and can be sent again."""
 
     def __init__(self, rule: RetryRule, **options: Any) -> None:
         super().__init__(**options)
@@ -27,7 +27,8 @@ class RetryingPool(urllib3.PoolManager):
             if response.status < HTTPStatus.BAD_REQUEST and method != "POST":
                 return response
             retry_after = response.headers.get("retry-after", "")
-            if (pause := self._rule.find_pause(attempt, response.status, retry_after, response.data or b"")) is None:
+            pause = self._rule.find_pause(attempt, response.status, retry_after, response.data or b"")
+            if pause is None:
                 return response
             response.release_conn()
             sleep(pause)

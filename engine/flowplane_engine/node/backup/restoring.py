@@ -83,22 +83,28 @@ class _Backup(NamedTuple):
     manifest: Manifest
     replays: dict[int, Replay]
     pagings: dict[int, Paging]
-    documents: list[Entry]
+    entries: list[Entry]
     erasures: bytes | None = None
 
-    def is_sealed_for(self, number: int) -> bool:
-        return all(it.engine.state.seal.sealed_for == number for it in self.replays.values())
+    def is_frozen_for(self, number: int) -> bool:
+        return all(replay.engine.state.seal.sealed_for == number for replay in self.replays.values())
 
     def keeps_connector_jobs(self, data: Path) -> bool:
-        """Settings that cannot be opened may have switched the connectors off, unless the folder keeps its own."""
-        is_unknown = not has_settings(data) and any(it.content is None for it in self.documents)
+        """Return whether the connectors must be off by default after the restore.
+
+        Entries that cannot be decrypted may have switched them off, which counts unless the folder keeps its own
+        settings.
+        """
+        is_unknown = not has_settings(data) and any(entry.content is None for entry in self.entries)
         is_earlier = Origin(release=self.manifest.release).is_before("1.7.0")
         return is_earlier or self.manifest.keeps_connector_jobs or is_unknown
 
     @property
     def is_used(self) -> bool:
         chain = self.manifest.archive
-        return bool(chain and chain.has_view_data) or any(it.engine.state.processes for it in self.replays.values())
+        if chain and chain.has_view_data:
+            return True
+        return any(replay.engine.state.processes for replay in self.replays.values())
 
 
 def is_available_locally(versions: DataVersions, settings: Settings, requested: Origin) -> bool:
@@ -128,9 +134,13 @@ async def fetch(
     versions.delete(versions.fetched)
     folder = versions.make_scratch_folder()
     try:
-        # With less, a running view would delete the history that a rollback needs.
-        for_view = 2 * SPARE_BYTES_FOR_EVENTS if (settings.data / FOLDER).exists() else 0
-        source, spare_bytes = Source.parse(requested.backup), settings.disk_reserve_bytes + for_view
+        # With less free space, a running view would delete the history that a rollback needs.
+        if (settings.data / FOLDER).exists():
+            for_view = 2 * SPARE_BYTES_FOR_EVENTS
+        else:
+            for_view = 0
+        source = Source.parse(requested.backup)
+        spare_bytes = settings.disk_reserve_bytes + for_view
         if on_prefetched and settings.prefetch is not None:
             await _download(Download(Source(source.prefix, settings.prefetch), spare_bytes), settings, folder)
             on_prefetched()
@@ -155,32 +165,41 @@ async def restore(
 ) -> None:
     """Restore the requested backup, keeping the current data as a previous version. The node must not be running.
 
-    With `on_prefetched` it is a move, which continues a sealed backup (ADR 30).
+    With `on_prefetched` it is a move, which continues the backup of a frozen cluster (ADR 30).
 
     Raises:
         CannotRun, OSError: the current data is unchanged.
     """
-    layout, is_move = settings.layout, on_prefetched is not None
+    layout = settings.layout
+    is_move = on_prefetched is not None
     # Such a node may join long after the backup has been deleted.
     joins = layout.is_cluster and (not layout.has_log_server or settings.requires_data)
     is_copied = joins and not _is_fetched(versions, requested)
     folder = DataFolder(versions.make_scratch_folder(), layout)
-    backup = None if is_copied else await _load(versions, settings, requested, folder, on_prefetched)
+    if is_copied:
+        backup = None
+    else:
+        backup = await _load(versions, settings, requested, folder, on_prefetched)
     # In a cluster the position is never 0, where a node without a snapshot would take its empty state for this one.
-    replays, lowest = backup.replays if backup else {}, int(layout.is_cluster)
-    states = {partition: SavedState(max(it.position, lowest), it.engine) for partition, it in replays.items()}
+    replays = backup.replays if backup else {}
+    lowest = int(layout.is_cluster)
+    states = {
+        partition: SavedState(max(replay.position, lowest), replay.engine) for partition, replay in replays.items()
+    }
     folder.check_format()
     folder.record_partitions(len(states))
     folder.open()
     if backup is not None:
-        write_inherited(folder.path, requested.timeline, count_started(it.engine.state for it in replays.values()))
+        write_inherited(
+            folder.path, requested.timeline, count_started(replay.engine.state for replay in replays.values())
+        )
         is_copy = settings.store is None or settings.store.prefix != Source.parse(requested.backup).prefix
         if is_copy or backup.keeps_connector_jobs(settings.data):
             write_durably(settings.data / OFF_BY_DEFAULT, b"")
         # A restore in place keeps today's settings, because their passwords and offsets belong to the outside world.
-        if backup.documents and not has_settings(settings.data):
+        if backup.entries and not has_settings(settings.data):
             write_privately(
-                folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.documents, is_copy, is_move))
+                folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.entries, is_copy, is_move))
             )
         if is_move:
             write_privately(folder.path / FREEZE_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.seal))
@@ -199,8 +218,9 @@ async def restore(
         raise CannotRun(
             Problem.LOG_SERVER_FAILED, f"The log for the restored data cannot be created: {error}."
         ) from error
-    for partition, paging in backup.pagings.items() if backup else ():
-        paging.close_at(folder.snapshots_of(partition).positions[0], 0)
+    if backup is not None:
+        for partition, paging in backup.pagings.items():
+            paging.close_at(folder.snapshots_of(partition).positions[0], 0)
     requested.write(folder.path)
     versions.switch_to(folder.path)
     versions.delete(versions.fetched)
@@ -210,7 +230,7 @@ async def restore(
 def _leave_history(
     backup: _Backup, fetched: Path, target: Path, states: dict[int, SavedState], *, is_move: bool
 ) -> None:
-    """The view reads these files while the node already serves."""
+    """Link the backup's files into a folder from which the view restores its history while the node already serves."""
     target.mkdir(mode=0o700)
     for name in backup.manifest.file_names:
         if (fetched / name).exists():
@@ -219,7 +239,8 @@ def _leave_history(
     plan = ReplayPlan({}, backup.manifest.until, is_move, lacks_checkpoint=bool(chain and chain.lacks_checkpoint))
     for partition in states:
         content = backup.manifest.partitions[partition]
-        (snapshot, log), ends = file_names(partition), (backup.replays[partition].position, states[partition].position)
+        snapshot, log = file_names(partition)
+        ends = (backup.replays[partition].position, states[partition].position)
         logs = [name_earlier_log(partition), log]
         plan.partitions[partition] = PartitionPlan(snapshot, content.snapshot_position, logs, *ends)
     (target / REPLAY_PLAN).write_bytes(msgspec.json.encode(plan))
@@ -247,12 +268,17 @@ async def _load(
         await fetch(versions, settings, requested, on_prefetched)
         erasures = open_erasures(versions.fetched, settings, Source.parse(requested.backup).prefix)
         backup = _read(versions.fetched, settings, target)._replace(erasures=erasures)
-        if settings.prefetch is not None and backup.is_sealed_for(requested.timeline) != bool(on_prefetched):
-            raise TransferFailed(Reason.NOT_SEALED if on_prefetched else Reason.FOLDER_NOT_EMPTY)
+        if settings.prefetch is not None and backup.is_frozen_for(requested.timeline) != bool(on_prefetched):
+            if on_prefetched:
+                raise TransferFailed(Reason.NOT_SEALED)
+            raise TransferFailed(Reason.FOLDER_NOT_EMPTY)
     except TransferFailed as error:
         versions.delete(versions.fetched)
         problem, reason = _FAILURES[error.reason]
-        name = f"{requested.backup} (with --prefetch {settings.prefetch})" if on_prefetched else requested.backup
+        if on_prefetched:
+            name = f"{requested.backup} (with --prefetch {settings.prefetch})"
+        else:
+            name = requested.backup
         raise CannotRun(problem, f"The backup {name} cannot be restored: {reason}. No data was changed.") from None
     if on_prefetched is None:
         _begin_timeline(backup)
@@ -269,13 +295,18 @@ def _begin_timeline(backup: _Backup) -> None:
 
 
 def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
-    replays, pagings, batches = {}, {}, {}
+    replays = {}
+    pagings = {}
+    batches = {}
     try:
         manifest = Manifest.read(folder)
         layout = target.layout.with_at_least(len(manifest.partitions))
         for partition, content in manifest.partitions.items():
             is_added = partition > layout.message_partitions and not content.snapshot_position
-            snapshot = None if is_added else read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
+            if is_added:
+                snapshot = None
+            else:
+                snapshot = read_snapshot(folder / file_names(partition)[0], content.snapshot_position)
             pagings[partition] = Paging(target.snapshots_of(partition), partition, layout, settings.memory_limit_bytes)
             replays[partition] = pagings[partition].start_from(snapshot)
             batches[partition] = _select_batches(folder, manifest, partition)
@@ -283,11 +314,12 @@ def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:
     except (SnapshotDamaged, LogDamaged, UnknownRecord, LookupError, ValueError, FileNotFoundError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
     first = replays[FIRST_PARTITION].engine.state
-    # Nodes ran these already, but the cluster had not added them yet.
+    # Nodes ran these partitions already, but the cluster had not added them yet.
     for partition in list(replays)[first.partitions :]:
         del replays[partition]
         pagings.pop(partition).close()
-    if (newest := replays[first.partitions].engine.state).partitions < newest.partition:
+    newest = replays[first.partitions].engine.state
+    if newest.partitions < newest.partition:
         newest.last_key = make_addition(first, newest.partition).last_key
     return _Backup(manifest, replays, pagings, read_entries(folder, manifest.until, Cipher(settings.sealing_keys)))
 

@@ -13,7 +13,7 @@ from flowplane_shared.retry_after import read_retry_after
 # The status does not tell: S3 sends RequestTimeout with 400, and any error of a multipart upload's last step with 200.
 _BUSY: Final = re.compile(rb"<Code>(SlowDown|RequestTimeout|Throttling|RequestLimitExceeded|TooManyRequests)")
 _FIRST_PAUSE_SECONDS: Final = 0.5
-# A store that is down is reported sooner than one that asks for patience.
+# A store that is down is reported sooner than one that throttles requests.
 _ATTEMPTS_WHILE_DOWN: Final = 4
 
 
@@ -44,5 +44,5 @@ class RetryRule(NamedTuple):
 
 
 TRANSFER_RETRIES: Final = RetryRule(attempts=6, max_pause_seconds=60)
-# For what the owner lookup waits for. A replaced node must go on to ask the control plane.
+# The owner lookup gives up on the store soon, because a replaced node must go on to ask the control plane.
 LOOKUP_RETRIES: Final = RetryRule(attempts=3, max_pause_seconds=1)

@@ -39,7 +39,8 @@ class _LatestTask:
         """Start the task, unless the same one is in progress."""
         if self._task is None or self._task.done() or subject != self._subject:
             self.cancel()
-            self._subject, self._task = subject, asyncio.create_task(self._run(work))
+            self._task = asyncio.create_task(self._run(work))
+            self._subject = subject
 
     def cancel(self) -> None:
         if self._task is not None:
@@ -52,7 +53,9 @@ class _LatestTask:
         if not self._task.done():
             return _progress("running")
         reason = self._task.result()
-        return _progress("failed", reason) if reason else _progress("done")
+        if reason:
+            return _progress("failed", reason)
+        return _progress("done")
 
     async def _run(self, work: Callable[[], Awaitable[None]]) -> Reason | None:
         if (reason := await run_transfer(self._kind, work())) is None:
@@ -104,8 +107,9 @@ class BackupRoutes:
 
     async def _get_fetch(self, query: Query) -> HttpResponse:
         requested = _read_origin(query)
-        is_done = is_available_locally(self._versions, self._settings, requested)
-        return _progress("done") if is_done else self._fetch.describe(requested)
+        if is_available_locally(self._versions, self._settings, requested):
+            return _progress("done")
+        return self._fetch.describe(requested)
 
     async def _delete_previous(self, _: Query) -> HttpResponse:
         # The current data is not known to be usable until the node serves.
@@ -121,7 +125,8 @@ def _progress(state: str, reason: str = "") -> HttpResponse:
 
 
 def _read_origin(query: Query) -> Origin:
-    timeline, backup = read_number(query, "epoch"), query.get("from", "")
+    timeline = read_number(query, "epoch")
+    backup = query.get("from", "")
     if not timeline and backup:
         raise refuse_parameter("epoch")
     try:

@@ -33,10 +33,14 @@ _POLL_SECONDS: Final = 0.5
 
 def _run(transfer: Transfer) -> None:
     task = transfer.task
-    bucket, prefix = Bucket(transfer.store), transfer.store.prefix
+    bucket = Bucket(transfer.store)
+    prefix = transfer.store.prefix
     if isinstance(task, Download) and task.source.prefix != prefix:
         imported = Keys(prefix).imported(task.source.prefix)
-        prefix = imported if bucket.list_folder(Keys(imported).backup(task.source.number)) else task.source.prefix
+        if bucket.list_folder(Keys(imported).backup(task.source.number)):
+            prefix = imported
+        else:
+            prefix = task.source.prefix
     archive = Archive(bucket, prefix, Path(transfer.folder), transfer.placement)
     match task:
         case FindNewest():
@@ -68,7 +72,9 @@ def _find_reason(error: Exception) -> Reason:
         case urllib3.exceptions.HTTPError():
             return Reason.STORE_UNREACHABLE
         case OSError():
-            return Reason.DISK_FULL if error.errno == errno.ENOSPC else Reason.NODE_FAILED
+            if error.errno == errno.ENOSPC:
+                return Reason.DISK_FULL
+            return Reason.NODE_FAILED
         case _:
             return Reason.STORE_REFUSED
 

@@ -73,7 +73,8 @@ def trace(chain: Chain, stored_names: Iterable[str]) -> list[str]:
         TransferFailed: one is missing.
     """
     by_digest = {name.removesuffix(_SUFFIX)[-_NAME_DIGITS:]: name for name in stored_names}
-    names, digest = [], chain.digest[:_NAME_DIGITS]
+    names = []
+    digest = chain.digest[:_NAME_DIGITS]
     for number in reversed(range(chain.segments)):
         name = by_digest.get(digest, "")
         if not name.startswith(f"{number:06}-"):

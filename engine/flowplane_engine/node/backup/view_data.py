@@ -1,4 +1,4 @@
-"""What a chain has of the view: a checkpoint in its first segment, and the new documents and events in each.
+"""What a chain has of the view: a checkpoint in its first segment, and the new entries and events in each.
 
 The chain's log brings the checkpoint's history up to any later time, so the history itself is uploaded only once.
 """
@@ -37,40 +37,47 @@ class Views(Protocol):
         """Return the generation of the files that a checkpoint would have now, or 0 if there are none."""
 
     def has_room_for_checkpoint(self) -> bool:
-        """Return whether this node's disk could take one now."""
+        """Return whether this node's disk could take a checkpoint now."""
 
     async def take_checkpoint(self, folder: Path, stack: ExitStack) -> tuple[int, Checkpoint]:
         """Copy their files into a folder that the stack deletes, and return their generation too."""
 
 
 class ViewData:
-    """Every coroutine raises `RequestFailed`."""
+    """Adds the view's checkpoint, entries and events to chains. Every coroutine raises `RequestFailed`."""
 
-    def __init__(self, node: Node, documents: EntryStore, events: EventLog, views: Views) -> None:
+    def __init__(self, node: Node, entries: EntryStore, events: EventLog, views: Views) -> None:
         self.views = views
         self._node = node
-        self._documents = documents
+        self._entries = entries
         self._events = events
 
     async def find_change(self, chain: Chain | None) -> int | None:
-        """Return when the documents or events last changed, unless a chain has that."""
-        heads = await self._documents.read_head(), await self._events.refresh()
-        ends = [end or ("", 0) for end in ((chain.documents, chain.events) if chain else (None, None))]
-        pairs = zip(heads, ends, strict=True)
-        return max(
-            (it.last_at for it, (name, end) in pairs if not name.startswith(it.id) or end < it.last), default=None
-        )
+        """Return when the entries or events last changed, unless a chain has that."""
+        entries_head = await self._entries.read_head()
+        events_head = await self._events.refresh()
+        entries_end = chain.entries if chain else None
+        events_end = chain.events if chain else None
+        times = []
+        for head, end in ((entries_head, entries_end), (events_head, events_end)):
+            origin, position = end or ("", 0)
+            if not origin.startswith(head.id) or position < head.last:
+                times.append(head.last_at)
+        return max(times, default=None)
 
     async def read_changes(self, chain: Chain | None) -> Changes:
-        """Return the documents that a chain lacks."""
-        return await self._documents.read_changes(*((chain and chain.documents) or ()))
+        """Return the entries that a chain lacks."""
+        if chain and chain.entries:
+            return await self._entries.read_changes(*chain.entries)
+        return await self._entries.read_changes()
 
     async def begin(
         self, chain: Chain, starts: dict[int, int], folder: Path, stack: ExitStack, *, is_backup: bool
     ) -> None:
         """Add a checkpoint to a first segment, with the records between it and the snapshots at these positions."""
         checkpoint = Checkpoint(lacks_events=True)
-        # A backup fails without the history. The log must not wait for it, and the next chain has it.
+        # A backup fails without the history. A restore point does without, because archiving the log must not wait. The
+        # next chain then has the history.
         if is_backup or self.views.has_room_for_checkpoint():
             chain.generation, checkpoint = await self.views.take_checkpoint(folder, stack)
         else:
@@ -79,8 +86,9 @@ class ViewData:
         if checkpoint.lacks_events:
             gap = frames.wrap(GAP_POSITION, b"%d" % self._node.clock.read_ms())
             chain.checkpoint_size += (folder / EVENT_RECORDS).write_bytes(gap)
-        for partition, start in starts.items() if chain.generation else ():
-            if 0 <= (position := checkpoint.positions.get(partition, 0)) < start:
+        for partition, start in starts.items():
+            position = checkpoint.positions.get(partition, 0)
+            if chain.generation and 0 <= position < start:
                 file = folder / name_earlier_log(partition)
                 # A view that lags beyond the log gets the same gap as a restore.
                 with suppress(LogDamaged):
@@ -93,7 +101,10 @@ class ViewData:
         """Write the records that a chain lacks, and note them there. Raises `LogDamaged` if it cannot be continued."""
         if not (head := await self._events.refresh()).id:
             return
-        position = chain.events[1] if chain.events and chain.events[0] == head.id else 0
+        if chain.events and chain.events[0] == head.id:
+            position = chain.events[1]
+        else:
+            position = 0
         if chain.segments and not head.first - 1 <= position <= head.last:
             raise LogDamaged("the event log was truncated")
         with (folder / EVENT_RECORDS).open("ab") as file:
@@ -103,7 +114,8 @@ class ViewData:
                         raise LogDamaged("the event log was truncated")
                     # An empty record marks the gap.
                     file.write(frames.wrap(found - 1, b""))
-                file.write(frames.wrap(position := found, record))
+                position = found
+                file.write(frames.wrap(position, record))
         chain.events = head.id, head.last
 
     def record_archived(self, chain: Chain | None) -> None:
@@ -116,4 +128,5 @@ async def export_log(log: Log, after: int, through: int, target: Path) -> None:
     """Write a partition's records into a file. Raises as `Log.read`."""
     with target.open("wb") as file:
         async for record in log.read(after, through):
-            file.write(frames.wrap(after := after + 1, record))
+            after += 1
+            file.write(frames.wrap(after, record))

@@ -71,7 +71,7 @@ _RETRY_SECONDS: Final = 2.0
 
 
 class _Cut(NamedTuple):
-    """The positions of the logs that cover every command acknowledged before `time`, and the view's documents."""
+    """The positions of the logs that cover every command acknowledged before `time`, and the view's entries."""
 
     time: int
     ends: dict[int, int]
@@ -90,14 +90,15 @@ class BackupWriter:
         erasures: ErasureCopy,
     ) -> None:
         self.on_replaced: Callable[[], None] = lambda: None
-        # When each was found, by the backup's number.
+        # When the damage was found, by the backup's number.
         self.damaged_backups: dict[int, int] = {}
         self._view = view
         self._erasures = erasures
         self._last_written: Manifest | None = None
         self._node = node
         self._versions = versions
-        self._store, self._placement = settings.store, settings.placement
+        self._store = settings.store
+        self._placement = settings.placement
         self._connectors_mark = settings.data / OFF_BY_DEFAULT
         self._writes_points = bool(settings.archive_interval_seconds)
         self._counts: list[Counts] = []
@@ -110,7 +111,8 @@ class BackupWriter:
 
     async def find_unwritten_change(self) -> int | None:
         """Return when settings or events last changed, unless this node has written that. Raises `RequestFailed`."""
-        return await self._view.find_change(self._last_written.archive if self._last_written else None)
+        chain = self._last_written.archive if self._last_written else None
+        return await self._view.find_change(chain)
 
     async def take_backup(self, number: int) -> None:
         """Back up everything that has been acknowledged so far.
@@ -123,10 +125,12 @@ class BackupWriter:
                 if not self._view.views.find_generation():
                     await self._view.views.wait_until_whole()
                 # A backup that is taken because the last one is damaged must not build on it.
-                # Clients wait for a sealed one, and the move's target verifies it anyway.
+                # A frozen cluster skips that check: its clients are waiting, and the move's target verifies the backup
+                # anyway.
                 previous = await self._find_newest(reads_content=not self._node.seal.sealed_for)
                 # In a cluster, a change of leader may interrupt an export, and is no reason to fail.
-                for _ in range(_CLUSTER_RETRIES if self._node.layout.is_cluster else 0):
+                retries = _CLUSTER_RETRIES if self._node.layout.is_cluster else 0
+                for _ in range(retries):
                     with suppress(*_EXPORT_ERRORS):
                         return await self._write(previous, number)
                     await asyncio.sleep(_RETRY_SECONDS)
@@ -137,7 +141,10 @@ class BackupWriter:
         async with self._writing:
             with self._explaining_errors():
                 # In a cluster, another node may have begun a new chain because this one is damaged.
-                known = self._find_own_newest() if is_urgent or not self._node.layout.is_cluster else None
+                if is_urgent or not self._node.layout.is_cluster:
+                    known = self._find_own_newest()
+                else:
+                    known = None
                 previous = known or await self._find_newest(reads_content=False)
                 # A backup that this call has waited for covers the time, and may have begun a chain after it.
                 if previous is None or not time <= previous.taken_at <= read_wall_ms():
@@ -153,14 +160,19 @@ class BackupWriter:
             if isinstance(error, TransferFailed) and error.reason is Reason.REPLACED:
                 self.on_replaced()
             if isinstance(error, _EXPORT_ERRORS):
-                reason = Reason.DISK_FULL if self._node.capacity.disk.is_low else Reason.NODE_FAILED
+                if self._node.capacity.disk.is_low:
+                    reason = Reason.DISK_FULL
+                else:
+                    reason = Reason.NODE_FAILED
                 raise TransferFailed(reason) from error
             raise
 
     def _find_own_newest(self) -> Manifest | None:
         """Return the manifest that this node has written last, unless another node has archived more since."""
-        archived = {it.id: it.snapshotting.archived_position for it in self._node.replicas.values()}
-        return self._last_written if self._last_written and self._last_written.ends == archived else None
+        archived = {replica.id: replica.snapshotting.archived_position for replica in self._node.replicas.values()}
+        if self._last_written and self._last_written.ends == archived:
+            return self._last_written
+        return None
 
     async def _find_newest(self, *, reads_content: bool) -> Manifest | None:
         with self._scratch_folder() as folder:
@@ -169,22 +181,29 @@ class BackupWriter:
                 logger.error("archive_not_continued reason=chain_damaged")
                 numbers = map(int, (folder / DAMAGED_BACKUPS).read_text().split())
                 self.damaged_backups |= dict.fromkeys(numbers, read_wall_ms())
-            return Manifest.read(folder) if (folder / MANIFEST).exists() else None
+            if (folder / MANIFEST).exists():
+                return Manifest.read(folder)
+            return None
 
     async def _write(
         self, previous: Manifest | None, number: int | None, time: int | None = None, *, is_urgent: bool = False
     ) -> None:
-        node, views = self._node, self._view.views
+        node = self._node
+        views = self._view.views
         # The records are copied, and then packed.
-        if node.capacity.disk.free_bytes < 1.5 * sum(it.log.size for it in node.replicas.values()) + FULL_BYTES:
+        log_bytes = sum(replica.log.size for replica in node.replicas.values())
+        if node.capacity.disk.free_bytes < 1.5 * log_bytes + FULL_BYTES:
             previous = None
         if previous is not None and not await self._can_continue(previous):
             logger.warning("archive_not_continued reason=the log was truncated or replaced since")
             previous = None
         if previous is not None and not self._needs_new_chain(previous, number, time or read_wall_ms()):
             changes = await self._read_changes(previous.archive, number)
-            cut = await self._cut_now(changes) if time is None else _Cut(time, await node.find_each_end(), changes)
-            # Without a hold on the log, it may be truncated meanwhile.
+            if time is None:
+                cut = await self._cut_now(changes)
+            else:
+                cut = _Cut(time, await node.find_each_end(), changes)
+            # If the log is not kept for the archive, it may be truncated meanwhile.
             with suppress(LogDamaged):
                 return await self._continue_chain(previous, cut, number)
             previous = None
@@ -193,7 +212,7 @@ class BackupWriter:
         return await self._begin_chain(previous, number)
 
     def _needs_new_chain(self, previous: Manifest, number: int | None, now: int) -> bool:
-        """Without room for a checkpoint, a chain grows beyond its limits."""
+        """Return whether to begin a new chain. Without disk space for a checkpoint, a chain grows beyond its limits."""
         views = self._view.views
         counts_unfinished = number is not None and views.has_room_for_checkpoint()
         if self._erasures.ends(previous.archive, counts_unfinished=counts_unfinished):
@@ -212,7 +231,7 @@ class BackupWriter:
         try:
             return await self._view.read_changes(chain)
         except RequestFailed:
-            # The log must not wait for them, and the next restore point has them.
+            # Archiving the log must not wait for the entries. The next restore point has them.
             if number is None:
                 return Changes("", 0, [])
             raise
@@ -224,12 +243,14 @@ class BackupWriter:
 
     async def _can_continue(self, previous: Manifest) -> bool:
         """Return whether each log still has the chain's last record. Every record is unique to its history."""
-        replicas, ends = self._node.replicas, await self._node.find_each_end()
+        replicas = self._node.replicas
+        ends = await self._node.find_each_end()
         if previous.archive is None or not previous.fits(self._node.layout):
             return False
         checksums = dict(enumerate(previous.archive.checksums, 1))
         for partition, replica in replicas.items():
-            position, checksum = previous.ends.get(partition, 0), checksums.get(partition, 0)
+            position = previous.ends.get(partition, 0)
+            checksum = checksums.get(partition, 0)
             if (
                 position > ends[partition]
                 or checksum is None
@@ -241,7 +262,7 @@ class BackupWriter:
     async def _begin_chain(self, previous: Manifest | None, number: int | None) -> None:
         clean_at = self._erasures.find_clean_at()
         with ExitStack() as stack, self._scratch_folder() as folder:
-            # New ones come from memory, so no damage of older files gets into a backup.
+            # New snapshots come from memory, so no damage of older files gets into a backup.
             starts = await self._node.take_snapshots()
             for partition, position in starts.items():
                 self._node.replicas[partition].snapshots.link(position, folder / file_names(partition)[0])
@@ -253,7 +274,9 @@ class BackupWriter:
             # Only after the snapshots and the checkpoint, so that none of them is later than this moment.
             cut = await self._cut_now(await self._read_changes(None, number))
             name = f"{to_datetime(cut.time):%Y%m%dT%H%M%SZ}-{secrets.token_hex(4)}"
-            chain.chain, chain.since, chain.first_ends = name, cut.time, list(cut.ends.values())
+            chain.chain = name
+            chain.since = cut.time
+            chain.first_ends = list(cut.ends.values())
             contents = [PartitionContent(position, position) for position in starts.values()]
             manifest = await self._export(Manifest.begin(chain, contents), cut, folder)
             if previous is not None and self._writes_points and previous.taken_at < cut.time:
@@ -273,10 +296,12 @@ class BackupWriter:
         """Write the records between a manifest and a cut into a folder, and return the manifest for that cut."""
         assert previous.archive is not None
         # While a cluster grows, this node may run more partitions than the chain has, or lack some that are empty.
-        contents, checksums = previous.partitions, dict(enumerate(previous.archive.checksums, 1))
+        contents = previous.partitions
+        checksums = dict(enumerate(previous.archive.checksums, 1))
         for partition, replica in self._node.replicas.items():
             content = contents.get(partition, PartitionContent(0, 0))
-            log, position = replica.log, max(content.position, cut.ends[partition])
+            log = replica.log
+            position = max(content.position, cut.ends[partition])
             await export_log(log, content.position, position, folder / file_names(partition)[1])
             contents[partition] = PartitionContent(content.snapshot_position, position)
             checksums[partition] = await _read_checksum(log, position)
@@ -284,11 +309,15 @@ class BackupWriter:
         write_changes(cut.changes, chain, folder)
         await self._view.export_events(chain, folder)
         manifest = Manifest.begin(chain, list(contents.values()))
-        if len(contents) > (homes := self._node.layout.message_partitions):
-            manifest.format, manifest.message_partitions = BACKUP_FORMAT, homes
-        manifest.taken_at, manifest.keeps_connector_jobs = cut.time, self._connectors_mark.exists()
+        message_partitions = self._node.layout.message_partitions
+        if len(contents) > message_partitions:
+            manifest.format = BACKUP_FORMAT
+            manifest.message_partitions = message_partitions
+        manifest.taken_at = cut.time
+        manifest.keeps_connector_jobs = self._connectors_mark.exists()
         since = max(previous.taken_at, previous.archive.since)
-        manifest.counts = [*previous.counts[-1:], *(it for it in self._counts if since <= it.at <= cut.time)]
+        new_counts = [counts for counts in self._counts if since <= counts.at <= cut.time]
+        manifest.counts = previous.counts[-1:] + new_counts
         return manifest
 
     async def _upload(self, manifest: Manifest, folder: Path, number: int | None) -> None:
@@ -315,8 +344,10 @@ class BackupWriter:
 
 
 def _is_outgrown(chain: Chain, now: int) -> bool:
-    worth = max(chain.snapshot_size + chain.checkpoint_size // _CHECKPOINT_BYTES_PER_LOG_BYTE, MIN_CHAIN_LOG_BYTES)
-    has_too_much_log = chain.size - chain.snapshot_size - chain.checkpoint_size >= worth
+    max_log_bytes = max(
+        chain.snapshot_size + chain.checkpoint_size // _CHECKPOINT_BYTES_PER_LOG_BYTE, MIN_CHAIN_LOG_BYTES
+    )
+    has_too_much_log = chain.size - chain.snapshot_size - chain.checkpoint_size >= max_log_bytes
     return has_too_much_log or now - chain.since >= MAX_CHAIN_MS or chain.segments >= MAX_CHAIN_SEGMENTS
 
 
