@@ -27,7 +27,7 @@ logger = logging.getLogger(__name__)
 
 @contextmanager
 def arriving(settings: Settings) -> Iterator[Callable[[], None]]:
-    """Lend a function that reports the end of the prefetch. Raises `CannotRun`."""
+    """Serve the management interface, and yield a function that reports the end of the prefetch. Raises `CannotRun`."""
     status = {
         "version": __version__,
         "state": "starting",
@@ -57,10 +57,12 @@ def arriving(settings: Settings) -> Iterator[Callable[[], None]]:
         responses["GET", "/status"] = json_response(status | {"reason": "awaiting_backup"})
 
     server = ManagementServer({route: partial(respond, route) for route in responses})
-    # In a thread, because reading a large backup blocks the restore's loop for longer than a probe waits.
+    # The server runs in a thread, because reading a large backup blocks the restore's loop for longer than a probe
+    # waits.
     with closing(asyncio.new_event_loop()) as loop:
         loop.run_until_complete(server.start(settings.management))
-        (thread := threading.Thread(target=loop.run_forever)).start()
+        thread = threading.Thread(target=loop.run_forever)
+        thread.start()
         try:
             yield note_prefetched
         finally:

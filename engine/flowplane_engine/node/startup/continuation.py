@@ -43,9 +43,10 @@ def prepare_continuation(folder: DataFolder, versions: DataVersions, settings: S
         message = f"The cluster cannot continue from the data in {folder.path}: {error}. Restore a backup."
         raise CannotRun(Problem.DATA_DAMAGED, message) from error
     sync(folder.path / "position")
-    if (generation := Generation.read(folder.path)).number:
+    generation = Generation.read(folder.path)
+    if generation.number:
         # The new logs cannot rebuild the history and the settings, so a survivor must begin a generation with its
-        # files. The highest term does that, and an empty node's is 0.
+        # files. The node with the highest term does that, and an empty node's term is 0.
         replace(generation, number=0, term=max(generation.term, 1)).write(folder.path)
     kept_states = [folder.kept_states_of(partition).path for partition in folder.layout.partition_ids]
     for path in (folder.log, *kept_states):

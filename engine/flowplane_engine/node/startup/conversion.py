@@ -1,4 +1,4 @@
-"""Makes a single node's data that of a cluster's node 0, before that node starts (ADR 29)."""
+"""Converts a single node's data into the data of a cluster's node 0, before that node starts (ADR 29)."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 logger = logging.getLogger(__name__)
 
 _POLL_SECONDS: Final = 0.05
-# Each of two damaged files takes one, and their gaps two more.
+# Each of the view's two files takes an extra start if it is damaged, and the resulting gaps take two more.
 _VIEW_STARTS: Final = 6
 
 
@@ -71,13 +71,14 @@ async def convert(versions: DataVersions, settings: Settings, single: Layout, cl
         CannotRun, OSError: the data is still the single node's.
     """
     logger.info("conversion_begun")
-    folder = DataFolder(data := settings.data, single)
+    data = settings.data
+    folder = DataFolder(data, single)
     folder.open()
     try:
         try:
             await _drain(folder, versions, settings)
         except PagesFailed:
-            # The next load makes a damaged page file again.
+            # The next load rebuilds a damaged page file.
             await _drain(folder, versions, settings)
     except (LogUnavailable, RequestFailed) as error:
         raise CannotRun(Problem.LOG_SERVER_FAILED, f"The single node's log cannot be read: {error}.") from error
@@ -108,18 +109,22 @@ async def _drain(folder: DataFolder, versions: DataVersions, settings: Settings)
 
 async def _update_view(node: _IdleNode, versions: DataVersions, settings: Settings) -> None:
     """Run the view as a standby, which keeps the exports' journals, but neither sends nor reads its sources."""
-    documents = EntryStore(node, Cipher(settings.sealing_keys), settings.data)
+    entries = EntryStore(node, Cipher(settings.sealing_keys), settings.data)
     events = EventLog(node, waits_for_archive=False)
     has_history = settings.has_view and any((await node.find_each_end()).values())
-    if not has_history and not (await events.refresh()).last and not (await documents.read_head()).last:
+    if not has_history and not (await events.refresh()).last and not (await entries.read_head()).last:
         return
-    resources, erasures = ResourceMeter(node, settings.data), ErasureCopy(settings, versions)
-    services = Services(resources, lambda _: _refuse_command, documents, events, erasures)
-    child, has_gap = ViewChild(node, settings, versions.current, services), False
+    resources = ResourceMeter(node, settings.data)
+    erasures = ErasureCopy(settings, versions)
+    services = Services(resources, lambda _: _refuse_command, entries, events, erasures)
+    child = ViewChild(node, settings, versions.current, services)
+    has_gap = False
     for _ in range(_VIEW_STARTS):
         # Only an active view goes on without records that were gone already.
         child.is_active = has_gap
-        if (stored := await _run_view(child, (await events.refresh()).last)) is not None:
+        head = await events.refresh()
+        stored = await _run_view(child, head.last)
+        if stored is not None:
             if not has_gap and not stored.needs_copy:
                 return
             has_gap = stored.needs_copy
@@ -128,7 +133,7 @@ async def _update_view(node: _IdleNode, versions: DataVersions, settings: Settin
 
 
 async def _run_view(child: ViewChild, last_event: int) -> Stored | None:
-    """Return its report once it has read what it can, or None if it has failed."""
+    """Return the view's report once it has read what it can, or None if it has failed."""
     running = asyncio.create_task(child.run(0))
     try:
         while not running.done():

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-from contextlib import nullcontext
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
@@ -45,9 +44,12 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
             raise CannotRun(Problem.DATA_DAMAGED, message)
         if settings.origin is not None and settings.origin.timeline and not settings.requires_data:
             _forget_unreadable_origin(folder, versions)
-        # The option may be lost later, as when a cluster is adopted.
-        begins_off = not settings.runs_connectors and not settings.is_test
-        if begins_off if versions.is_empty else versions.current.is_before("1.7.0"):
+        if versions.is_empty:
+            # The choice is stored, because the option may be lost later, as when a cluster is adopted.
+            are_connectors_off = not settings.runs_connectors and not settings.is_test
+        else:
+            are_connectors_off = versions.current.is_before("1.7.0")
+        if are_connectors_off:
             write_durably(folder.path / OFF_BY_DEFAULT, b"")
         if settings.origin is not None and not versions.current.is_same_data(settings.origin):
             _change_data(versions, settings, settings.origin)
@@ -64,8 +66,9 @@ def open_data(folder: DataFolder, settings: Settings) -> None:
 
 
 def _undo_unwanted_conversion(folder: DataFolder) -> None:
-    """One that was interrupted is undone too, and then begins again."""
-    if (conversion := Conversion(folder.path)).step == "waiting":
+    """Undo a conversion that the settings no longer ask for. An interrupted one is undone too, and begins again."""
+    conversion = Conversion(folder.path)
+    if conversion.step == "waiting":
         found = Layout.read(folder.path)
         if not found.is_cluster or found.original != folder.layout.original:
             conversion.undo()
@@ -73,7 +76,10 @@ def _undo_unwanted_conversion(folder: DataFolder) -> None:
 
 
 def _convert(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
-    """Only the number of log servers may differ. `DataFolder.open` refuses anything else."""
+    """Convert a single node's data if only the number of log servers differs.
+
+    `DataFolder.open` refuses any other difference.
+    """
     folder.check_format()
     found = Layout.read(folder.path)
     converted = replace(found, replicas=folder.layout.replicas)
@@ -109,15 +115,18 @@ def _change_data(versions: DataVersions, settings: Settings, requested: Origin) 
             "requested data is not kept there, and a restore needs a higher --data-epoch.",
         )
     else:
-        # An ordinary start loads these while the log server starts.
+        # These are imported late, because an ordinary start loads them while the log server starts.
         import uvloop  # noqa: PLC0415
 
         from flowplane_engine.node.backup.restoring import restore  # noqa: PLC0415
         from flowplane_engine.node.startup.arrival import arriving  # noqa: PLC0415
 
-        is_move = settings.prefetch is not None and versions.is_empty
-        with arriving(settings) if is_move else nullcontext() as on_prefetched:
-            uvloop.run(restore(versions, settings, requested, on_prefetched))
+        if settings.prefetch is not None and versions.is_empty:
+            # This node is the target of a move.
+            with arriving(settings) as on_prefetched:
+                uvloop.run(restore(versions, settings, requested, on_prefetched))
+        else:
+            uvloop.run(restore(versions, settings, requested))
 
 
 def _change_release(folder: DataFolder, versions: DataVersions, settings: Settings) -> None:
@@ -136,11 +145,14 @@ def _change_release(folder: DataFolder, versions: DataVersions, settings: Settin
         folder.mark_unproven()
         logger.info("copy_kept release=%s", current.release)
     if current.is_before("1.7.0") and Mark.read(folder.path) is not None:
-        # Such a release changes settings only in this folder, so the log servers' may be outdated.
+        # Such a release changes settings only in this folder, so the log servers' copy may be outdated.
         Mark().write(folder.path)
     if current.is_before("1.7.0") and settings.has_view and not versions.is_empty:
         Generation.delete(folder.path)
         if folder.layout.node_id == EARLIER_VIEW_NODE:
-            name = str(folder.path.resolve()) if folder.layout.is_cluster else ""
+            if folder.layout.is_cluster:
+                name = str(folder.path.resolve())
+            else:
+                name = ""
             Generation(current.name, read_wall_ms(), read_wall_ms(), name).write(folder.path)
     replace(current, release=__version__).write(folder.path)
