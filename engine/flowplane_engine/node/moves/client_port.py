@@ -1,4 +1,4 @@
-"""The port for clients, which a node has only while it is not sealed."""
+"""The port for clients, which a node has only while it is not frozen for a move."""
 
 from __future__ import annotations
 
@@ -35,7 +35,8 @@ class ClientPort:
 
     async def open(self) -> None:
         """Listen, or raise `CannotRun`."""
-        server, settings = self._server, self._settings
+        server = self._server
+        settings = self._settings
         listen = settings.listen
         try:
             await server.start(

@@ -1,4 +1,4 @@
-"""Stops a node whose cluster runs elsewhere now (ADR 30). Silence never does."""
+"""Stops a node whose cluster runs elsewhere now (ADR 30). A lookup that gets no answer never stops a node."""
 
 from __future__ import annotations
 
@@ -30,13 +30,14 @@ _OTHER_ANSWER_SECONDS: Final = 0.5
 
 
 class Fence:
-    """Does nothing without `--placement`."""
+    """Asks regularly which placement of the cluster may run. It does nothing without `--placement`."""
 
     def __init__(self, node: Node, settings: Settings) -> None:
         self._node = node
         self._settings = settings
         self._lookup = OwnerLookup(settings.store, settings.owner_url)
-        self._is_replaced, self._is_due = asyncio.Event(), asyncio.Event()
+        self._is_replaced = asyncio.Event()
+        self._is_due = asyncio.Event()
         self._had_answer = True
         self._url_due_at = -math.inf
         node.hear_of_owner = self._follow
@@ -95,7 +96,8 @@ class Fence:
         self._follow(owner or 0)
 
     def _follow(self, owner: int) -> None:
-        node, placement = self._node, self._settings.placement
+        node = self._node
+        placement = self._settings.placement
         if placement is not None and owner > max(placement, node.replaced_by):
             node.halt(owner)
             mark_replaced(self._settings.data, owner)

@@ -1,4 +1,4 @@
-"""Takes the requests to seal, and finds out when a sealed cluster is quiet (ADR 30)."""
+"""Takes the requests to freeze a cluster for a move, and finds out when all its work has stopped (ADR 30)."""
 
 from __future__ import annotations
 
@@ -31,20 +31,20 @@ _LIFTED: Final = json_response({"error": "seal_lifted"}, HTTPStatus.CONFLICT)
 
 
 class FreezeKeeper:
-    """Keeps the clients' port in line with the seal."""
+    """Closes the clients' port while the cluster is frozen, and opens it otherwise."""
 
     def __init__(self, node: Node, port: ClientPort, views: ViewKeeper, settings: Settings) -> None:
         self._node = node
         self._port = port
         self._views = views
         self._settings = settings
-        self._seal = seal = node.seal
+        self._seal = node.seal
         self._has_news = asyncio.Event()
         self._was_port_taken = False
-        seal.request(settings.sealed_for)
-        # From a seal until the node listens again. A restart long after a move is no such pause.
-        self._is_pausing = bool(seal.current.sealed_for)
-        seal.listeners.append(self._has_news.set)
+        self._seal.request(settings.sealed_for)
+        # This is true from a freeze until the node listens again, but not during a restart long after a move.
+        self._is_pausing = bool(self._seal.current.sealed_for)
+        self._seal.listeners.append(self._has_news.set)
 
     @property
     def routes(self) -> Routes:
@@ -52,40 +52,45 @@ class FreezeKeeper:
         return {("POST", "/seal"): self._set, ("POST", "/unseal"): self._lift}
 
     def describe(self) -> dict[str, Any]:
-        """Return the seal's part of the node's status."""
-        seal, number = self._seal, self._seal.current.sealed_for
-        is_quiet = bool(number) and self._node.is_ready and all(it.quiet_for == number for it in self._node.members)
-        needs_view = self._settings.has_view and not seal.has_just_arrived
-        return {
-            "sealed_for": seal.current.number if self._is_pausing or self._was_port_taken else number,
-            "is_sealed": is_quiet and (not needs_view or self._views.look_around().is_quiet_for(number)),
-        }
+        """Return the freeze's part of the node's status."""
+        freeze = self._seal
+        number = self._seal.current.sealed_for
+        is_quiet = (
+            bool(number) and self._node.is_ready and all(member.quiet_for == number for member in self._node.members)
+        )
+        needs_view = self._settings.has_view and not freeze.has_just_arrived
+        is_frozen = is_quiet and (not needs_view or self._views.look_around().is_quiet_for(number))
+        if self._is_pausing or self._was_port_taken:
+            number = freeze.current.number
+        return {"sealed_for": number, "is_sealed": is_frozen}
 
     async def start(self) -> None:
-        """Listen before the logs are read, unless they may have a seal. Raises `CannotRun`."""
-        settings, seal = self._settings, self._seal.current
-        may_be_frozen = seal.sealed_for or (settings.layout.is_cluster and settings.may_move)
+        """Listen before the logs are read, unless they may have a freeze. Raises `CannotRun`."""
+        settings = self._settings
+        freeze = self._seal.current
+        may_be_frozen = freeze.sealed_for or (settings.layout.is_cluster and settings.may_move)
         # Connections to a shared port must go to the nodes that can answer them.
         if not may_be_frozen and not settings.shares_port:
             await self._listen()
 
     async def run(self) -> None:
         """Run until this is cancelled. Raises `CannotRun`."""
-        seal, port = self._seal, self._port
+        freeze = self._seal
+        port = self._port
         while True:
             self._has_news.clear()
-            self._is_pausing |= bool(seal.current.sealed_for)
-            seal.tell_partitions()
-            if seal.current.sealed_for and port.is_open:
-                # Until then, jobs may be on their way to workers.
+            self._is_pausing |= bool(freeze.current.sealed_for)
+            freeze.tell_partitions()
+            if freeze.current.sealed_for and port.is_open:
+                # Until every partition has logged the freeze, jobs may be on their way to workers.
                 await self._wait_until_logged(0)
                 await port.close()
-            elif not seal.sealed_for and not port.is_open and self._node.is_ready:
+            elif not freeze.sealed_for and not port.is_open and self._node.is_ready:
                 await self._listen()
-            if port.is_open and not seal.sealed_for:
+            if port.is_open and not freeze.sealed_for:
                 self._is_pausing = False
-            is_done = not seal.count_unlogged() and port.is_open != bool(seal.current.sealed_for)
-            seal.quiet_for = seal.current.sealed_for if is_done else 0
+            is_done = not freeze.count_unlogged() and port.is_open != bool(freeze.current.sealed_for)
+            freeze.quiet_for = freeze.current.sealed_for if is_done else 0
             with suppress(TimeoutError):
                 async with asyncio.timeout(None if is_done else _POLL_SECONDS):
                     await self._has_news.wait()
@@ -106,17 +111,21 @@ class FreezeKeeper:
         if not await self._request(number, is_lifted=False):
             return NOT_READY
         if (sealed_for := self._seal.current.sealed_for) != number:
-            return _OTHER_FREEZE if sealed_for else _LIFTED
+            if sealed_for:
+                return _OTHER_FREEZE
+            return _LIFTED
         return json_response(self.describe())
 
     async def _lift(self, query: Query) -> HttpResponse:
         number = read_number(query, "for", lowest=1)
         if self._seal.current.sealed_for not in (0, number):
             return _OTHER_FREEZE
-        return json_response(self.describe()) if await self._request(number, is_lifted=True) else NOT_READY
+        if await self._request(number, is_lifted=True):
+            return json_response(self.describe())
+        return NOT_READY
 
     async def _request(self, number: int, *, is_lifted: bool) -> bool:
-        """Return whether a log has it, so that it outlasts this node."""
+        """Request a freeze or its lifting. Return whether a log has the change, so that it outlasts this node."""
         node = self._node
         common_format = node.replicas[FIRST_PARTITION].partition.room.find_common_format()
         if node.state != "serving" or common_format < CONTROLS_FORMAT:
