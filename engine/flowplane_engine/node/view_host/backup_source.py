@@ -35,14 +35,16 @@ class BackupSource:
     async def wait_until_whole(self) -> None:
         """See `backup.view_data.Views`."""
         started_at = time.monotonic()
-        while self._node.view_report and not (election := self._look_around()).has_earlier_view:
-            views = election.views.values()
-            if any(it.is_active and it.is_replicated for it in views):
+        while self._node.view_report:
+            election = self._look_around()
+            if election.has_earlier_view:
                 return
-            is_restoring = any(it.generation and it.is_restoring for it in views)
-            if time.monotonic() - started_at > (
-                _RESTORE_PATIENCE_SECONDS if is_restoring else _BACKUP_PATIENCE_SECONDS
-            ):
+            views = election.views.values()
+            if any(view.is_active and view.is_replicated for view in views):
+                return
+            is_restoring = any(view.generation and view.is_restoring for view in views)
+            max_seconds = _RESTORE_PATIENCE_SECONDS if is_restoring else _BACKUP_PATIENCE_SECONDS
+            if time.monotonic() - started_at > max_seconds:
                 logger.error("backup_may_lack_view_data reason=view_not_started")
                 return
             await asyncio.sleep(TICK_SECONDS)
@@ -51,7 +53,9 @@ class BackupSource:
         """See `backup.view_data.Views`."""
         election = self._look_around()
         has_source = self._node.view_report and election.choose_source(self._node.layout.node_id) is not None
-        return election.generation if has_source else 0
+        if has_source:
+            return election.generation
+        return 0
 
     def has_room_for_checkpoint(self) -> bool:
         """See `backup.view_data.Views`."""
@@ -59,7 +63,8 @@ class BackupSource:
 
     async def take_checkpoint(self, folder: Path, stack: ExitStack) -> tuple[int, Checkpoint]:
         """See `backup.view_data.Views`."""
-        source, generation = self._look_around().choose_source(self._node.layout.node_id), self.find_generation()
+        source = self._look_around().choose_source(self._node.layout.node_id)
+        generation = self.find_generation()
         if source is None or not generation:
             return 0, Checkpoint()
         checkpoint = await self._checkpoints.take(source, folder, stack)

@@ -43,7 +43,7 @@ _PIECE_BYTES: Final = 512 * 1024
 _PIECE_SECONDS: Final = 10.0
 _COPY_SECONDS: Final = 600.0
 _POLL_SECONDS: Final = 0.02
-# The copy, and the same packed for a backup.
+# A checkpoint needs disk space for the copy, and for the packed copy that a backup uploads.
 _SPACE_FACTOR: Final = 1.5
 
 
@@ -51,7 +51,7 @@ class Checkpoints:
     """A node keeps one checkpoint at a time for its peers, because each takes as much disk as the view."""
 
     def __init__(self, node: Node, data: Path, versions: DataVersions, child: ViewChild) -> None:
-        # As the last checkpoint or scrub of this node's own files has found.
+        # Whether the last checkpoint or scrub of this node's own files has found damage.
         self.has_damage = False
         self._node = node
         self._data = data
@@ -92,13 +92,17 @@ class Checkpoints:
             with ExitStack() as stack:
                 await self._serving.acquire()
                 stack.callback(self._serving.release)
-                checkpoint = await self._copy_own(folder := self.make_folder(stack), stack)
+                folder = self.make_folder(stack)
+                checkpoint = await self._copy_own(folder, stack)
                 if checkpoint.sizes:
                     stack.callback(self._offers.pop, request.reader)
                     self._offers[request.reader] = _Offer(folder, checkpoint, stack.pop_all())
                 return messages.encode(checkpoint)
         except (Unavailable, TransferFailed, OSError, KeyError) as error:
-            reason = error.reason if isinstance(error, TransferFailed) else describe_failure(error)
+            if isinstance(error, TransferFailed):
+                reason = error.reason
+            else:
+                reason = describe_failure(error)
             logger.warning("checkpoint_not_served reason=%s", reason)
             return b""
 
@@ -117,7 +121,7 @@ class Checkpoints:
         return list(self._data.glob(f"{DAMAGED_CHECKPOINT}*"))
 
     def fits_into(self, free_bytes: int) -> bool:
-        """Return whether a disk has room for a checkpoint of this node's files."""
+        """Return whether a disk has space for a checkpoint of this node's files."""
         return _fits(self._measure(), free_bytes)
 
     def make_folder(self, stack: ExitStack) -> Path:
@@ -141,7 +145,11 @@ class Checkpoints:
         return checkpoint
 
     def _note_damage(self, files: list[str]) -> None:
-        """The view may never read a damaged page itself, so a file gives it a stall until a check finds none."""
+        """Record which files are damaged.
+
+        The view may never read a damaged page itself. So a report file makes it show a stall, until a check finds no
+        damage.
+        """
         self.has_damage = bool(files)
         for earlier in self.list_reports():
             earlier.unlink()
@@ -150,9 +158,10 @@ class Checkpoints:
 
     def _measure(self) -> int:
         size = 0
-        for file in (file for it in ORIGINALS.values() for file in self._data.glob(f"{it}*")):
-            with suppress(FileNotFoundError):
-                size += file.stat().st_size
+        for original in ORIGINALS.values():
+            for file in self._data.glob(f"{original}*"):
+                with suppress(FileNotFoundError):
+                    size += file.stat().st_size
         return size
 
     async def _run(self, *arguments: str | Path) -> Checkpoint:
@@ -206,7 +215,6 @@ class _Offer:
             piece = file.read(_PIECE_BYTES)
         self._unread_bytes -= len(piece)
         self._end.cancel()
-        self._end = asyncio.get_running_loop().call_later(
-            _PIECE_SECONDS if self._unread_bytes else 0, self._stack.close
-        )
+        seconds = _PIECE_SECONDS if self._unread_bytes else 0
+        self._end = asyncio.get_running_loop().call_later(seconds, self._stack.close)
         return piece

@@ -39,16 +39,21 @@ class ConnectorDefault:
 
     @property
     def is_marked(self) -> bool:
-        """Whether the cluster is an earlier one or a copy. A node with a new folder learns that from the others."""
-        return self._is_marked or any(it and it.keeps_connector_jobs for it in self._node.list_peer_views().values())
+        """Whether the connectors are marked as off by default, as in a copy or a cluster from before 1.7.0.
+
+        A node with a new folder learns that from the other nodes.
+        """
+        if self._is_marked:
+            return True
+        return any(report and report.keeps_connector_jobs for report in self._node.list_peer_views().values())
 
     @property
     def is_on(self) -> bool:
-        """The default."""
+        """Whether the connectors are on by default."""
         return self._is_wanted and not self.is_marked
 
     def remember(self) -> None:
-        """Store what the other nodes have said."""
+        """Store the mark in this node's folder if another node has reported it."""
         if not self._is_marked and self.is_marked:
             with suppress(OSError):
                 write_durably(self._file, b"")
@@ -58,18 +63,23 @@ class ConnectorDefault:
 def stamp_models(node: Node) -> tuple[int, int]:
     """Return numbers that change with each deployment and deletion."""
     states = node.list_states()
-    return sum(len(it.processes) for it in states), len(states[0].catalogue.deleted)
+    return sum(len(state.processes) for state in states), len(states[0].catalogue.deleted)
 
 
 def read_models(node: Node, request: ReadModels) -> Models:
     """Answer the view. A deleted version stays on each partition that has instances of it."""
     states = node.list_states()
-    versions = {it.key: it for state in states for it in state.processes.list_packed()}
+    versions = {}
+    for state in states:
+        for version in state.processes.list_packed():
+            versions[version.key] = version
     deleted = [key for key in versions if key in states[0].catalogue.deleted]
-    models, size = Models(stamp_models(node), list(versions), deleted, []), 0
+    models = Models(stamp_models(node), list(versions), deleted, [])
+    size = 0
     for key in versions.keys() - request.known:
         models.files.append((key, versions[key].process_id, versions[key].xml))
-        if (size := size + len(versions[key].xml)) > _PAGE_BYTES:
+        size += len(versions[key].xml)
+        if size > _PAGE_BYTES:
             break
     return models
 
@@ -80,7 +90,7 @@ def uses_connectors(file: bytes) -> bool:
 
 
 def warn_while_off(handlers: Handlers, is_on: Callable[[], bool]) -> Handlers:
-    """Return handlers whose deployments say so. The core does not know the switch."""
+    """Return handlers whose deployments warn while the connectors are off. The core does not know that setting."""
 
     def warn(response: Any, files: list[tuple[str, bytes]]) -> Any:
         names = [name for name, file in files if uses_connectors(file)]
@@ -89,9 +99,11 @@ def warn_while_off(handlers: Handlers, is_on: Callable[[], bool]) -> Handlers:
         return response
 
     async def deploy_resources(request: Any) -> Any:
-        return warn(await handlers["DeployResource"](request), [(it.name, it.content) for it in request.resources])
+        response = await handlers["DeployResource"](request)
+        return warn(response, [(resource.name, resource.content) for resource in request.resources])
 
     async def deploy_processes(request: Any) -> Any:
-        return warn(await handlers["DeployProcess"](request), [(it.name, it.definition) for it in request.processes])
+        response = await handlers["DeployProcess"](request)
+        return warn(response, [(process.name, process.definition) for process in request.processes])
 
     return {**handlers, "DeployResource": deploy_resources, "DeployProcess": deploy_processes}

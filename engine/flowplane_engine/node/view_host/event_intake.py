@@ -29,7 +29,7 @@ MAX_WAITING_REQUESTS: Final = 256
 MAX_WAITING_BYTES: Final = 4 * 1024 * 1024
 # Only the view knows which events are repeated. Waiting for it also keeps senders at its pace.
 COUNT_SECONDS: Final = 2.5
-# The first events may have to start it.
+# The first events may have to start the view.
 _FIRST_COUNT_SECONDS: Final = 9.0
 _NOT_COUNTED: Final = Counted(None, {"state": "behind", "as_of": None, "age_ms": None})
 SEND_AGAIN: Final = "Send the events again. Those that are stored already count once."
@@ -41,7 +41,10 @@ class _Waiting(NamedTuple):
 
 
 class EventIntake:
-    """A request never waits for others: it shares a record with those that have arrived during the previous append."""
+    """Appends the events of requests to the event log.
+
+    A request never waits for others: it shares a record with those that have arrived during the previous append.
+    """
 
     def __init__(
         self, append: Callable[[bytes], Awaitable[Appended]], count: Callable[[Appended], Awaitable[Counted | None]]
@@ -68,11 +71,13 @@ class EventIntake:
             batches = split_events(read_request(call, now), now)
         except Refused as refusal:
             return _describe(refusal)
-        self._requests, self._bytes = self._requests + 1, self._bytes + len(call.body)
+        self._requests += 1
+        self._bytes += len(call.body)
         try:
             return await self._store(batches, needs_view=needs_view)
         finally:
-            self._requests, self._bytes = self._requests - 1, self._bytes - len(call.body)
+            self._requests -= 1
+            self._bytes -= len(call.body)
 
     async def _store(self, batches: list[Batch], *, needs_view: bool) -> Response:
         waiting = [_Waiting(batch, asyncio.get_running_loop().create_future()) for batch in batches]
@@ -80,13 +85,20 @@ class EventIntake:
         if self._appending is None or self._appending.done():
             self._appending = self._tasks.start(self._append_all())
         result = {"accepted_count": 0, "repeated_count": 0, "is_count_exact": True}
-        freshness = {} if batches else (await self._ask_view(Appended())).freshness
+        if batches:
+            freshness = {}
+        else:
+            freshness = (await self._ask_view(Appended())).freshness
         for batch, future in waiting:
             if isinstance(outcome := await future, Refused):
                 return _describe(outcome, SEND_AGAIN)
             if needs_view and not outcome.counts:
                 raise Unavailable("Only the event log has the events.")
-            added, freshness = outcome.counts[0] if outcome.counts else len(batch.events), outcome.freshness
+            if outcome.counts:
+                added = outcome.counts[0]
+            else:
+                added = len(batch.events)
+            freshness = outcome.freshness
             result["accepted_count"] += added
             result["repeated_count"] += len(batch.events) - added
             result["is_count_exact"] &= bool(outcome.counts)
@@ -94,12 +106,13 @@ class EventIntake:
 
     async def _append_all(self) -> None:
         while self._waiting:
-            group, size = [], 0
+            group = []
+            size = 0
             while self._waiting and size < RECORD_BYTES:
                 group.append(self._waiting.popleft())
                 size += group[-1].batch.size
             try:
-                appended = await self._append(encode_record([it.batch for it in group]))
+                appended = await self._append(encode_record([waiting.batch for waiting in group]))
             except Refused as refusal:
                 # The others have waited as long, and a later batch must not overtake a refused one.
                 for _, outcome in (*group, *self._waiting):

@@ -57,15 +57,22 @@ class ViewHost:
 
     def describe(self) -> dict[str, Any]:
         """Return the view's part of the node's status."""
-        election, child = self._keeper.look_around(), self._keeper.child
+        election = self._keeper.look_around()
+        child = self._keeper.child
         active = election.active if self._has_view else None
+        attention = None
+        if active in election.views:
+            attention = election.views[active].attention
+        losses = None
+        # Only the active view counts, because clients read its history.
+        if child.is_active:
+            losses = msgspec.to_builtins(child.stored.losses)
         return {
             "view": self._keeper.state,
             "view_node": active,
             "unviewed_records": child.unviewed_records if child.is_running else 0,
-            "attention": election.views[active].attention if active in election.views else None,
-            # Only the active view counts, because clients read its history.
-            "history_losses": msgspec.to_builtins(child.stored.losses) if child.is_active else None,
+            "attention": attention,
+            "history_losses": losses,
         }
 
     async def request(self, call: ClientRequest) -> Response:
@@ -76,20 +83,27 @@ class ViewHost:
         try:
             return await self._answer(call)
         except _NO_RESPONSE:
-            advice = (
-                "Try again soon." if call.method == "GET" else "Check later whether the history received this request."
-            )
-            advice = SEND_AGAIN if call.brings_events else advice
+            if call.brings_events:
+                advice = SEND_AGAIN
+            elif call.method == "GET":
+                advice = "Try again soon."
+            else:
+                advice = "Check later whether the history received this request."
             detail = f"The history is starting or temporarily unavailable. The engine is not affected. {advice}"
             raise Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE") from None
 
     def runs_connectors(self) -> bool:
-        """Return whether the cluster does, as far as this node has heard."""
+        """Return whether the cluster's connectors are on, as far as this node has heard."""
         election = self._keeper.look_around()
         if not self._has_view or election.has_earlier_view:
             return False
-        choice = election.views[election.active].runs_connectors if election.active is not None else None
-        return self._keeper.child.connector_default.is_on if choice is None else choice
+        if election.active is not None:
+            choice = election.views[election.active].runs_connectors
+        else:
+            choice = None
+        if choice is None:
+            return self._keeper.child.connector_default.is_on
+        return choice
 
     async def ask_webhook(self, request: InboundRequest) -> InboundResponse:
         """Return the answer for a webhook's caller, who must not start the view of an unused cluster."""
@@ -97,7 +111,7 @@ class ViewHost:
         try:
             if not first.state.processes:
                 await asyncio.wait_for(first.log.wait_for_acknowledged(), RESPONSE_SECONDS)
-            is_unused = self._node.is_ready and not any(it.processes for it in self._node.list_states())
+            is_unused = self._node.is_ready and not any(state.processes for state in self._node.list_states())
             if is_unused or not self._has_view or self._keeper.look_around().has_earlier_view:
                 return InboundResponse(HTTPStatus.NOT_FOUND, detail=NO_WEBHOOK)
             return msgspec.msgpack.decode(await self._ask_active(request), type=InboundResponse)
@@ -106,13 +120,16 @@ class ViewHost:
             return InboundResponse(HTTPStatus.SERVICE_UNAVAILABLE, detail=detail)
 
     async def read_sender_keys(self) -> KeyDigests | None:
-        """Return None if no view can tell. A stranger must not start the view of an unused cluster."""
+        """Return the digests of the sender keys, or None if no view can tell.
+
+        An unauthenticated caller must not start the view of an unused cluster.
+        """
         election = self._keeper.look_around()
-        is_idle = [not it.is_needed and it.fitness == Fitness.CURRENT for it in election.views.values()]
+        is_idle = [not view.is_needed and view.fitness == Fitness.CURRENT for view in election.views.values()]
         if not self._has_view or (election.active in election.views and all(is_idle)):
             return KeyDigests()
         with suppress(*_NO_RESPONSE):
-            if not election.has_earlier_view and any(it.is_needed for it in election.views.values()):
+            if not election.has_earlier_view and any(view.is_needed for view in election.views.values()):
                 return msgspec.msgpack.decode(await self._ask_active(ReadSenderKeys()), type=KeyDigests)
         return None
 
@@ -123,11 +140,14 @@ class ViewHost:
 
     async def _answer(self, call: ClientRequest) -> Response:
         if call.rest_route:
-            # An application's bursts wait in a queue of their own, and leave room for the console.
+            # An application's bursts wait in a queue of their own, so that they do not block the console.
             async with asyncio.timeout(2 * RESPONSE_SECONDS), self._searches:
                 return messages.read_response(await self._ask_active(call))
         if call.brings_events:
-            election = await self._wait_for_generation() if self._node.layout.is_cluster else None
+            if self._node.layout.is_cluster:
+                election = await self._wait_for_generation()
+            else:
+                election = None
             # Without a generation, the view is that of an earlier release, which does not read the event log.
             if election is None or election.generation:
                 # A rollback would lose what only the event log has.
@@ -143,9 +163,11 @@ class ViewHost:
 
     async def _wait_for_generation(self) -> Election:
         async with asyncio.timeout(RESPONSE_SECONDS):
-            while not (election := self._keeper.look_around()).generation and not election.has_earlier_view:
+            while True:
+                election = self._keeper.look_around()
+                if election.generation or election.has_earlier_view:
+                    return election
                 await asyncio.sleep(TICK_SECONDS)
-        return election
 
     async def _count_events(self, appended: Appended) -> Counted | None:
         with suppress(*_NO_RESPONSE):
@@ -153,11 +175,13 @@ class ViewHost:
         return None
 
     async def _ask_active(self, request: ClientRequest | InboundRequest | Appended | ReadSenderKeys) -> bytes:
-        """Wait for an election. A read is repeated if its view fails meanwhile."""
+        """Ask the active view, after waiting for its election if needed. A read is repeated if that view fails."""
         deadline = time.monotonic() + RESPONSE_SECONDS
         while time.monotonic() < deadline:
-            is_own = self._keeper.child.is_active
-            if (active := self._node.layout.node_id if is_own else self._keeper.look_around().active) is not None:
+            active: int | None = self._node.layout.node_id
+            if not self._keeper.child.is_active:
+                active = self._keeper.look_around().active
+            if active is not None:
                 try:
                     return await self._ask(active, request)
                 except NotLeader:

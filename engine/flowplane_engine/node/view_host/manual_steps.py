@@ -16,11 +16,11 @@ from flowplane_engine.protocol.manual_actions import MANUAL_PATH
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.handlers import Handlers
-    from flowplane_engine.node.server.http import HttpService
+    from flowplane_engine.node.server.http import HttpHead, HttpService, Responder
 
 
 def serve_manual_steps(handlers: Handlers, otherwise: HttpService) -> HttpService:
-    """Return a service that stands before the view's other commands."""
+    """Return a service that handles manual actions, and passes the view's other commands to `otherwise`."""
 
     async def respond(path: str, body: bytes) -> HttpResponse:
         name = path.removeprefix(MANUAL_PATH)
@@ -32,4 +32,9 @@ def serve_manual_steps(handlers: Handlers, otherwise: HttpService) -> HttpServic
         except Exception as error:  # noqa: BLE001 - the view always gets a response
             return describe_refusal(describe_error(error, path), path)
 
-    return lambda head: partial(respond, head.target) if head.target.startswith(MANUAL_PATH) else otherwise(head)
+    def route(head: HttpHead) -> Responder:
+        if head.target.startswith(MANUAL_PATH):
+            return partial(respond, head.target)
+        return otherwise(head)
+
+    return route

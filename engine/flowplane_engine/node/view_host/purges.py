@@ -24,26 +24,28 @@ if TYPE_CHECKING:
 
 
 class Purges:
-    """Stands before the REST interface that the view's commands go to."""
+    """Handles the view's purges, and passes its other commands to `otherwise`."""
 
     def __init__(
-        self, node: Node, events: EventLog, documents: EntryStore, handlers: Handlers, otherwise: HttpService
+        self, node: Node, events: EventLog, entries: EntryStore, handlers: Handlers, otherwise: HttpService
     ) -> None:
         self._node = node
         self._events = events
-        self._documents = documents
+        self._entries = entries
         self._handlers = handlers
         self._otherwise = otherwise
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a command of the view."""
-        return self._respond if head.target == PURGE_PATH else self._otherwise(head)
+        if head.target == PURGE_PATH:
+            return self._respond
+        return self._otherwise(head)
 
     async def _respond(self, body: bytes) -> HttpResponse:
         """The response has the position at which each log now ends."""
         purge = msgspec.json.decode(body, type=Purge)
         # Partitions that are not added yet have no data, and their logs may not be truncated.
-        spare = {it.id: -1 for it in self._node.replicas.values() if it.id > self._node.growth.recorded}
+        spare = {replica.id: -1 for replica in self._node.replicas.values() if replica.id > self._node.growth.recorded}
         try:
             if purge.attachments:
                 await self._handlers["DeleteAttachments"](AttachmentRemoval([*purge.attachments]))
@@ -52,8 +54,10 @@ class Purges:
                 messages = [key for key in purge.messages if partition_of_key(key) == partition]
                 await self._handlers["Purge"](PartitionPurge(partition, messages, purge.pads))
             if purge.pads:
-                await self._documents.purge()
-            ends = await self._node.find_each_end() | {EVENT_LOG: await self._pad_events() if purge.pads else 0}
+                await self._entries.purge()
+            ends = await self._node.find_each_end() | {EVENT_LOG: 0}
+            if purge.pads:
+                ends[EVENT_LOG] = await self._pad_events()
         except Exception as error:  # noqa: BLE001 - the view always gets a response
             return describe_refusal(describe_error(error, PURGE_PATH), PURGE_PATH)
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode(ends | spare))

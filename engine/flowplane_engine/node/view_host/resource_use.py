@@ -25,11 +25,11 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
     from flowplane_engine.node.partitions.node import Node
 
-_NEARLY: Final = 0.9
+_NEARLY_FULL_SHARE: Final = 0.9
 _MAX_ROWS: Final = 20
 _MAX_NAME_LENGTH: Final = 1000
 # No command runs during a measurement, so a costly one is used for this many times as long as it took.
-_REST: Final = 50
+_REUSE_FACTOR: Final = 50
 _COSTLY_SECONDS: Final = 0.02
 _DISK_SECONDS: Final = 30
 _FOLDERS: Final = {
@@ -48,28 +48,35 @@ class ResourceMeter:
         self._node = node
         self._folder = folder
         self._use: ResourceUse | None = None
-        self._measured_at = self._rest_seconds = 0.0
-        self._disk_bytes, self._disk_due_at = 0, 0.0
+        self._measured_at = 0.0
+        self._reuse_seconds = 0.0
+        self._disk_bytes = 0
+        self._disk_due_at = 0.0
 
     def list_shortages(self) -> dict[str, list[int]]:
-        """Return the nodes that have each shortage. That of a quota is the whole cluster's."""
+        """Return the nodes that have each shortage. A nearly full quota affects the whole cluster, and has no nodes."""
         shortages: dict[str, list[int]] = {}
         for member in self._node.members:
             if member.shortage:
                 shortages.setdefault(member.shortage, []).append(member.node_id)
         first = self._node.replicas[FIRST_PARTITION]
-        limits, stored = first.partition.room.find_limits(first.state.controls), first.state.attachments
-        if max(stored.count / limits.document_count, stored.size / limits.document_megabytes / MEGABYTE) >= _NEARLY:
+        limits = first.partition.room.find_limits(first.state.controls)
+        stored = first.state.attachments
+        if (
+            max(stored.count / limits.document_count, stored.size / limits.document_megabytes / MEGABYTE)
+            >= _NEARLY_FULL_SHARE
+        ):
             shortages[ATTACHMENT_QUOTA] = []
         quota = limits.message_megabytes * MEGABYTE
-        if sum(it.messages.unreceived_bytes for it in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota:
+        if sum(state.messages.unreceived_bytes for state in self._node.list_states()) >= SHARE_FOR_ANY_NAME * quota:
             shortages[MESSAGE_QUOTA] = []
         return shortages
 
     def measure_disk(self) -> int:
         """Return the size of the node's files. Open pages ask often, so they share a measurement."""
         if (now := time.monotonic()) >= self._disk_due_at:
-            self._disk_bytes, self._disk_due_at = sum(_measure_files(self._folder).values()), now + _DISK_SECONDS
+            self._disk_bytes = sum(_measure_files(self._folder).values())
+            self._disk_due_at = now + _DISK_SECONDS
         return self._disk_bytes
 
     def forget(self) -> None:
@@ -77,11 +84,13 @@ class ResourceMeter:
         self._use = None
 
     def measure(self, max_age_seconds: float = 0) -> ResourceUse:
-        """Return the use."""
-        if self._use is None or time.monotonic() - self._measured_at > max(max_age_seconds, self._rest_seconds):
+        """Return the use of memory and disk. A recent measurement is reused."""
+        if self._use is None or time.monotonic() - self._measured_at > max(max_age_seconds, self._reuse_seconds):
             return_free_memory()
-            started_at, capacity, states = time.process_time(), self._node.capacity, self._node.list_states()
-            files = [it.content for it in states[0].resources.by_key.values()]
+            started_at = time.process_time()
+            capacity = self._node.capacity
+            states = self._node.list_states()
+            files = [resource.content for resource in states[0].resources.by_key.values()]
             self._use = ResourceUse(
                 memory_size=capacity.memory_bytes,
                 memory_limit=capacity.full_bytes,
@@ -89,32 +98,44 @@ class ResourceMeter:
                 messages=_measure_messages(states),
                 unreceived_size=sum(state.messages.unreceived_bytes for state in states),
                 version_count=len(files) + len(states[0].processes),
-                models_size=sum(it.processes.size + MODEL_FACTOR * sum(map(len, files)) for it in states),
+                models_size=sum(state.processes.size + MODEL_FACTOR * sum(map(len, files)) for state in states),
                 disk_free_size=capacity.disk.free_bytes,
                 disk_sizes=_measure_files(self._folder),
                 document_count=states[0].attachments.count,
                 documents_size=states[0].attachments.size,
             )
             cost = time.process_time() - started_at
-            self._measured_at, self._rest_seconds = time.monotonic(), cost * _REST if cost > _COSTLY_SECONDS else 0
+            self._measured_at = time.monotonic()
+            if cost > _COSTLY_SECONDS:
+                self._reuse_seconds = cost * _REUSE_FACTOR
+            else:
+                self._reuse_seconds = 0
         return self._use
 
 
 def _measure_processes(states: Sequence[State]) -> list[ProcessUse]:
     """Return the largest processes, and all that are paused or have a stopped instance."""
-    ids = dict.fromkeys(state.processes.read_id(key) for state in states for key in state.processes)
-    uses = {it: ProcessUse(it, is_paused=it in states[0].paused) for it in ids}
+    uses: dict[str, ProcessUse] = {}
+    for state in states:
+        for key in state.processes:
+            process_id = state.processes.read_id(key)
+            if process_id not in uses:
+                uses[process_id] = ProcessUse(process_id, is_paused=process_id in states[0].paused)
     for state in states:
         for (process_id,), count in state.pages.count("trees").items():
-            use, size = uses[process_id], state.pages.count("tree bytes")[process_id,]
-            use.count, use.size, use.paged_size = use.count + count, use.size + size, use.paged_size + size
+            use = uses[process_id]
+            size = state.pages.count("tree bytes")[process_id,]
+            use.count += count
+            use.size += size
+            use.paged_size += size
         for root in list_roots(state):
             use = uses[root.element.id]
             use.count += 1
             use.size += root.tree_size
             use.stopped_count += root.key in state.stopped
             if root.tree_size > use.largest_size:
-                use.largest_key, use.largest_size = str(root.key), root.tree_size
+                use.largest_key = str(root.key)
+                use.largest_size = root.tree_size
     ranked = sorted(uses.values(), key=attrgetter("size"), reverse=True)
     return [use for rank, use in enumerate(ranked) if rank < _MAX_ROWS or use.is_paused or use.stopped_count]
 
@@ -125,11 +146,13 @@ def _measure_messages(states: Sequence[State]) -> list[MessageUse]:
         for (name,), count in state.pages.count("messages").items():
             paged = uses.setdefault(name, MessageUse(name[:_MAX_NAME_LENGTH]))
             paged.count += count
-            paged.size += (size := state.pages.count("bytes")[name,])
+            size = state.pages.count("bytes")[name,]
+            paged.size += size
             paged.paged_size += size
         for message in state.messages.values():
             if (use := uses.get(message.name)) is None:
-                use = uses[message.name] = MessageUse(message.name[:_MAX_NAME_LENGTH])
+                use = MessageUse(message.name[:_MAX_NAME_LENGTH])
+                uses[message.name] = use
             use.count += 1
             use.size += message.size
     return heapq.nlargest(_MAX_ROWS, uses.values(), key=attrgetter("size"))

@@ -21,10 +21,10 @@ _CHECK_SECONDS: Final = 0.1
 # The time between two starts grows tenfold with each further tenth of lag, until it matches any view's speed.
 _MIN_INTERVAL_SECONDS: Final = 0.0002
 _TENFOLD_LAG: Final = 0.1
-# The rest of the room is for the instances that run.
+# At this lag, starts are refused. The rest of the log that is kept for the view is for the running instances.
 _REFUSING_LAG: Final = 0.9
 _MAX_WAIT_SECONDS: Final = 5.0
-# Half of a connection's calls, so that it can still complete jobs. A large request takes several places.
+# At most half of a connection's calls wait, so that it can still complete jobs. A large request takes several places.
 _MAX_WAITING: Final = 500
 _PLACE_BYTES: Final = 32 * 1024
 _REFUSAL: Final = "The history is far behind, so fewer instances can start. Nothing was done. Try again later."
@@ -32,10 +32,13 @@ _REFUSAL: Final = "The history is far behind, so fewer instances can start. Noth
 
 def find_deciding_lag(node: Node) -> float:
     """Return the lag that endangers the history. The active view gives way only to a standby that is current."""
-    lags = {it.node_id: it.view_lag for it in node.members if it.view_lag is not None}
+    lags = {member.node_id: member.view_lag for member in node.members if member.view_lag is not None}
     reports = {**node.list_peer_views(), node.layout.node_id: node.view_report}
-    keepers = [key for key, it in reports.items() if it and (it.is_active or it.fitness == Fitness.CURRENT)]
-    return min([lags[key] for key in keepers if key in lags] or lags.values(), default=0.0)
+    deciding_lags = []
+    for node_id, report in reports.items():
+        if node_id in lags and report and (report.is_active or report.fitness == Fitness.CURRENT):
+            deciding_lags.append(lags[node_id])
+    return min(deciding_lags or lags.values(), default=0.0)
 
 
 class StartThrottle:
@@ -43,7 +46,9 @@ class StartThrottle:
 
     def __init__(self, node: Node) -> None:
         self._node = node
-        self._lag = self._next_check_at = self._next_start_at = 0.0
+        self._lag = 0.0
+        self._next_check_at = 0.0
+        self._next_start_at = 0.0
         self._waiting = 0
 
     def wrap(self, handlers: Handlers) -> Handlers:
@@ -62,18 +67,21 @@ class StartThrottle:
         return any(state.message_starts.get(request.name) for state in self._node.list_states())
 
     def _is_start_signal(self, request: Any) -> bool:
-        return any(
-            subscription.owner.key in state.processes
-            for state in self._node.list_states()
-            for subscription in state.signal_subscriptions.get(request.signalName, {}).values()
-        )
+        for state in self._node.list_states():
+            subscriptions = state.signal_subscriptions.get(request.signalName, {}).values()
+            if any(subscription.owner.key in state.processes for subscription in subscriptions):
+                return True
+        return False
 
     def _call(
         self, handler: Callable[[Any], Awaitable[Any]], starts: Callable[[Any], bool], request: Any
     ) -> Awaitable[Any]:
         if (now := time.monotonic()) >= self._next_check_at:
-            self._lag, self._next_check_at = find_deciding_lag(self._node), now + _CHECK_SECONDS
-        return self._call_later(handler, request) if self._lag > HARMLESS_LAG and starts(request) else handler(request)
+            self._lag = find_deciding_lag(self._node)
+            self._next_check_at = now + _CHECK_SECONDS
+        if self._lag > HARMLESS_LAG and starts(request):
+            return self._call_later(handler, request)
+        return handler(request)
 
     async def _call_later(self, handler: Callable[[Any], Awaitable[Any]], request: Any) -> Any:
         now = time.monotonic()

@@ -1,4 +1,4 @@
-"""Passes the view's commands for members on to their tasks' partitions. Clients cannot reach these paths."""
+"""Passes members' work on user tasks from the view to the tasks' partitions. Clients cannot reach these paths."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from flowplane_engine.protocol.task_callers import READ_PATH, WORK_PATH
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.handlers import Handlers
-    from flowplane_engine.node.server.http import HttpService
+    from flowplane_engine.node.server.http import HttpHead, HttpService, Responder
 
 _CALLS: Final = {READ_PATH: "ReadTask", WORK_PATH: "WorkOnTask"}
 
 
 def serve_task_work(handlers: Handlers, otherwise: HttpService) -> HttpService:
-    """Return a service that stands before the one that the view's other commands go to."""
+    """Return a service that handles work on user tasks, and passes the view's other commands to `otherwise`."""
 
     async def respond(path: str, body: bytes) -> HttpResponse:
         try:
@@ -33,4 +33,9 @@ def serve_task_work(handlers: Handlers, otherwise: HttpService) -> HttpService:
             return describe_refusal(describe_error(error, path), path)
         return HttpResponse(HTTPStatus.OK, result.content if path == READ_PATH else b"{}")
 
-    return lambda head: partial(respond, head.target) if head.target in _CALLS else otherwise(head)
+    def route(head: HttpHead) -> Responder:
+        if head.target in _CALLS:
+            return partial(respond, head.target)
+        return otherwise(head)
+
+    return route

@@ -58,11 +58,11 @@ _MAX_UNSENT_BYTES: Final = 8 * 1024 * 1024
 
 
 class Services(NamedTuple):
-    """What the view gets from its node. `commands` runs those of repairs and sources."""
+    """What the view gets from its node. `commands` runs the commands of repairs and sources."""
 
     resources: ResourceMeter
     commands: HttpService
-    documents: EntryStore
+    entries: EntryStore
     events: EventLog
     erasures: ErasureCopy
 
@@ -87,18 +87,22 @@ def _start_process(settings: str, connection: socket.socket) -> ChildProcess:
 
 
 class ViewChild:
-    """Only starts ever wait for the view (`node.view_host.start_throttle`).
+    """The view's process.
+
+    Of the engine's commands, only the starts of instances ever wait for the view (`node.view_host.start_throttle`).
 
     Attributes:
         stored: its last report.
-        is_active: it is no standby. Only the end of its process takes that back.
+        is_active: it is the active view. It becomes a standby again only when its process ends.
         borrowed_bytes: disk space that a checkpoint takes for a moment. The view must not delete history for it.
     """
 
     def __init__(self, node: Node, settings: Settings, origin: Origin, services: Services) -> None:
         self.stored = Stored()
         self.is_active = not node.layout.is_cluster
-        self.has_current_standby = self.has_peer_with_room = self.keeps_old_data = False
+        self.has_current_standby = False
+        self.has_peer_with_room = False
+        self.keeps_old_data = False
         self.borrowed_bytes = 0
         self.connector_default = ConnectorDefault(node, settings)
         self.has_news = asyncio.Event()
@@ -128,7 +132,9 @@ class ViewChild:
     def unviewed_records(self) -> int:
         """How many records of the partitions it has not stored yet."""
         positions = self.stored.positions
-        return sum(max(it.log.last_position - positions.get(it.id, 0), 0) for it in self._node.replicas.values())
+        return sum(
+            max(replica.log.last_position - positions.get(replica.id, 0), 0) for replica in self._node.replicas.values()
+        )
 
     async def call(
         self, request: ClientRequest | InboundRequest | Presence | Appended | ReadSenderKeys, deadline: float
@@ -157,7 +163,8 @@ class ViewChild:
     def stop(self) -> None:
         """Make `run` return. The view's transactions are safe against this."""
         self.is_active = not self._node.layout.is_cluster
-        process, self._process = self._process, None
+        process = self._process
+        self._process = None
         if process is not None:
             process.kill()
 
@@ -165,7 +172,8 @@ class ViewChild:
         """Run the process until `stop`. Raises `ChannelClosed` if it dies, and `TimeoutError` if it hangs."""
         ours, theirs = socket.socketpair()
         with ours, theirs:
-            process = self._process = self._launch(theirs, generation)
+            process = self._launch(theirs, generation)
+            self._process = process
             theirs.close()
             try:
                 async with await Channel.open(ours, self._serve) as channel:
@@ -175,21 +183,27 @@ class ViewChild:
                 if self._process is not None:
                     raise
             finally:
-                self._channel, self.stored = None, Stored()
+                self._channel = None
+                self.stored = Stored()
                 self._is_connected.clear()
                 self.stop()
                 await asyncio.to_thread(process.wait)
 
     def _follow_freeze(self) -> None:
         self.has_news.set()
-        # A node without its copy of the seal learns only from the log that the cluster has moved.
+        # A node without its copy of the freeze learns only from the log that the cluster has moved.
         if self._timeline != self._node.seal.timeline:
             self._timeline = self._node.seal.timeline
             self.stop()
 
     def _launch(self, connection: socket.socket, generation: int) -> ChildProcess:
         settings = self._settings
-        backup, prefix = self._origin.backup, settings.store.prefix if settings.store else ""
+        backup = self._origin.backup
+        prefix = settings.store.prefix if settings.store else ""
+        if backup:
+            key_sources = {backup, Source.parse(backup).prefix}
+        else:
+            key_sources = {prefix}
         own = messages.ViewSettings(
             data=str(settings.data),
             max_bytes=settings.view_disk_bytes,
@@ -204,7 +218,7 @@ class ViewChild:
             or Generation.read(settings.data).folder
             or str(settings.data.resolve()),
             generation=generation if self._node.layout.is_cluster else 0,
-            key_sources=frozenset({backup, Source.parse(backup).prefix} if backup else {prefix}),
+            key_sources=frozenset(key_sources),
             own_sources=(backup or prefix, prefix),
             is_test=settings.is_test,
             oldest_token_version=min(settings.token_versions),
@@ -239,34 +253,49 @@ class ViewChild:
                     return messages.encode(str(refusal))
                 return messages.encode(Appended(appended.stream, appended.position))
             case _:
-                return await self._services.documents.serve(request)
+                return await self._services.entries.serve(request)
 
     async def _wait_for_acknowledged(self) -> None:
-        await asyncio.gather(*(it.log.wait_for_acknowledged() for it in self._node.replicas.values()))
+        await asyncio.gather(*(replica.log.wait_for_acknowledged() for replica in self._node.replicas.values()))
 
     def _describe_progress(self) -> Progress:
-        node, resources = self._node, self._services.resources
+        node = self._node
+        resources = self._services.resources
         logs = {
-            it.id: LogRange(it.log.first_position, it.log.last_position, str(it.snapshots.path))
-            for it in node.replicas.values()
+            replica.id: LogRange(replica.log.first_position, replica.log.last_position, str(replica.snapshots.path))
+            for replica in node.replicas.values()
         }
-        is_current, spare_bytes = node.is_ready and not node.problem, node.capacity.disk.spare_bytes
+        is_current = node.is_ready and not node.problem
+        spare_bytes = node.capacity.disk.spare_bytes
         progress = Progress(node.clock.read_ms(), is_current, logs, node.log_access, spare_bytes + self.borrowed_bytes)
-        progress.shortages, states = resources.list_shortages(), node.list_states()
-        progress.use = resources.measure(_IDLE_REPORT_SECONDS) if progress.shortages else None
+        progress.shortages = resources.list_shortages()
+        states = node.list_states()
+        if progress.shortages:
+            progress.use = resources.measure(_IDLE_REPORT_SECONDS)
+        else:
+            progress.use = None
         progress.paused = states[0].controls.paused
-        progress.stopped = {key: it.instances[key].element.id for it in states for key in it.stopped}
-        progress.events, progress.is_active = self._services.events.head, self.is_active
-        progress.has_current_standby, progress.missing_nodes = self.has_current_standby, node.list_missing_nodes()
-        progress.has_peer_with_room, progress.sealed_for = self.has_peer_with_room, node.seal.sealed_for
-        progress.models, progress.runs_connectors_by_default = stamp_models(node), self.connector_default.is_on
+        progress.stopped = {}
+        for state in states:
+            for key in state.stopped:
+                progress.stopped[key] = state.instances[key].element.id
+        progress.events = self._services.events.head
+        progress.is_active = self.is_active
+        progress.has_current_standby = self.has_current_standby
+        progress.missing_nodes = node.list_missing_nodes()
+        progress.has_peer_with_room = self.has_peer_with_room
+        progress.sealed_for = node.seal.sealed_for
+        progress.models = stamp_models(node)
+        progress.runs_connectors_by_default = self.connector_default.is_on
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
-        peers = {node_id: it for node_id, it in node.list_peer_views().items() if it}
+        peers = {node_id: report for node_id, report in node.list_peer_views().items() if report}
         progress.rewritten_erasures = {
-            node_id: it.rewritten_erasures for node_id, it in peers.items() if node_id < node.layout.replicas
+            node_id: report.rewritten_erasures for node_id, report in peers.items() if node_id < node.layout.replicas
         }
-        own = [node.layout.node_id] if self.keeps_old_data else []
-        progress.nodes_with_old_data = sorted(own + [node_id for node_id, it in peers.items() if it.keeps_old_data])
+        nodes_with_old_data = [node_id for node_id, report in peers.items() if report.keeps_old_data]
+        if self.keeps_old_data:
+            nodes_with_old_data.append(node.layout.node_id)
+        progress.nodes_with_old_data = sorted(nodes_with_old_data)
         return progress
 
     async def _report_once(self, channel: Channel) -> Progress:
@@ -282,10 +311,12 @@ class ViewChild:
             self._asked_at = time.monotonic()
             async with asyncio.timeout(_SILENCE_SECONDS):
                 progress = await self._report_once(channel)
-            self._channel, self._asked_at = channel, None
+            self._channel = channel
+            self._asked_at = None
             self._is_connected.set()
-            for replica in self._node.replicas.values() if self.stored != Stored() else ():
-                replica.snapshotting.viewed_position = self.stored.positions.get(replica.id)
+            if self.stored != Stored():
+                for replica in self._node.replicas.values():
+                    replica.snapshotting.viewed_position = self.stored.positions.get(replica.id)
             if self.stored.needs_snapshot:
                 with suppress(Unavailable, SnapshotFailed):
                     await self._node.take_snapshots()

@@ -35,10 +35,11 @@ logger = logging.getLogger(__name__)
 TICK_SECONDS: Final = 0.25
 # Two nodes that know of each other's changes a heartbeat late must not both take over.
 _CHOSEN_TICKS: Final = 3
-# An active view that does not get ready gives way to a standby that has been so for this long.
+# An active view that does not get ready gives way to a standby that has been ready for this long.
 _UNFIT_TICKS: Final = 32
-# Twice what a view leaves spare, so that views whose disks fill together all delete their oldest history.
-_ROOM_BYTES: Final = 128 * 1024 * 1024
+# A node with this much spare disk can keep the history for another node. It is twice what a view leaves spare, so that
+# views whose disks fill together all delete their oldest history.
+_AMPLE_SPACE_BYTES: Final = 128 * 1024 * 1024
 _TRUNCATION_SECONDS: Final = 5.0
 _MAX_RESTART_SECONDS: Final = 60.0
 # With five views, that is one round of the peers.
@@ -62,22 +63,28 @@ class ViewKeeper:
         self.checkpoints = Checkpoints(node, settings.data, versions, self.child)
         self.is_here = settings.has_view and node.layout.has_log_server
         self._node = node
-        self._data = data = settings.data
+        data = settings.data
+        self._data = data
         self._services = services
         self._versions = versions
         self._own = Generation.read(data)
         if self._own.origin != versions.current.name:
             self._own = replace(self._own, origin=versions.current.name, number=int(not node.layout.is_cluster))
-        self._is_needed = messages.has_settings(data) or any(any(data.glob(it)) for it in _FILES_WITH_WORK)
+        self._is_needed = messages.has_settings(data) or any(any(data.glob(pattern)) for pattern in _FILES_WITH_WORK)
         self._has_files = (data / messages.FOLDER).exists()
-        self._is_idle = self._needs_copy = self._has_room = self._has_restored_history = False
-        self._vacant_since, self._chosen_ticks, self._unfit_ticks = time.monotonic(), 0, 0
+        self._is_idle = False
+        self._needs_copy = False
+        self._has_space = False
+        self._has_restored_history = False
+        self._vacant_since = time.monotonic()
+        self._chosen_ticks = 0
+        self._unfit_ticks = 0
         self._tried_sources: deque[int] = deque(maxlen=_REMEMBERED_SOURCES)
         self._check_disk()
         if settings.has_view:
             node.view_report = self._describe()
         if self.is_here:
-            services.documents.on_loss = self.child.stop
+            services.entries.on_loss = self.child.stop
             services.events.on_change = self.child.has_news.set
             for replica in node.replicas.values():
                 replica.listeners.append(lambda _: self.child.has_news.set())
@@ -87,10 +94,16 @@ class ViewKeeper:
     def state(self) -> str:
         """The state of this node's view, as one word."""
         if self.child.is_running:
-            return "behind" if self.child.is_silent else self.child.stored.state
+            if self.child.is_silent:
+                return "behind"
+            return self.child.stored.state
         if not self.is_here or self.look_around().has_earlier_view:
             return "off"
-        return "idle" if not self._is_needed else "copying" if self._needs_copy or not self._own.number else "starting"
+        if not self._is_needed:
+            return "idle"
+        if self._needs_copy or not self._own.number:
+            return "copying"
+        return "starting"
 
     def look_around(self) -> Election:
         """Return what this node knows of all views now."""
@@ -105,30 +118,43 @@ class ViewKeeper:
 
     async def run(self) -> None:
         """Run until this is cancelled."""
-        work = [self._keep_running(), self._watch_event_log(), self._scrub()] if self.is_here else []
+        work = []
+        if self.is_here:
+            work += [self._keep_running(), self._watch_event_log(), self._scrub()]
+        if self._node.layout.is_cluster:
+            work.append(self._take_part())
         try:
-            await asyncio.gather(*work, *([self._take_part()] if self._node.layout.is_cluster else []))
+            await asyncio.gather(*work)
         finally:
             self._node.view_report = replace(self._describe(), is_active=False, fitness=Fitness.LEAVING)
 
     # The election -----------------------------------------------------------------------------------------------------
 
     def _describe(self) -> ViewReport:
-        own, child, events = self._own, self.child, self._services.events
+        own = self._own
+        child = self.child
+        events = self._services.events
         is_idle = self._is_idle and not self._is_needed
-        fitness = Fitness.CURRENT if is_idle else _FITNESS.get(child.stored.state, Fitness.STARTING)
+        if is_idle:
+            fitness = Fitness.CURRENT
+            quiet_for = self._node.seal.current.sealed_for
+        else:
+            fitness = _FITNESS.get(child.stored.state, Fitness.STARTING)
+            quiet_for = child.stored.quiet_for
         if child.is_silent or child.stored.lacks_events or child.stored.needs_copy or self._needs_copy:
             fitness = Fitness.INCOMPLETE
+        if not self._node.is_ready:
+            fitness = min(fitness, Fitness.STARTING)
         return ViewReport(
             generation=own.number,
             term=own.term,
             folder=own.folder,
             rebuilt_at=own.rebuilt_at,
             is_active=child.is_active,
-            fitness=fitness if self._node.is_ready else min(fitness, Fitness.STARTING),
+            fitness=fitness,
             is_needed=self._is_needed,
             has_files=self._is_needed or self._has_files,
-            has_room=self._has_room,
+            has_room=self._has_space,
             keeps_old_data=child.keeps_old_data,
             is_restoring=child.stored.state == "starting" and self._has_restored_history,
             is_replicated=is_idle or child.stored.is_replicated,
@@ -138,20 +164,23 @@ class ViewKeeper:
             stored_events=child.stored.event_position,
             archived_events=events.archived_position,
             rewritten_erasures=child.stored.rewritten_erasures,
-            quiet_for=self._node.seal.current.sealed_for if is_idle else child.stored.quiet_for,
+            quiet_for=quiet_for,
             runs_connectors=child.stored.runs_connectors,
             keeps_connector_jobs=child.connector_default.is_marked,
         )
 
     def _check_disk(self) -> None:
-        """Requests describe the view too, and must neither wait for the disk nor fail with it."""
+        """Read what `_describe` reports about the disk.
+
+        Requests call `_describe` too, and must neither wait for the disk nor fail with it.
+        """
         try:
-            self._has_room = self._node.capacity.disk.spare_bytes >= _ROOM_BYTES
+            self._has_space = self._node.capacity.disk.spare_bytes >= _AMPLE_SPACE_BYTES
             self._has_restored_history = (self._data / RESTORED_HISTORY).exists()
-            has_damaged = any(any(self._data.glob(it)) for it in _DAMAGED_DATA)
+            has_damaged = any(any(self._data.glob(pattern)) for pattern in _DAMAGED_DATA)
             self.child.keeps_old_data = has_damaged or self._versions.keeps_previous
         except OSError:
-            self._has_room = False
+            self._has_space = False
 
     async def _take_part(self) -> None:
         events = self._services.events
@@ -171,14 +200,17 @@ class ViewKeeper:
             await asyncio.sleep(TICK_SECONDS)
 
     def _check_files(self, election: Election) -> None:
-        own, child = self._own, self.child
+        own = self._own
+        child = self.child
         if self.checkpoints.has_damage and election.has_other_current(self._node.layout.node_id):
             logger.error("view_needs_copy reason=file_damaged")
-            self.checkpoints.has_damage, self._needs_copy = False, True
+            self.checkpoints.has_damage = False
+            self._needs_copy = True
             child.stop()
-        rebuilt_at = max(child.stored.rebuilt_at, *(it.rebuilt_at for it in election.views.values()))
+        rebuilt_at = max(child.stored.rebuilt_at, *(view.rebuilt_at for view in election.views.values()))
         if child.is_active and rebuilt_at > own.rebuilt_at:
-            self._store(own := replace(own, rebuilt_at=rebuilt_at))
+            own = replace(own, rebuilt_at=rebuilt_at)
+            self._store(own)
         is_outdated = child.stored.needs_copy or rebuilt_at > own.rebuilt_at
         self._needs_copy = (self._needs_copy or is_outdated) and not child.is_active
         if own.number and own.number != election.generation:
@@ -194,11 +226,18 @@ class ViewKeeper:
             child.stop()
 
     async def _check_role(self, election: Election) -> None:
-        child, own_id = self.child, self._node.layout.node_id
+        child = self.child
+        own_id = self._node.layout.node_id
         child.has_current_standby = election.has_other_current(election.active)
-        child.has_peer_with_room = election.has_other_with_room(own_id)
-        fitness = election.views[own_id].fitness if child.is_active and child.has_current_standby else Fitness.CURRENT
-        self._unfit_ticks = self._unfit_ticks + 1 if fitness < Fitness.BEHIND else 0
+        child.has_peer_with_room = election.has_other_with_space(own_id)
+        if child.is_active and child.has_current_standby:
+            fitness = election.views[own_id].fitness
+        else:
+            fitness = Fitness.CURRENT
+        if fitness < Fitness.BEHIND:
+            self._unfit_ticks += 1
+        else:
+            self._unfit_ticks = 0
         is_unfit = fitness == Fitness.INCOMPLETE or self._unfit_ticks > _UNFIT_TICKS
         if child.is_active and (election.active != own_id or is_unfit):
             logger.info("view_deactivated")
@@ -208,13 +247,13 @@ class ViewKeeper:
         is_chosen = self._node.is_ready and election.choose_successor(time.monotonic() - self._vacant_since) == own_id
         self._chosen_ticks = self._chosen_ticks + 1 if is_chosen else 0
         if self._chosen_ticks >= _CHOSEN_TICKS:
-            # Its first answer must have the events that the lost node has acknowledged last.
+            # The view's first answer must have the events that the lost node has acknowledged last.
             await self._services.events.refresh()
             if self.look_around().active is None and self._own.number:
                 logger.info("view_activated")
                 child.is_active = True
                 child.has_news.set()
-                term = max(read_wall_ms(), *(it.term + 1 for it in election.views.values()))
+                term = max(read_wall_ms(), *(view.term + 1 for view in election.views.values()))
                 with suppress(OSError):
                     self._store(replace(self._own, term=term))
 
@@ -228,13 +267,13 @@ class ViewKeeper:
         while not self._is_needed and not self._is_idle:
             try:
                 # This node may have lost its folder.
-                heads = await self._services.documents.read_head(), await self._services.events.refresh()
+                heads = await self._services.entries.read_head(), await self._services.events.refresh()
             except RequestFailed:
                 await asyncio.sleep(self.log_poll_seconds)
             else:
                 self._is_needed |= any(head.id for head in heads)
                 self._is_idle = True
-        while not self._is_needed and not any(it.processes or it.messages for it in self._node.list_states()):
+        while not self._is_needed and not any(state.processes or state.messages for state in self._node.list_states()):
             self._hold_logs(None)
             await self.child.has_news.wait()
             self.child.has_news.clear()
@@ -247,7 +286,8 @@ class ViewKeeper:
 
     async def _keep_running(self) -> None:
         await self._wait_until_needed()
-        loop, pause = asyncio.get_running_loop(), 0.5
+        loop = asyncio.get_running_loop()
+        pause = 0.5
         while True:
             started_at = loop.time()
             try:
@@ -257,8 +297,12 @@ class ViewKeeper:
                 logger.error("view_failed reason=%s", describe_failure(error))
             if self._node.layout.is_cluster and not Generation.read(self._data).number:
                 self._own = replace(self._own, number=0)
-            pause = 0.5 if loop.time() - started_at > _MAX_RESTART_SECONDS else min(2 * pause, _MAX_RESTART_SECONDS)
-            was_active, deadline = self.child.is_active, loop.time() + pause
+            if loop.time() - started_at > _MAX_RESTART_SECONDS:
+                pause = 0.5
+            else:
+                pause = min(2 * pause, _MAX_RESTART_SECONDS)
+            was_active = self.child.is_active
+            deadline = loop.time() + pause
             while loop.time() < deadline and self.child.is_active == was_active:
                 await asyncio.sleep(TICK_SECONDS)
 
@@ -268,9 +312,12 @@ class ViewKeeper:
             election = self.look_around()
             self._hold_logs(None if election.has_earlier_view else 0)
             source = election.choose_source(self._node.layout.node_id, self._tried_sources)
-            peer = None if source is None else election.views.get(source)
+            if source is None:
+                peer = None
+            else:
+                peer = election.views.get(source)
             if source is not None and peer and peer.is_replicated and peer.fitness >= Fitness.BEHIND:
-                # A peer may lack the room for a checkpoint, or have damaged files, while another can serve.
+                # A peer may lack the disk space for a checkpoint, or have damaged files, while another can serve.
                 self._tried_sources.append(source)
                 return await self._copy_files(source, peer)
             await asyncio.sleep(TICK_SECONDS)
@@ -300,7 +347,10 @@ class ViewKeeper:
 
         Damage that was reported before the start is checked at once, because the file may have been replaced.
         """
-        while (is_reported := bool(self.checkpoints.list_reports())) or self._node.layout.is_cluster:
+        while True:
+            is_reported = bool(self.checkpoints.list_reports())
+            if not is_reported and not self._node.layout.is_cluster:
+                return
             await asyncio.sleep(_RECHECK_SECONDS if is_reported else FIRST_SCRUB_SECONDS)
             if self.state == "current":
                 with suppress(Unavailable, OSError):
@@ -309,9 +359,11 @@ class ViewKeeper:
                     await asyncio.sleep(_SCRUB_SECONDS)
 
     async def _watch_event_log(self) -> None:
-        events, is_cluster, checked_at = self._services.events, self._node.layout.is_cluster, time.monotonic()
+        events = self._services.events
+        is_cluster = self._node.layout.is_cluster
+        checked_at = time.monotonic()
         while True:
-            known = max((it.known_events for it in self._node.list_peer_views().values() if it), default=0)
+            known = max((view.known_events for view in self._node.list_peer_views().values() if view), default=0)
             is_due = events.last_position and time.monotonic() - checked_at >= _TRUNCATION_SECONDS
             if not is_cluster:
                 self._check_disk()
@@ -320,5 +372,8 @@ class ViewKeeper:
                     await events.refresh()
                 if is_due:
                     checked_at = time.monotonic()
-                    await events.truncate([it.stored_events for it in self.look_around().views.values()])
-            await asyncio.sleep(self.log_poll_seconds if is_cluster or events.head is None else _TRUNCATION_SECONDS)
+                    await events.truncate([view.stored_events for view in self.look_around().views.values()])
+            if is_cluster or events.head is None:
+                await asyncio.sleep(self.log_poll_seconds)
+            else:
+                await asyncio.sleep(_TRUNCATION_SECONDS)

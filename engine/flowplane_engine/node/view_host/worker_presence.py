@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.gateway.handlers import Handlers
 
-# Pairs of job type and worker in one report, and the characters of a type. Clients choose both freely.
+# These limit the pairs of job type and worker in one report, and a type's length. Clients choose both freely.
 _MAX_WORKERS: Final = 2000
 _MAX_TYPE_LENGTH: Final = 1000
 
@@ -33,7 +33,8 @@ class WorkerPresence:
 
     def take(self) -> list[tuple[str, str]]:
         """Return the pairs of job type and worker for a report."""
-        seen, self._seen = self._seen, set()
+        seen = self._seen
+        self._seen = set()
         return list(seen.union(self._waiting))[:_MAX_WORKERS]
 
     async def _follow(self, handler: Callable[[Any], AsyncGenerator[Any]], request: Any) -> AsyncGenerator[Any]:
