@@ -88,8 +88,12 @@ class Calls:
             self._remember_end(stream_id, ends_request)
             self._sender.write(frames.encode_reset(stream_id, ErrorCode.REFUSED_STREAM))
             return
-        method = self._methods.get(head.path) if head.http is None else None
-        call = self._open[stream_id] = Call(stream_id, head, method, self._sender.initial_window)
+        if head.http is None:
+            method = self._methods.get(head.path)
+        else:
+            method = None
+        call = Call(stream_id, head, method, self._sender.initial_window)
+        self._open[stream_id] = call
         call.has_request = ends_request
         if head.http is not None:
             self._admit_http(call, head.http)
@@ -288,7 +292,9 @@ class Calls:
                 call.reserved_bytes += size
             except Refused as error:
                 choose_budget(call.responder, self._budget).release(call.reserved_bytes)
-                call.refusal, call.body, call.reserved_bytes = error, b"", 0
+                call.refusal = error
+                call.body = b""
+                call.reserved_bytes = 0
         return call.refusal is None
 
     def _expire(self, call: Call) -> None:
@@ -325,7 +331,8 @@ class Calls:
             raise
         except Exception as error:  # noqa: BLE001 - the client always gets a response
             # An HTTP request's address may have a sender key, a signed link or a business key.
-            self._end(call, *explain_error(error, call.head.path if call.head.http is None else "An HTTP request"))
+            name = call.head.path if call.head.http is None else "An HTTP request"
+            self._end(call, *explain_error(error, name))
             return
         if not call.has_ended:
             self._close(call)

@@ -9,7 +9,7 @@ from typing import Final
 
 LOG = logging.getLogger(__name__)
 
-# HTTP/2 forbids the others for TLS 1.2 (RFC 9113, section 9.2.2); TLS 1.3 has none that are forbidden.
+# HTTP/2 forbids the other ciphers for TLS 1.2 (RFC 9113, section 9.2.2); TLS 1.3 has none that are forbidden.
 _CIPHERS: Final = "ECDHE+AESGCM:ECDHE+CHACHA20"
 
 

@@ -74,7 +74,9 @@ class Connection(asyncio.Protocol):
         self._resets = RateLimit(limits.resets_per_second, now)
         self._control_frames = 0
         self._control_rate = RateLimit(limits.control_frames_per_second, now)
-        self._opened_at = self._received_at = self._called_at = now
+        self._opened_at = now
+        self._received_at = now
+        self._called_at = now
         self._watch_seconds = (
             min(limits.handshake_seconds, limits.request_seconds, limits.idle_seconds, limits.keepalive_seconds) / 2
         )
@@ -87,12 +89,16 @@ class Connection(asyncio.Protocol):
         """Set up a connection after its TLS handshake, if any."""
         self._transport = cast("asyncio.Transport", transport)
         self._sender.open(self._transport)
-        self._opened_at = self._received_at = self._called_at = self._loop.time()
+        now = self._loop.time()
+        self._opened_at = now
+        self._received_at = now
+        self._called_at = now
         self._watch_timer = self._loop.call_later(self._watch_seconds, self._watch)
 
     def connection_lost(self, error: Exception | None) -> None:
         """End the calls of a client that has left."""
-        self._is_lost = self._is_closing = True
+        self._is_lost = True
+        self._is_closing = True
         for timer in (self._watch_timer, self._close_timer):
             if timer is not None:
                 timer.cancel()
@@ -317,7 +323,7 @@ class Connection(asyncio.Protocol):
             # They can change the windows of all calls, which costs more than other frames.
             self._count_reset()
         self._has_settings = True
-        # Before any data that only the new settings allow.
+        # The acknowledgement must precede any data that only the new settings allow.
         self._sender.write(encode_frame(frames.SETTINGS, frames.ACK, 0))
         if settings.get(frames.HEADER_TABLE_SIZE, frames.DEFAULT_TABLE_BYTES) < frames.DEFAULT_TABLE_BYTES:
             self._sender.confirm_no_table()

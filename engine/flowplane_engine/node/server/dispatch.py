@@ -41,10 +41,16 @@ async def dispatch_call(call: Call, sender: FrameWriter, limit_bytes: int) -> No
     if method.is_streaming:
         await _send_responses(call, sender, method.handler(request))
     else:
-        with_header = method.handle_with_header
-        pending: Any = with_header(call.head.authorization, request) if with_header else method.handler(request)
+        pending: Any
+        if method.handle_with_header:
+            pending = method.handle_with_header(call.head.authorization, request)
+        else:
+            pending = method.handler(request)
         response = await pending
-        metadata = None if method.take_metadata is None else method.take_metadata(response)
+        if method.take_metadata is None:
+            metadata = None
+        else:
+            metadata = method.take_metadata(response)
         message = response.SerializeToString()
         if call.has_ended or (not metadata and sender.send_response(call, message)):
             return

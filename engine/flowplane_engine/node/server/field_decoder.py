@@ -45,7 +45,8 @@ class FieldDecoder:
         Raises:
             ConnectionFault: the block cannot be decoded, nor any after it.
         """
-        self._block, self._position = block, 0
+        self._block = block
+        self._position = 0
         self.has_changed_table = False
         try:
             return self._read_fields()
@@ -54,7 +55,8 @@ class FieldDecoder:
 
     def _read_fields(self) -> list[tuple[bytes, bytes]]:
         fields: list[tuple[bytes, bytes]] = []
-        size, end = 0, len(self._block)
+        size = 0
+        end = len(self._block)
         while self._position < end:
             first = self._block[self._position]
             if first & _FROM_TABLE:
@@ -77,7 +79,10 @@ class FieldDecoder:
     def _read_field(self, mask: int) -> tuple[bytes, bytes]:
         """Read a field with a literal value, and a literal or indexed name."""
         index = self._read_number(mask)
-        name = self._table.get_by_index(index)[0] if index else self._read_text()
+        if index:
+            name = self._table.get_by_index(index)[0]
+        else:
+            name = self._read_text()
         return name, self._read_text()
 
     def _read_text(self) -> bytes:
@@ -87,7 +92,9 @@ class FieldDecoder:
         if len(text) < length:
             raise IndexError
         self._position += length
-        return decode_huffman(text) if is_packed else text
+        if is_packed:
+            return decode_huffman(text)
+        return text
 
     def _read_number(self, mask: int) -> int:
         """Read a number that begins in the masked bits of a byte and may continue in the bytes that follow."""

@@ -175,7 +175,8 @@ class FrameReader:
         """Yield the type, flags, stream and payload of each frame that is complete; keep the rest for the next time."""
         if self._rest:
             data = self._rest + data
-        position, end = 0, len(data)
+        position = 0
+        end = len(data)
         while end - position >= HEADER_BYTES:
             length_and_kind, flags, stream_id = _HEADER.unpack_from(data, position)
             length = length_and_kind >> 8

@@ -210,10 +210,15 @@ ACCEPTED_ENCODINGS: Final = encode_fields(("grpc-accept-encoding", "identity,def
 def encode_status(status: RpcStatus, message: str) -> bytes:
     """Write the trailers that carry a call's outcome."""
     message = message.strip()
-    while len(encoded := quote(message, safe=_PLAIN_IN_MESSAGE, errors="replace")) > _MAX_MESSAGE_LENGTH:
+    while True:
+        encoded = quote(message, safe=_PLAIN_IN_MESSAGE, errors="replace")
+        if len(encoded) <= _MAX_MESSAGE_LENGTH:
+            break
         message = message[: len(message) * 3 // 4].rstrip()
     trailers = encode_fields(("grpc-status", str(int(status))), ("grpc-message", encoded))
-    return trailers + ACCEPTED_ENCODINGS if status is RpcStatus.UNIMPLEMENTED else trailers
+    if status is RpcStatus.UNIMPLEMENTED:
+        return trailers + ACCEPTED_ENCODINGS
+    return trailers
 
 
 def encode_http_response(response: HttpResponse) -> bytes:

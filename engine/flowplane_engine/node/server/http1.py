@@ -38,7 +38,8 @@ class Http1Connection(asyncio.Protocol):
         self._loop = asyncio.get_running_loop()
         self._service = service
         self._limits = limits
-        self._budget = self._server_budget = budget
+        self._server_budget = budget
+        self._budget = budget
         self._on_lost = on_lost
         self._parser = h11.Connection(h11.SERVER, max_incomplete_event_size=limits.header_bytes)
         self._timer: asyncio.TimerHandle | None = None
@@ -61,11 +62,15 @@ class Http1Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Take over a connection on which a request has begun."""
         self._transport = cast("asyncio.Transport", transport)
-        self._scheme = b"https" if transport.get_extra_info("ssl_object") else b"http"
+        if transport.get_extra_info("ssl_object"):
+            self._scheme = b"https"
+        else:
+            self._scheme = b"http"
 
     def connection_lost(self, error: Exception | None) -> None:
         """Cancel the request of a client that has left."""
-        self._is_lost = self._is_closing = True
+        self._is_lost = True
+        self._is_closing = True
         self._cancel_timer()
         self._release()
         if self._task is None:
@@ -184,7 +189,8 @@ class Http1Connection(asyncio.Protocol):
         self._head = HttpHead.read(request.method, request.target, fields)
         responder = self._service(self._head)
         check_body_length(responder, int(fields.get(b"content-length", 0)), self._limits.message_bytes)
-        self._responder, self._budget = responder, choose_budget(responder, self._server_budget)
+        self._responder = responder
+        self._budget = choose_budget(responder, self._server_budget)
         if self._parser.they_are_waiting_for_100_continue:
             self._transport.write(self._parser.send(h11.InformationalResponse(status_code=100, headers=[])))
 
@@ -225,12 +231,16 @@ class Http1Connection(asyncio.Protocol):
     def _send(self, response: HttpResponse) -> None:
         if self._is_closing:
             return
-        status, headers = response.status, response.list_headers()
+        status = response.status
+        headers = response.list_headers()
         if self._is_draining:
             headers.append(("connection", "close"))
         send = self._parser.send
         head = send(h11.Response(status_code=status.value, reason=status.phrase, headers=headers))
-        body = send(h11.Data(response.body)) if response.body and self._head.method != "HEAD" else b""
+        if response.body and self._head.method != "HEAD":
+            body = send(h11.Data(response.body))
+        else:
+            body = b""
         self._transport.write(b"".join((head, body, send(h11.EndOfMessage()))))
         if self._is_writing_paused:
             self._wait_for_reader(len(body))
@@ -248,7 +258,9 @@ class Http1Connection(asyncio.Protocol):
             self._close()
             return
         self._parser.start_next_cycle()
-        self._head, self._responder, self._is_idle = _NO_REQUEST, None, True
+        self._head = _NO_REQUEST
+        self._responder = None
+        self._is_idle = True
         self._set_timer(self._limits.idle_seconds, self._close)
         self._early_bytes = len(self._parser.trailing_data[0])
         self._transport.resume_reading()

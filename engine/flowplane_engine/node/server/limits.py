@@ -37,7 +37,7 @@ class Limits:
     handshake_seconds: float = 10
     # From the headers of a call to the end of its request.
     request_seconds: float = 60
-    # Without any call.
+    # A connection without any call is closed after this long.
     idle_seconds: float = 300
     # A client with calls in progress is pinged after this long without traffic, and has as long to respond.
     keepalive_seconds: float = 30

@@ -11,13 +11,16 @@ from google.protobuf.message import DecodeError, Message
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 PREFIX: Final = struct.Struct(">BI")
-# What zlib calls the format.
+# zlib selects the format by its `wbits` argument.
 _WINDOW_BITS: Final = {"gzip": 31, "deflate": 15}
 
 
 def check_length(body: bytes | bytearray, limit_bytes: int) -> None:
     """Reject a message whose actual or declared length is too large, before all of it arrives."""
-    length = PREFIX.unpack_from(body)[1] if len(body) >= PREFIX.size else 0
+    if len(body) >= PREFIX.size:
+        length = PREFIX.unpack_from(body)[1]
+    else:
+        length = 0
     if max(length, len(body) - PREFIX.size) > limit_bytes:
         raise _too_long(limit_bytes)
 

@@ -27,7 +27,7 @@ _RESPONSE_END: Final = struct.Struct(f">IBI{len(OK_TRAILERS)}s")
 _HEADERS_LENGTH: Final = len(RESPONSE_HEADERS) << 8 | frames.HEADERS
 _TRAILERS_LENGTH: Final = len(OK_TRAILERS) << 8 | frames.HEADERS
 _END: Final = frames.END_HEADERS | frames.END_STREAM
-# At the beginning of a header block: from now on the table of earlier headers has no room.
+# At the beginning of a header block, this sets the size of the table of earlier headers to 0.
 _NO_TABLE: Final = b"\x20"
 
 
@@ -93,7 +93,7 @@ class FrameWriter:
     def send_response(self, call: Call, message: bytes) -> bool:
         """Send the only response of a call and its status, if the client can take them at once."""
         size = PREFIX.size + len(message)
-        if self._block_start or not self._has_room(call, size):
+        if self._block_start or not self._can_send_now(call, size):
             return False
         self._window -= size
         stream_id = call.stream_id
@@ -110,7 +110,7 @@ class FrameWriter:
         return True
 
     async def send_message(self, call: Call, message: bytes) -> None:
-        """Send one of a call's responses, and return when the client had room for it."""
+        """Send one of a call's responses, and return once flow control has let all of it through."""
         if not call.has_response_headers:
             self.send_headers(call, RESPONSE_HEADERS)
         await self.send_data(call, PREFIX.pack(0, len(message)) + message)
@@ -121,13 +121,13 @@ class FrameWriter:
         self._write_headers(call, frames.END_HEADERS, block)
 
     async def send_data(self, call: Call, data: bytes) -> None:
-        """Send a part of a response, and return when the client had room for it.
+        """Send a part of a response, and return once flow control has let all of it through.
 
         Raises:
             Refused: the client leaves too much unread.
         """
         size = len(data)
-        if self._has_room(call, size):
+        if self._can_send_now(call, size):
             self._write_data(call, data)
             return
         if not self.budget.reserve(size):
@@ -139,7 +139,8 @@ class FrameWriter:
             self._send_ready()
             await call.sent
         finally:
-            call.unsent = call.sent = None
+            call.unsent = None
+            call.sent = None
             self.budget.release(size)
 
     def end_data(self, call: Call) -> None:
@@ -148,7 +149,10 @@ class FrameWriter:
 
     def send_status(self, call: Call, status: RpcStatus, message: str = "") -> None:
         """End a call."""
-        trailers = OK_TRAILERS if status is RpcStatus.OK else encode_status(status, message)
+        if status is RpcStatus.OK:
+            trailers = OK_TRAILERS
+        else:
+            trailers = encode_status(status, message)
         if not call.has_response_headers:
             trailers = RESPONSE_HEADERS + trailers
         self._write_headers(call, _END, trailers)
@@ -163,7 +167,8 @@ class FrameWriter:
 
     def take_data_frames(self) -> int:
         """Return how many data frames were sent since the last call."""
-        sent, self._data_frames = self._data_frames, 0
+        sent = self._data_frames
+        self._data_frames = 0
         return sent
 
     # Flow control
@@ -196,7 +201,7 @@ class FrameWriter:
         """Follow the client's setting of the largest frame."""
         self._frame_bytes = min(size, _BATCH_BYTES)
 
-    def _has_room(self, call: Call, size: int) -> bool:
+    def _can_send_now(self, call: Call, size: int) -> bool:
         return (
             size <= self._window
             and size <= call.send_window

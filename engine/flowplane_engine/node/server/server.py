@@ -75,7 +75,8 @@ class RpcServer:
         """Stop accepting calls, let those in progress finish within the grace period, and cancel the rest."""
         if self._listener is None or self._accepting is None:
             return
-        listener, self._listener = self._listener, None
+        listener = self._listener
+        self._listener = None
         self._accepting.cancel()
         await asyncio.wait([self._accepting])
         listener.close()
@@ -139,7 +140,10 @@ class RpcServer:
         """Hand a client to its connection, after the TLS handshake if there is one."""
         is_open = False
         # Clients that are connected keep the certificate that they were shown.
-        tls = None if self._certificate is None else self._certificate.load()
+        if self._certificate is None:
+            tls = None
+        else:
+            tls = self._certificate.load()
         try:
             await asyncio.get_running_loop().connect_accepted_socket(
                 lambda: connection,

@@ -5,6 +5,6 @@ from __future__ import annotations
 from contextvars import ContextVar
 from typing import Final
 
-# As the client has sent it, so it may be invalid.
+# This is the value that the client has sent, so it may be invalid.
 TRACEPARENT: Final = ContextVar("traceparent", default="")
 IDEMPOTENCY_KEY: Final = ContextVar("idempotency_key", default="")
