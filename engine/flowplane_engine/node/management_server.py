@@ -22,7 +22,7 @@ from flowplane_engine.support.exit_codes import CannotRun, Problem
 if TYPE_CHECKING:
     from pathlib import Path
 
-    from flowplane_engine.node.settings import Address
+    from flowplane_engine.node.option_values import Address
 
 _MAX_HEAD_BYTES: Final = 8192
 _BAD_REQUEST: Final = "bad_request"

@@ -7,13 +7,31 @@ import os
 import re
 import sys
 from dataclasses import dataclass, field
-from ipaddress import ip_network
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final, NoReturn
 
 from flowplane_engine import __version__
-from flowplane_engine.core.partitioning import MAX_PARTITIONS
-from flowplane_engine.storage.backup_location import BACKUP_PREFIX, IDENTITY_VARIABLES, Source, StoreSettings
+from flowplane_engine.node.option_values import (
+    MEGABYTE,
+    Address,
+    parse_address,
+    parse_backup,
+    parse_count,
+    parse_delay,
+    parse_endpoint,
+    parse_host,
+    parse_hosts,
+    parse_megabytes,
+    parse_networks,
+    parse_node_id,
+    parse_number,
+    parse_partitions,
+    parse_prefix,
+    parse_texts,
+    parse_url,
+    parse_yes,
+)
+from flowplane_engine.storage.backup_location import IDENTITY_VARIABLES, Source, StoreSettings
 from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.versions import Origin
@@ -24,28 +42,11 @@ if TYPE_CHECKING:
     from collections.abc import Mapping, Sequence
 
 PREFIX: Final = "FLOWPLANE_ENGINE_"
-MEGABYTE: Final = 1024 * 1024
-MAX_NODES: Final = 100
 MIN_SECRET_LENGTH: Final = 32
-MAX_ALERT_DELAY_SECONDS: Final = 86_400
 _LOOPBACK: Final = ("127.0.0.0/8", "::1/128")
 _PROXY_OPTIONS: Final = ("outbound-proxy", "outbound-proxy-exceptions", "outbound-proxy-hosts")
 # All other options are refused, also future ones: none may lead an engine that can be purged to real data.
 _TEST_OPTIONS: Final = ("listen", "advertise", "log-server-program", "webhook-networks", "connectors", *_PROXY_OPTIONS)
-
-
-@dataclass(frozen=True, slots=True)
-class Address:
-    """A host and port, or the path of a Unix socket."""
-
-    host: str = ""
-    port: int = 0
-    socket: Path | None = None
-
-    def __str__(self) -> str:
-        if self.socket is not None:
-            return str(self.socket)
-        return f"[{self.host}]:{self.port}" if ":" in self.host else f"{self.host}:{self.port}"
 
 
 @dataclass(frozen=True, slots=True)
@@ -100,7 +101,7 @@ class Settings:
     @property
     def token_versions(self) -> list[int]:
         """The /VERSION of each accepted audience, or 0. A recovery adds one, and revoking access replaces them all."""
-        return [token_version_of(it) for it in (self.audience, *self.earlier_audiences)]
+        return [token_version_of(audience) for audience in (self.audience, *self.earlier_audiences)]
 
     @property
     def may_move(self) -> bool:
@@ -132,57 +133,55 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
         parser.add_argument(f"--{name}", metavar=metavar, help=text, default=value, **options)
 
     add("data", "FOLDER", "the node's data folder; created if missing", type=Path)
-    add("listen", "HOST:PORT", "where clients connect (%(default)s)", type=_parse_host, default="127.0.0.1:26500")
-    add("advertise", "HOST:PORT", "the address reported to clients, if it differs", type=_parse_host)
-    add("share-port", "yes|no", "several nodes on this machine listen on one port", type=_parse_yes, default="no")
+    add("listen", "HOST:PORT", "where clients connect (%(default)s)", type=parse_host, default="127.0.0.1:26500")
+    add("advertise", "HOST:PORT", "the address reported to clients, if it differs", type=parse_host)
+    add("share-port", "yes|no", "several nodes on this machine listen on one port", type=parse_yes, default="no")
     partitions_help = "the number of partitions; can be raised, but not lowered (%(default)s)"
-    add("partitions", "NUMBER", partitions_help, type=_parse_partitions, default="1")
+    add("partitions", "NUMBER", partitions_help, type=parse_partitions, default="1")
     original_help = "the original value of --partitions, if you have raised it since"
-    add("message-partitions", "NUMBER", original_help, type=_parse_partitions)
+    add("message-partitions", "NUMBER", original_help, type=parse_partitions)
     node_id_help = "this node's number in its cluster, or a name that ends in -NUMBER (%(default)s)"
-    add("node-id", "NUMBER", node_id_help, type=_parse_node_id, default="0")
+    add("node-id", "NUMBER", node_id_help, type=parse_node_id, default="0")
     secret = f"the nodes share {PREFIX}CLUSTER_SECRET"
-    add("log-servers", "HOST:PORT,...", f"the log servers of nodes 0, 1, 2; {secret}", type=_parse_hosts)
-    add("log-routes", "HOST:PORT,...", "where these log servers reach each other", type=_parse_hosts)
+    add("log-servers", "HOST:PORT,...", f"the log servers of nodes 0, 1, 2; {secret}", type=parse_hosts)
+    add("log-routes", "HOST:PORT,...", "where these log servers reach each other", type=parse_hosts)
     add("log-server-program", "FILE", "your own nats-server (default: the installed one)", default="")
-    add("management", "ADDRESS", "unix:PATH or HOST:PORT (unix:FOLDER/management.sock)", type=_parse_address)
+    add("management", "ADDRESS", "unix:PATH or HOST:PORT (unix:FOLDER/management.sock)", type=parse_address)
     add("tls-certificate", "FILE", "the certificate, with its chain; read again when it is replaced", type=Path)
     add("tls-key", "FILE", "the certificate's private key", type=Path)
     add("token-keys", "FILE", "public keys of access tokens; with it, clients need a token", type=Path)
     add("audience", "TEXT", "the required audience of access tokens")
-    add("earlier-audiences", "TEXT,...", "further audiences that are accepted", type=_parse_texts)
+    add("earlier-audiences", "TEXT,...", "further audiences that are accepted", type=parse_texts)
     add(
         "disk-reserve",
         "MEGABYTES",
         "with less free space than this, new work is rejected (%(default)s)",
-        type=_parse_megabytes,
+        type=parse_megabytes,
         default=str(DEFAULT_RESERVE_BYTES // MEGABYTE),
     )
-    add("memory-limit", "MEGABYTES", "near this memory use, new work is rejected (no limit)", type=_parse_megabytes)
+    add("memory-limit", "MEGABYTES", "near this memory use, new work is rejected (no limit)", type=parse_megabytes)
     add(
         "memory-size",
         "MEGABYTES",
         "all of the node's processes stay within this much memory (no limit)",
-        type=_parse_megabytes,
+        type=parse_megabytes,
     )
-    add("view", "yes|no", "keep a searchable history of instances (%(default)s)", type=_parse_yes, default="yes")
+    add("view", "yes|no", "keep a searchable history of instances (%(default)s)", type=parse_yes, default="yes")
     add(
         "view-disk",
         "MEGABYTES",
         "how large history and events may grow (%(default)s)",
-        type=_parse_megabytes,
+        type=parse_megabytes,
         default="1024",
     )
     delay_help = "how long a problem must last before it opens an alert (%(default)s)"
-    add("alert-delay", "SECONDS", delay_help, type=_parse_delay, default="60")
-    add(
-        "console-url", "URL", "this cluster's page in the console, used for the links in alerts (none)", type=_parse_url
-    )
+    add("alert-delay", "SECONDS", delay_help, type=parse_delay, default="60")
+    add("console-url", "URL", "this cluster's page in the console, used for the links in alerts (none)", type=parse_url)
     add(
         "webhook-networks",
         "CIDR,...",
         "private networks for webhooks, exports, sources and connectors (none; loopback with --test)",
-        type=_parse_networks,
+        type=parse_networks,
     )
     proxy_help = "an HTTP proxy for outbound TLS connections; only the environment variable may have USER:PASSWORD@"
     add("outbound-proxy", "URL", proxy_help)
@@ -192,24 +191,24 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     )
     secrets = f"{PREFIX}SECRET_NAME gives the connectors a secret"
     switch_help = f"whether HTTP connectors are on in a new data folder (yes, but no with --test); {secrets}"
-    add("connectors", "yes|no", switch_help, type=_parse_yes)
+    add("connectors", "yes|no", switch_help, type=parse_yes)
     keys = f"its keys are {PREFIX}BACKUP_ACCESS_KEY and {PREFIX}BACKUP_SECRET_KEY, or AWS's own variables"
-    add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=_parse_endpoint)
+    add("backup-endpoint", "URL", f"the S3 store for backups; {keys}", type=parse_endpoint)
     add("backup-bucket", "NAME", f"the bucket in the backup store; {PREFIX}SEALING_KEYS seals the settings there")
     add("backup-region", "NAME", "the store's region (%(default)s)", default="us-east-1")
     add("backup-addressing", "path|host", "where requests name the bucket (%(default)s)", default="path")
-    add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=_parse_prefix)
-    add("archive-interval", "SECONDS", "how often the log is archived (never)", type=_parse_number, default="0")
+    add("backup-prefix", "PREFIX", "the folder of this node's backups in the bucket", type=parse_prefix)
+    add("archive-interval", "SECONDS", "how often the log is archived (never)", type=parse_number, default="0")
     source_help = "the backup or point in time that the --data-epoch timeline starts from"
-    add("restore-from", "PREFIX/NUMBER|PREFIX@TIME", source_help, type=_parse_backup)
-    add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=_parse_number)
-    add("prefetch", "NUMBER", "download this backup, then await the sealed --restore-from", type=_parse_count)
-    add("sealed-for", "NUMBER", "start sealed for a move, unless that seal was lifted", type=_parse_count, default="0")
-    add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=_parse_count)
-    add("owner-url", "URL", "where else to ask for the number in PREFIX/owner", type=_parse_url)
-    add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=_parse_yes, default="no")
+    add("restore-from", "PREFIX/NUMBER|PREFIX@TIME", source_help, type=parse_backup)
+    add("data-epoch", "NUMBER", "the timeline: higher restores, lower rolls back; new data is 0", type=parse_number)
+    add("prefetch", "NUMBER", "download this backup, then await the sealed --restore-from", type=parse_count)
+    add("sealed-for", "NUMBER", "start sealed for a move, unless that seal was lifted", type=parse_count, default="0")
+    add("placement", "NUMBER", "exit once the object PREFIX/owner has a higher number (off)", type=parse_count)
+    add("owner-url", "URL", "where else to ask for the number in PREFIX/owner", type=parse_url)
+    add("require-data", "yes|no", "fail on an empty folder, such as a lost volume", type=parse_yes, default="no")
     conversion_help = "convert the single node's data on node 0 into the cluster's data"
-    add("from-single-node", "yes|no", conversion_help, type=_parse_yes, default="no")
+    add("from-single-node", "yes|no", conversion_help, type=parse_yes, default="no")
     parser.add_argument(
         "--salvage", action="store_true", help="discard everything after the damage in a damaged log, and exit"
     )
@@ -220,7 +219,8 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
 
 def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[str, str] = os.environ) -> Settings:
     """Return the settings, or exit if one is invalid. An option overrides its environment variable."""
-    arguments = sys.argv[1:] if arguments is None else arguments
+    if arguments is None:
+        arguments = sys.argv[1:]
     if "--test" in arguments:
         environment = {name: environment[name] for name in map(_variable_of, _TEST_OPTIONS) if name in environment}
     parser = _make_parser(environment)
@@ -228,7 +228,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
     if args.test:
         _check_test(parser, arguments)
         # Each purge makes its own folder, and this one cannot be opened.
-        args.data, args.disk_reserve = Path(os.devnull), 0
+        args.data = Path(os.devnull)
+        args.disk_reserve = 0
     if args.data is None:
         parser.error(f"the folder for the node's data is missing: give --data or {PREFIX}DATA")
     if (args.tls_certificate is None) != (args.tls_key is None):
@@ -237,15 +238,24 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--token-keys and --audience must be used together")
     if args.memory_size and not 0 < (args.memory_limit or 0) <= args.memory_size:
         parser.error("--memory-size needs a --memory-limit that is not larger")
-    if (message_partitions := args.message_partitions or 0) > args.partitions:
+    message_partitions = args.message_partitions or 0
+    if message_partitions > args.partitions:
         parser.error("--message-partitions cannot be more than --partitions")
     _check_move(parser, args)
-    cluster, store = _read_cluster(parser, args, environment), _read_store(parser, args, environment)
+    cluster = _read_cluster(parser, args, environment)
+    store = _read_store(parser, args, environment)
     if args.from_single_node and not (cluster and args.require_data):
         parser.error("--from-single-node needs --log-servers, and --require-data yes on all nodes")
+    replicas = len(cluster.log_servers) if cluster else 1
+    webhook_networks = args.webhook_networks or ()
+    if args.test and not webhook_networks:
+        webhook_networks = _LOOPBACK
+    runs_connectors = args.connectors
+    if runs_connectors is None:
+        runs_connectors = not args.test
     return Settings(
         data=args.data,
-        layout=Layout(args.partitions, len(cluster.log_servers) if cluster else 1, args.node_id, message_partitions),
+        layout=Layout(args.partitions, replicas, args.node_id, message_partitions),
         cluster=cluster,
         log_server_program=args.log_server_program,
         listen=args.listen,
@@ -264,9 +274,9 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         view_disk_bytes=args.view_disk,
         alert_delay_seconds=args.alert_delay,
         console_url=(args.console_url or "").partition("?")[0].rstrip("/"),
-        webhook_networks=args.webhook_networks or (_LOOPBACK if args.test else ()),
+        webhook_networks=webhook_networks,
         proxy=_read_proxy(parser, args, environment),
-        runs_connectors=not args.test if args.connectors is None else args.connectors,
+        runs_connectors=runs_connectors,
         store=store,
         archive_interval_seconds=args.archive_interval,
         origin=_read_origin(parser, args),
@@ -284,13 +294,15 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
 
 def _check_test(parser: _Parser, arguments: Sequence[str]) -> None:
     allowed = [f"--{name}" for name in _TEST_OPTIONS]
-    for option in (it.partition("=")[0] for it in arguments if it.startswith("--")):
-        if option not in ("--test", *allowed):
+    for argument in arguments:
+        option = argument.partition("=")[0]
+        if option.startswith("--") and option not in ("--test", *allowed):
             parser.error(f"--test cannot be used with {option}. It takes only {', '.join(allowed)}")
 
 
 def _read_proxy(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> Proxy:
-    url, variable = args.outbound_proxy or "", _variable_of("outbound-proxy")
+    url = args.outbound_proxy or ""
+    variable = _variable_of("outbound-proxy")
     if "@" in url and url != environment.get(variable):
         parser.error(f"every user of this machine can read a password in --outbound-proxy. Set {variable} instead")
     try:
@@ -305,13 +317,17 @@ def _check_move(parser: _Parser, args: argparse.Namespace) -> None:
     if args.owner_url and args.placement is None:
         parser.error("--owner-url needs --placement")
     if args.prefetch is not None:
-        source = Source.parse(args.restore_from) if args.restore_from else None
+        if args.restore_from:
+            source = Source.parse(args.restore_from)
+        else:
+            source = None
         if source is None or source.time is not None or source.prefix != args.backup_prefix:
             parser.error("--prefetch needs --restore-from PREFIX/NUMBER, with the prefix of --backup-prefix")
 
 
 def _read_cluster(parser: _Parser, args: argparse.Namespace, environment: Mapping[str, str]) -> ClusterSettings | None:
-    servers, routes = args.log_servers or (), args.log_routes or ()
+    servers = args.log_servers or ()
+    routes = args.log_routes or ()
     if not servers and not routes:
         if args.node_id:
             parser.error("a --node-id above 0 needs --log-servers")
@@ -330,9 +346,8 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
     if args.backup_endpoint is None and args.backup_bucket is None and not args.archive_interval:
         return None
     # The keys are not options, which the process list would show. A key read from a file often ends in a newline.
-    access_key, secret_key = (
-        environment.get(f"{PREFIX}BACKUP_{name}_KEY", "").strip() for name in ("ACCESS", "SECRET")
-    )
+    access_key = environment.get(f"{PREFIX}BACKUP_ACCESS_KEY", "").strip()
+    secret_key = environment.get(f"{PREFIX}BACKUP_SECRET_KEY", "").strip()
     needed = {
         "--backup-endpoint": args.backup_endpoint,
         "--backup-bucket": args.backup_bucket,
@@ -341,7 +356,7 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
     if access_key or secret_key or not any(map(environment.get, IDENTITY_VARIABLES)):
         needed |= {f"{PREFIX}BACKUP_ACCESS_KEY": access_key, f"{PREFIX}BACKUP_SECRET_KEY": secret_key}
     else:
-        # A temporary key cannot seal the settings.
+        # A temporary key cannot encrypt the settings.
         needed[f"{PREFIX}SEALING_KEYS"] = environment.get(f"{PREFIX}SEALING_KEYS", "").strip(", \n")
     if missing := [name for name, value in needed.items() if not value]:
         parser.error(f"backups also need {', '.join(missing)}")
@@ -361,120 +376,29 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
 def _read_encryption_keys(
     environment: Mapping[str, str], store: StoreSettings | None, cluster: ClusterSettings | None
 ) -> tuple[str, ...]:
-    """Fall back on the node's other secrets. It has none only if its settings never leave its folder."""
-    given = environment.get(f"{PREFIX}SEALING_KEYS", "").replace(",", " ").split()
-    return (*given, *([store.secret_key] if store else []), *([cluster.secret] if cluster else []), "")
+    """Return the configured keys, followed by the node's other secrets and the empty key as fallbacks.
+
+    A node has no secret only if its settings never leave its folder.
+    """
+    keys = environment.get(f"{PREFIX}SEALING_KEYS", "").replace(",", " ").split()
+    if store:
+        keys.append(store.secret_key)
+    if cluster:
+        keys.append(cluster.secret)
+    return (*keys, "")
 
 
 def _read_origin(parser: _Parser, args: argparse.Namespace) -> Origin | None:
     if bool(args.data_epoch) != bool(args.restore_from):
         parser.error("--restore-from and a --data-epoch above 0 must be used together")
-    return None if args.data_epoch is None else Origin(args.data_epoch, args.restore_from or "")
-
-
-def _parse_endpoint(text: str) -> str:
-    # The text is not repeated: it may hold a password.
-    if not re.fullmatch(r"https?://[^/@?#\s]+/?", text):
-        raise argparse.ArgumentTypeError("give http://HOST:PORT or https://HOST, without a path or a user")
-    return text
-
-
-def _parse_prefix(text: str) -> str:
-    if not BACKUP_PREFIX.fullmatch(text.strip("/")):
-        raise argparse.ArgumentTypeError(f"{text!r} is not a folder's name of letters, digits and _ - . /")
-    return text.strip("/")
-
-
-def _parse_backup(text: str) -> str:
-    try:
-        return str(Source.parse(text.strip("/")))
-    except ValueError as error:
-        raise argparse.ArgumentTypeError(str(error)) from None
-
-
-def _parse_yes(text: str) -> bool:
-    if text not in {"yes", "no"}:
-        raise argparse.ArgumentTypeError(f"{text!r} is neither yes nor no")
-    return text == "yes"
-
-
-def _parse_number(text: str) -> int:
-    if not text.isascii() or not text.isdigit():
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number")
-    return int(text)
-
-
-def _parse_count(text: str) -> int:
-    if _parse_number(text) >= 10**18:
-        raise argparse.ArgumentTypeError(f"{text!r} has more than 18 digits")
-    return int(text)
-
-
-def _parse_texts(text: str) -> tuple[str, ...]:
-    return tuple(filter(None, map(str.strip, text.split(","))))
-
-
-def _parse_url(text: str) -> str:
-    if not text.isascii() or not re.fullmatch(r"https?://[^/@?#\s]+(/[^#\s]*)?", text):
-        raise argparse.ArgumentTypeError("give http://HOST/PATH or https://HOST/PATH, without a user")
-    return text
-
-
-def _parse_delay(text: str) -> int:
-    if not 1 <= _parse_number(text) <= MAX_ALERT_DELAY_SECONDS:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number from 1 to {MAX_ALERT_DELAY_SECONDS}")
-    return int(text)
-
-
-def _parse_networks(text: str) -> tuple[str, ...]:
-    try:
-        return tuple(str(ip_network(network)) for network in text.replace(",", " ").split())
-    except ValueError as error:
-        raise argparse.ArgumentTypeError(f"{error}; give networks such as 10.1.0.0/16") from None
-
-
-def _parse_host(text: str) -> Address:
-    host, _, port = text.rpartition(":")
-    if not host or not port.isascii() or not port.isdigit() or int(port) > 65535:
-        raise argparse.ArgumentTypeError(f"{text!r} is not HOST:PORT")
-    return Address(host.removeprefix("[").removesuffix("]"), int(port))
-
-
-def _parse_hosts(text: str) -> tuple[Address, ...]:
-    addresses = tuple(map(_parse_host, text.replace(",", " ").split()))
-    for address in addresses:
-        is_host = re.fullmatch(r"[\w.:-]+", address.host, re.ASCII) and address.host.strip("0.:")
-        if not is_host or not address.port:
-            raise argparse.ArgumentTypeError(f"other nodes cannot connect to {str(address)!r}")
-    return addresses
-
-
-def _parse_partitions(text: str) -> int:
-    if not text.isascii() or not text.isdigit() or not 1 <= int(text) <= MAX_PARTITIONS:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number from 1 to {MAX_PARTITIONS}")
-    return int(text)
-
-
-def _parse_node_id(text: str) -> int:
-    found = re.fullmatch(r"(?:.+-)?(\d+)", text, re.ASCII)
-    if found is None or int(found[1]) >= MAX_NODES:
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number below {MAX_NODES}, or a name that ends in -NUMBER")
-    return int(found[1])
-
-
-def _parse_address(text: str) -> Address:
-    if text.startswith("unix:") and len(text) > len("unix:"):
-        return Address(socket=Path(text.removeprefix("unix:")))
-    return _parse_host(text)
-
-
-def _parse_megabytes(text: str) -> int:
-    if not text.isascii() or not text.isdigit():
-        raise argparse.ArgumentTypeError(f"{text!r} is not a number of megabytes")
-    return int(text) * MEGABYTE
+    if args.data_epoch is None:
+        return None
+    return Origin(args.data_epoch, args.restore_from or "")
 
 
 def token_version_of(audience: str) -> int:
     """Return the /VERSION at the end of an audience, or 0."""
     ending = re.search("/([0-9]{1,18})$", audience)
-    return int(ending[1]) if ending else 0
+    if ending:
+        return int(ending[1])
+    return 0

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.cluster.data_watch import DataWatch
     from flowplane_engine.node.cluster.identity import ClusterIdentity
     from flowplane_engine.node.cluster.log_server import ClusterLogServer
-    from flowplane_engine.node.settings import Address
+    from flowplane_engine.node.option_values import Address
     from flowplane_engine.storage.log.replicated import ReplicatedLog
 
 logger = logging.getLogger(__name__)

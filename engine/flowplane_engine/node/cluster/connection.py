@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 
     from flowplane_engine.node.cluster.identity import ClusterIdentity
-    from flowplane_engine.node.settings import Address
+    from flowplane_engine.node.option_values import Address
 
 logger = logging.getLogger(__name__)
 

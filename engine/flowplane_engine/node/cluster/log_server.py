@@ -21,7 +21,8 @@ if TYPE_CHECKING:
     from collections.abc import Sequence
 
     from flowplane_engine.node.cluster.identity import ClusterIdentity
-    from flowplane_engine.node.settings import Address, ClusterSettings
+    from flowplane_engine.node.option_values import Address
+    from flowplane_engine.node.settings import ClusterSettings
     from flowplane_engine.storage.folder import DataFolder
     from flowplane_engine.storage.log.replicated import ReplicatedLog
 

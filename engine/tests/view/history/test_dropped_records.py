@@ -7,7 +7,7 @@ from types import SimpleNamespace
 
 import pytest
 from flowplane_engine.node.cluster.identity import ClusterIdentity
-from flowplane_engine.node.settings import Address
+from flowplane_engine.node.option_values import Address
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.log.client import LogClient, RequestFailed
 from flowplane_engine.storage.log.holes import read_consecutive
