@@ -11,6 +11,7 @@ from typing import Final
 from flowplane_engine.node.server import frames
 from flowplane_engine.node.server.call import Call
 from flowplane_engine.node.server.dispatch import dispatch_call, explain_error
+from flowplane_engine.node.server.frame_writer import FrameWriter
 from flowplane_engine.node.server.frames import ConnectionFault, ErrorCode, StreamFault
 from flowplane_engine.node.server.headers import HeaderReader, MalformedHeadersError
 from flowplane_engine.node.server.http import (
@@ -24,7 +25,6 @@ from flowplane_engine.node.server.http import (
 from flowplane_engine.node.server.limits import ByteBudget, Limits
 from flowplane_engine.node.server.messages import check_length
 from flowplane_engine.node.server.method import Method
-from flowplane_engine.node.server.sender import FrameWriter
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
 # How many closed streams are remembered, to distinguish late frames from invalid ones.
@@ -39,7 +39,7 @@ class Calls:
         methods: Mapping[str, Method],
         service: HttpService,
         limits: Limits,
-        sender: FrameWriter,
+        writer: FrameWriter,
         budget: ByteBudget,
         on_idle: Callable[[], None],
     ) -> None:
@@ -50,7 +50,7 @@ class Calls:
         self._methods = methods
         self._service = service
         self._limits = limits
-        self._sender = sender
+        self._writer = writer
         self._budget = budget
         self._on_idle = on_idle
         self._headers = HeaderReader(limits.header_bytes)
@@ -86,13 +86,13 @@ class Calls:
         # Handlers whose calls were cancelled count as well: a client could open and reset calls forever.
         if self.is_closed or len(self._open) >= limit or len(self._tasks) >= 2 * limit:
             self._remember_end(stream_id, ends_request)
-            self._sender.write(frames.encode_reset(stream_id, ErrorCode.REFUSED_STREAM))
+            self._writer.write(frames.encode_reset(stream_id, ErrorCode.REFUSED_STREAM))
             return
         if head.http is None:
             method = self._methods.get(head.path)
         else:
             method = None
-        call = Call(stream_id, head, method, self._sender.initial_window)
+        call = Call(stream_id, head, method, self._writer.initial_window)
         self._open[stream_id] = call
         call.has_request = ends_request
         if head.http is not None:
@@ -124,7 +124,7 @@ class Calls:
             padding_bytes += len(data)
         if padding_bytes and not ends_request:
             # A stream's window only covers the message, so replenish it for discarded bytes.
-            self._sender.write(frames.encode_window_update(stream_id, padding_bytes))
+            self._writer.write(frames.encode_window_update(stream_id, padding_bytes))
         if ends_request:
             call.has_request = True
             self._start(call)
@@ -153,22 +153,22 @@ class Calls:
             raise StreamFault(stream_id, ErrorCode.PROTOCOL_ERROR)
         if call.send_window + increment > frames.LARGEST_WINDOW:
             raise StreamFault(stream_id, ErrorCode.FLOW_CONTROL_ERROR)
-        self._sender.adjust_call_window(call, increment)
+        self._writer.adjust_call_window(call, increment)
 
     def change_initial_window(self, size: int) -> None:
         """Follow a client's setting, which changes the windows of all calls."""
-        change = size - self._sender.initial_window
-        self._sender.initial_window = size
+        change = size - self._writer.initial_window
+        self._writer.initial_window = size
         for call in self._open.values():
             if call.send_window + change > frames.LARGEST_WINDOW:
                 raise ConnectionFault(ErrorCode.FLOW_CONTROL_ERROR, "A stream's window is too large.")
-            self._sender.adjust_call_window(call, change)
+            self._writer.adjust_call_window(call, change)
 
     # Ending calls
 
     def reset(self, stream_id: int, code: ErrorCode) -> None:
         """Reset a stream on which the client violated the protocol."""
-        self._sender.write(frames.encode_reset(stream_id, code))
+        self._writer.write(frames.encode_reset(stream_id, code))
         if (call := self._open.get(stream_id)) is not None:
             self._drop(call)
         elif stream_id not in self._ended:
@@ -206,12 +206,12 @@ class Calls:
             return
         if call.is_truncated or call.head.http is not None:
             # The client would report the truncated message instead of reading a status, or knows no gRPC status.
-            self._sender.write(frames.encode_reset(call.stream_id, ErrorCode.CANCEL))
+            self._writer.write(frames.encode_reset(call.stream_id, ErrorCode.CANCEL))
         else:
-            self._sender.send_status(call, status, message)
+            self._writer.send_status(call, status, message)
             if not call.has_request:
                 # The client need not send the rest.
-                self._sender.write(frames.encode_reset(call.stream_id, ErrorCode.NO_ERROR))
+                self._writer.write(frames.encode_reset(call.stream_id, ErrorCode.NO_ERROR))
         self._close(call)
 
     def _drop(self, call: Call) -> None:
@@ -279,7 +279,7 @@ class Calls:
                 raise Refused(call.head.refusal[1], HTTPStatus.REQUEST_HEADER_FIELDS_TOO_LARGE)
             call.responder = self._service(head)
             if type(call.responder) is FileResponder and call.responder.max_body_bytes and not call.has_request:
-                self._sender.write(frames.encode_window_update(call.stream_id, call.responder.max_body_bytes))
+                self._writer.write(frames.encode_window_update(call.stream_id, call.responder.max_body_bytes))
         except Refused as error:
             call.refusal = error
 
@@ -324,7 +324,7 @@ class Calls:
 
     async def _respond(self, call: Call) -> None:
         try:
-            await dispatch_call(call, self._sender, self._limits.message_bytes)
+            await dispatch_call(call, self._writer, self._limits.message_bytes)
         except asyncio.CancelledError:
             # Usually the call has already ended and this does nothing, but a handler can also be cancelled internally.
             self._end(call, RpcStatus.CANCELLED, "The server cancelled the call.")

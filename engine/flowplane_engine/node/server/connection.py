@@ -9,12 +9,12 @@ from typing import Final, cast
 
 from flowplane_engine.node.server import frames
 from flowplane_engine.node.server.calls import Calls
+from flowplane_engine.node.server.frame_writer import FrameWriter
 from flowplane_engine.node.server.frames import ConnectionFault, ErrorCode, FrameReader, StreamFault, encode_frame
 from flowplane_engine.node.server.headers import DECODED_LISTS
 from flowplane_engine.node.server.http import HttpService
 from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits, RateLimit
 from flowplane_engine.node.server.method import Method
-from flowplane_engine.node.server.sender import FrameWriter
 from flowplane_engine.protocol.refusals import RpcStatus
 
 LOG = logging.getLogger(__name__)
@@ -54,8 +54,8 @@ class Connection(asyncio.Protocol):
         self._on_lost = on_lost
         self._on_http1 = on_http1
         budget = ByteBudget(limits.buffered_bytes_per_connection, server_budget)
-        self._sender = FrameWriter(self._loop, budget, limits.buffered_bytes_per_connection)
-        self._calls = Calls(methods, service, limits, self._sender, budget, self._on_idle)
+        self._writer = FrameWriter(self._loop, budget, limits.buffered_bytes_per_connection)
+        self._calls = Calls(methods, service, limits, self._writer, budget, self._on_idle)
         self._frames = FrameReader()
         self._transport: asyncio.Transport | None = None
         self._is_lost = False
@@ -88,7 +88,7 @@ class Connection(asyncio.Protocol):
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Set up a connection after its TLS handshake, if any."""
         self._transport = cast("asyncio.Transport", transport)
-        self._sender.open(self._transport)
+        self._writer.open(self._transport)
         now = self._loop.time()
         self._opened_at = now
         self._received_at = now
@@ -102,17 +102,17 @@ class Connection(asyncio.Protocol):
         for timer in (self._watch_timer, self._close_timer):
             if timer is not None:
                 timer.cancel()
-        self._sender.close()
+        self._writer.close()
         self._calls.drop_all()
         self._on_idle()
 
     def pause_writing(self) -> None:
         """Stop sending data until the client has read more."""
-        self._sender.pause()
+        self._writer.pause()
 
     def resume_writing(self) -> None:
         """Send data again."""
-        self._sender.resume()
+        self._writer.resume()
 
     def data_received(self, data: bytes) -> None:
         """Process bytes from the client."""
@@ -142,7 +142,7 @@ class Connection(asyncio.Protocol):
             return
         self._is_draining = True
         # Calls may still be in flight, so send the last stream id only after the client has seen the GOAWAY.
-        self._sender.write(
+        self._writer.write(
             frames.encode_goaway(frames.LARGEST_STREAM_ID, ErrorCode.NO_ERROR),
             encode_frame(frames.PING, 0, 0, _GOAWAY_PING),
         )
@@ -165,7 +165,7 @@ class Connection(asyncio.Protocol):
     def _refuse_calls(self) -> None:
         if not self._calls.is_closed:
             self._calls.is_closed = True
-            self._sender.write(frames.encode_goaway(self._calls.last_stream_id, ErrorCode.NO_ERROR))
+            self._writer.write(frames.encode_goaway(self._calls.last_stream_id, ErrorCode.NO_ERROR))
             self._on_idle()
 
     def _fail(self, code: ErrorCode, reason: str) -> None:
@@ -173,9 +173,9 @@ class Connection(asyncio.Protocol):
         LOG.info("Closed a connection (%s): %s", code.name, reason)
         self._is_closing = True
         self._calls.drop_all()
-        self._sender.write(frames.encode_goaway(self._calls.last_stream_id, code, reason))
-        self._sender.flush()
-        self._sender.close()
+        self._writer.write(frames.encode_goaway(self._calls.last_stream_id, code, reason))
+        self._writer.flush()
+        self._writer.close()
         if self._transport is not None and self._transport.can_write_eof():
             self._transport.write_eof()
         # Closing immediately, with unread client data, would lose the last frame in flight.
@@ -184,7 +184,7 @@ class Connection(asyncio.Protocol):
     def _close(self) -> None:
         self._is_closing = True
         if self._transport is not None and not self._is_lost:
-            self._sender.flush()
+            self._writer.flush()
             self._transport.close()
             self._schedule_close(self._transport.abort)
 
@@ -219,7 +219,7 @@ class Connection(asyncio.Protocol):
                 LOG.info("Dropped a connection whose client does not respond.")
                 self.abort()
             elif silent_seconds >= self._limits.keepalive_seconds:
-                self._sender.write(_KEEPALIVE_PING)
+                self._writer.write(_KEEPALIVE_PING)
         elif now - self._called_at >= self._limits.idle_seconds:
             self.shut_down()
 
@@ -241,7 +241,7 @@ class Connection(asyncio.Protocol):
             return b""
         rest = self._preface[len(frames.CLIENT_PREFACE) :]
         self._preface = None
-        self._sender.write(
+        self._writer.write(
             frames.encode_settings(
                 {
                     frames.MAX_CONCURRENT_STREAMS: self._limits.streams_per_connection,
@@ -273,7 +273,7 @@ class Connection(asyncio.Protocol):
     def _receive_data(self, flags: int, stream_id: int, payload: bytes) -> None:
         self._received_bytes += len(payload)
         if self._received_bytes > _RECEIVE_WINDOW // 2:
-            self._sender.write(frames.encode_window_update(0, self._received_bytes))
+            self._writer.write(frames.encode_window_update(0, self._received_bytes))
             self._received_bytes = 0
         data = frames.strip_padding(flags, payload)
         if not data and not flags & frames.END_STREAM:
@@ -324,11 +324,11 @@ class Connection(asyncio.Protocol):
             self._count_reset()
         self._has_settings = True
         # The acknowledgement must precede any data that only the new settings allow.
-        self._sender.write(encode_frame(frames.SETTINGS, frames.ACK, 0))
+        self._writer.write(encode_frame(frames.SETTINGS, frames.ACK, 0))
         if settings.get(frames.HEADER_TABLE_SIZE, frames.DEFAULT_TABLE_BYTES) < frames.DEFAULT_TABLE_BYTES:
-            self._sender.confirm_no_table()
+            self._writer.confirm_no_table()
         if frames.MAX_FRAME_SIZE in settings:
-            self._sender.limit_frames(settings[frames.MAX_FRAME_SIZE])
+            self._writer.limit_frames(settings[frames.MAX_FRAME_SIZE])
         if frames.INITIAL_WINDOW_SIZE in settings:
             self._calls.change_initial_window(settings[frames.INITIAL_WINDOW_SIZE])
 
@@ -340,7 +340,7 @@ class Connection(asyncio.Protocol):
             raise ConnectionFault(ErrorCode.FRAME_SIZE_ERROR, "A PING must have 8 bytes.")
         if not flags & frames.ACK:
             self._count_control_frame()
-            self._sender.write(encode_frame(frames.PING, frames.ACK, 0, payload))
+            self._writer.write(encode_frame(frames.PING, frames.ACK, 0, payload))
         elif payload == _GOAWAY_PING:
             self._refuse_calls()
 
@@ -354,7 +354,7 @@ class Connection(asyncio.Protocol):
         if stream_id:
             self._calls.receive_window_update(stream_id, increment)
         elif increment:
-            self._sender.increase_window(increment)
+            self._writer.increase_window(increment)
         else:
             raise ConnectionFault(ErrorCode.PROTOCOL_ERROR, "A window increment must not be 0.")
 
@@ -366,7 +366,7 @@ class Connection(asyncio.Protocol):
         self._control_frames += 1
         if self._control_frames < _CONTROL_FRAMES_AT_ONCE:
             return
-        excess = self._control_frames - _CONTROL_FRAMES_PER_RESPONSE * self._sender.take_data_frames()
+        excess = self._control_frames - _CONTROL_FRAMES_PER_RESPONSE * self._writer.take_data_frames()
         self._control_frames = 0
         if excess > 0 and not self._control_rate.allows(self._received_at, excess):
             raise ConnectionFault(ErrorCode.ENHANCE_YOUR_CALM, "Too many control frames were sent.")

@@ -8,10 +8,10 @@ from pathlib import Path
 from typing import Any, Final
 
 from flowplane_engine.node.server.call import Call
+from flowplane_engine.node.server.frame_writer import FrameWriter
 from flowplane_engine.node.server.headers import RESPONSE_HEADERS, encode_fields, encode_http_response
 from flowplane_engine.node.server.http import describe_refusal, fit_response
 from flowplane_engine.node.server.messages import parse_request
-from flowplane_engine.node.server.sender import FrameWriter
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
@@ -20,7 +20,7 @@ LOG = logging.getLogger(__name__)
 _LOGGED_PLACES: Final = 5
 
 
-async def dispatch_call(call: Call, sender: FrameWriter, limit_bytes: int) -> None:
+async def dispatch_call(call: Call, writer: FrameWriter, limit_bytes: int) -> None:
     """Respond to a complete request and send the status. Stop early if something else ends the call.
 
     Raises:
@@ -28,7 +28,7 @@ async def dispatch_call(call: Call, sender: FrameWriter, limit_bytes: int) -> No
     """
     method = call.method
     if method is None:
-        await _respond_http(call, sender)
+        await _respond_http(call, writer)
         return
     request = parse_request(call.body, call.head.encoding, method.request_type, limit_bytes)
     call.body = b""
@@ -39,7 +39,7 @@ async def dispatch_call(call: Call, sender: FrameWriter, limit_bytes: int) -> No
     if call.head.idempotency_key:
         IDEMPOTENCY_KEY.set(call.head.idempotency_key)
     if method.is_streaming:
-        await _send_responses(call, sender, method.handler(request))
+        await _send_responses(call, writer, method.handler(request))
     else:
         pending: Any
         if method.handle_with_header:
@@ -52,28 +52,28 @@ async def dispatch_call(call: Call, sender: FrameWriter, limit_bytes: int) -> No
         else:
             metadata = method.take_metadata(response)
         message = response.SerializeToString()
-        if call.has_ended or (not metadata and sender.send_response(call, message)):
+        if call.has_ended or (not metadata and writer.send_response(call, message)):
             return
         if metadata:
-            sender.send_headers(call, RESPONSE_HEADERS + encode_fields(*metadata))
-        await sender.send_message(call, message)
+            writer.send_headers(call, RESPONSE_HEADERS + encode_fields(*metadata))
+        await writer.send_message(call, message)
     if not call.has_ended:
-        sender.send_status(call, RpcStatus.OK)
+        writer.send_status(call, RpcStatus.OK)
 
 
-async def _send_responses(call: Call, sender: FrameWriter, responses: Any) -> None:
+async def _send_responses(call: Call, writer: FrameWriter, responses: Any) -> None:
     try:
         async for response in responses:
             if call.has_ended:
                 return
-            await sender.send_message(call, response.SerializeToString())
+            await writer.send_message(call, response.SerializeToString())
     finally:
         # A generator that waits at a `yield` would otherwise clean up only when the garbage collector finds it.
         if hasattr(responses, "aclose"):
             await responses.aclose()
 
 
-async def _respond_http(call: Call, sender: FrameWriter) -> None:
+async def _respond_http(call: Call, writer: FrameWriter) -> None:
     head = call.head.http
     assert head is not None
     if call.refusal is not None:
@@ -81,13 +81,13 @@ async def _respond_http(call: Call, sender: FrameWriter) -> None:
     else:
         assert call.responder is not None
         call.body = bytes(call.body)
-        response = fit_response(call.responder, sender.budget, head, await call.responder(call.body))
+        response = fit_response(call.responder, writer.budget, head, await call.responder(call.body))
     if call.has_ended:
         return
-    sender.send_headers(call, encode_http_response(response))
+    writer.send_headers(call, encode_http_response(response))
     if response.body and head.method != "HEAD":
-        await sender.send_data(call, response.body)
-    sender.end_data(call)
+        await writer.send_data(call, response.body)
+    writer.end_data(call)
 
 
 def explain_error(error: Exception, path: str) -> tuple[RpcStatus, str]:
