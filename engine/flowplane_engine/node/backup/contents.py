@@ -211,7 +211,7 @@ class Reason(StrEnum):
     OTHER_PARTITIONS = "other_partitions"
     ERASURES_LOCKED = "erasures_locked"
     REPLACED = "replaced"
-    NOT_SEALED = "not_sealed"
+    NOT_FROZEN = "not_sealed"
     FOLDER_NOT_EMPTY = "folder_not_empty"
     DATA_NOT_KEPT = "data_not_kept"
     DISK_FULL = "disk_full"

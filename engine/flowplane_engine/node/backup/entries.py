@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 import msgspec
 
 from flowplane_engine.node.backup.contents import ENTRIES_FILE, Reason, TransferFailed
-from flowplane_engine.node.partitions.entries import Changes, open_entry
+from flowplane_engine.node.partitions.entries import Changes, decrypt_entry
 from flowplane_engine.protocol.entries import OFFSETS, Entry
 
 if TYPE_CHECKING:
@@ -49,4 +49,4 @@ def read_entries(folder: Path, until: int | None, cipher: Cipher) -> list[Entry]
         return []
     except (msgspec.MsgspecError, UnicodeError):
         raise TransferFailed(Reason.BACKUP_DAMAGED) from None
-    return [open_entry(cipher, entry) for entry in entries.values() if entry.value]
+    return [decrypt_entry(cipher, entry) for entry in entries.values() if entry.value]

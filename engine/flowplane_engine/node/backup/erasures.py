@@ -121,12 +121,12 @@ async def fetch_own_erasures(versions: DataVersions, settings: Settings) -> byte
     folder = versions.make_scratch_folder()
     try:
         await Transfer(DownloadErasures(), settings.store, str(folder)).run()
-        return open_erasures(folder, settings, settings.store.prefix)
+        return decrypt_erasures(folder, settings, settings.store.prefix)
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
 
-def open_erasures(fetched: Path, settings: Settings, prefix: str) -> bytes | None:
+def decrypt_erasures(fetched: Path, settings: Settings, prefix: str) -> bytes | None:
     """Return the erasures from a store's prefix. Raises `TransferFailed` if the view could not apply them."""
     if not (settings.layout.has_log_server and (fetched / ERASURES_FILE).exists()):
         return None

@@ -15,7 +15,7 @@ from flowplane_engine.core.records.freeze import NO_FREEZE
 from flowplane_engine.node.backup.contents import Manifest, Reason, TransferFailed, file_names, name_earlier_log
 from flowplane_engine.node.backup.cut import find_position, read_batches, replay_together
 from flowplane_engine.node.backup.entries import read_entries
-from flowplane_engine.node.backup.erasures import fetch_own_erasures, open_erasures
+from flowplane_engine.node.backup.erasures import decrypt_erasures, fetch_own_erasures
 from flowplane_engine.node.backup.transfer import Download, Transfer
 from flowplane_engine.protocol.connectors import OFF_BY_DEFAULT
 from flowplane_engine.protocol.entries import Entry, Restored
@@ -73,7 +73,7 @@ _FAILURES: Final = {
         Problem.BACKUP_UNUSABLE,
         "no key in FLOWPLANE_ENGINE_SEALING_KEYS opens its erasures, so erased data would come back",
     ),
-    Reason.NOT_SEALED: (Problem.BACKUP_UNUSABLE, "--prefetch needs one that is sealed for this --data-epoch"),
+    Reason.NOT_FROZEN: (Problem.BACKUP_UNUSABLE, "--prefetch needs one that is sealed for this --data-epoch"),
     Reason.FOLDER_NOT_EMPTY: (Problem.INVALID_SETTING, "a move needs an empty folder"),
     Reason.DISK_FULL: (Problem.DISK_FULL, "there is not enough disk space"),
 }
@@ -157,7 +157,7 @@ async def _download(download: Download, settings: Settings, folder: Path) -> Non
     await Transfer(download, settings.store, str(folder)).run()
     if not Manifest.read(folder).fits(settings.layout):
         raise TransferFailed(Reason.OTHER_PARTITIONS)
-    open_erasures(folder, settings, download.source.prefix)
+    decrypt_erasures(folder, settings, download.source.prefix)
 
 
 async def restore(
@@ -266,11 +266,11 @@ async def _load(
 ) -> _Backup:
     try:
         await fetch(versions, settings, requested, on_prefetched)
-        erasures = open_erasures(versions.fetched, settings, Source.parse(requested.backup).prefix)
+        erasures = decrypt_erasures(versions.fetched, settings, Source.parse(requested.backup).prefix)
         backup = _read(versions.fetched, settings, target)._replace(erasures=erasures)
         if settings.prefetch is not None and backup.is_frozen_for(requested.timeline) != bool(on_prefetched):
             if on_prefetched:
-                raise TransferFailed(Reason.NOT_SEALED)
+                raise TransferFailed(Reason.NOT_FROZEN)
             raise TransferFailed(Reason.FOLDER_NOT_EMPTY)
     except TransferFailed as error:
         versions.delete(versions.fetched)

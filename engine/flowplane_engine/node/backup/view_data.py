@@ -36,7 +36,7 @@ class Views(Protocol):
     def find_generation(self) -> int:
         """Return the generation of the files that a checkpoint would have now, or 0 if there are none."""
 
-    def has_room_for_checkpoint(self) -> bool:
+    def has_space_for_checkpoint(self) -> bool:
         """Return whether this node's disk could take a checkpoint now."""
 
     async def take_checkpoint(self, folder: Path, stack: ExitStack) -> tuple[int, Checkpoint]:
@@ -78,7 +78,7 @@ class ViewData:
         checkpoint = Checkpoint(lacks_events=True)
         # A backup fails without the history. A restore point does without, because archiving the log must not wait. The
         # next chain then has the history.
-        if is_backup or self.views.has_room_for_checkpoint():
+        if is_backup or self.views.has_space_for_checkpoint():
             chain.generation, checkpoint = await self.views.take_checkpoint(folder, stack)
         else:
             logger.error("archive_lacks_history reason=no_space")

@@ -127,7 +127,7 @@ class BackupWriter:
                 # A backup that is taken because the last one is damaged must not build on it.
                 # A frozen cluster skips that check: its clients are waiting, and the move's target verifies the backup
                 # anyway.
-                previous = await self._find_newest(reads_content=not self._node.seal.sealed_for)
+                previous = await self._find_newest(reads_content=not self._node.freeze.sealed_for)
                 # In a cluster, a change of leader may interrupt an export, and is no reason to fail.
                 retries = _CLUSTER_RETRIES if self._node.layout.is_cluster else 0
                 for _ in range(retries):
@@ -214,7 +214,7 @@ class BackupWriter:
     def _needs_new_chain(self, previous: Manifest, number: int | None, now: int) -> bool:
         """Return whether to begin a new chain. Without disk space for a checkpoint, a chain grows beyond its limits."""
         views = self._view.views
-        counts_unfinished = number is not None and views.has_room_for_checkpoint()
+        counts_unfinished = number is not None and views.has_space_for_checkpoint()
         if self._erasures.ends(previous.archive, counts_unfinished=counts_unfinished):
             return True
         assert previous.archive is not None
@@ -223,8 +223,8 @@ class BackupWriter:
         if previous.release != __version__ or now < previous.archive.since or (lacks_history and number is not None):
             return True
         # The target of a move has this chain already.
-        is_outgrown = _is_outgrown(previous.archive, now) and not self._node.seal.sealed_for
-        return (lacks_history or is_outgrown) and views.has_room_for_checkpoint()
+        is_outgrown = _is_outgrown(previous.archive, now) and not self._node.freeze.sealed_for
+        return (lacks_history or is_outgrown) and views.has_space_for_checkpoint()
 
     async def _read_changes(self, chain: Chain | None, number: int | None) -> Changes:
         """Call this before the logs are cut, so that no source's offsets are ahead of its messages."""

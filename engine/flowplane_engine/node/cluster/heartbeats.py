@@ -59,7 +59,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
         tracing: how it traces instances. The others follow the active view's node.
         load: the share of a core that it has used lately.
         served_jobs: see `ReadyJobs.list_served`.
-        seal, quiet_for: `current` and `quiet_for` of `FreezeSwitch`.
+        freeze, quiet_for: `current` and `quiet_for` of `FreezeSwitch`.
         replaced_by: see `Node`.
         shares_access: it has `Node.serve_access`.
     """
@@ -83,7 +83,7 @@ class Heartbeat(msgspec.Struct, frozen=True):
     holes: dict[int, int] = {}
     load: float = 0.0
     served_jobs: frozenset[int] = frozenset()
-    seal: Freeze = NO_FREEZE
+    freeze: Freeze = msgspec.field(default=NO_FREEZE, name="seal")
     quiet_for: int = 0
     replaced_by: int = 0
     shares_access: bool = False

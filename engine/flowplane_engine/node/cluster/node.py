@@ -73,10 +73,9 @@ class ClusterNode(Node):
         clock = EngineClock(self._read_time)
         assert cluster is not None
         identity = ClusterIdentity(cluster, layout, origin)
+        self._server: ClusterLogServer | None = None
         if layout.has_log_server:
             self._server = ClusterLogServer(folder, cluster, identity)
-        else:
-            self._server = None
         first = layout.node_id % layout.replicas
         addresses = [*cluster.log_servers[first:], *cluster.log_servers[:first]]
         if self._server is not None:
@@ -113,7 +112,7 @@ class ClusterNode(Node):
         self._succession = Succession(layout.node_id, replicas)
         self._connected_ticks = 0
         self._has_news = asyncio.Event()
-        self.seal.listeners.append(self._has_news.set)
+        self.freeze.listeners.append(self._has_news.set)
         self._replicas_may_run = asyncio.Event()
         for replica in replicas.values():
             replica.report_change = self._has_news.set
@@ -374,8 +373,8 @@ class ClusterNode(Node):
             holes=self._server.holes if self._server else {},
             load=self._load,
             served_jobs=self._served_jobs,
-            seal=self.seal.current,
-            quiet_for=self.seal.quiet_for,
+            freeze=self.freeze.current,
+            quiet_for=self.freeze.quiet_for,
             replaced_by=self.replaced_by,
             shares_access=self.serve_access is not None,
             data=self._data.describe(),
@@ -416,7 +415,7 @@ class ClusterNode(Node):
         if heartbeat.node_id == self.layout.node_id:
             return
         self.hear_of_owner(heartbeat.replaced_by)
-        self.seal.follow(heartbeat.seal)
+        self.freeze.follow(heartbeat.freeze)
         self._time.hear(heartbeat.node_id, heartbeat.wall_ms)
         self._missing_since.pop(heartbeat.node_id, None)
         if heartbeat.view:

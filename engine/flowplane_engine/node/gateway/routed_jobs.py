@@ -49,7 +49,7 @@ class RoutedJobCalls:
         elif room:
             for replica in self._node.replicas.values():
                 if replica.partition.accepts_commands:
-                    replica.partition.check_room()
+                    replica.partition.check_capacity()
             wanted = read_request(request, room, wait_ms)
             wanted.fetch = partial(self._fetch, request)
             if jobs := await self._node.ready_jobs.poll(wanted):

@@ -38,7 +38,7 @@ class NodeStatus:
         seal: FreezeKeeper,
         access: AccessRoutes,
     ) -> None:
-        self._seal = seal
+        self._freeze = seal
         self._access = access
         self._node = node
         self._versions = versions
@@ -103,7 +103,7 @@ class NodeStatus:
             **describe_program(is_used=node.layout.has_log_server),
             **self._archiver.describe(),
             **self._view.describe(),
-            **self._seal.describe(),
+            **self._freeze.describe(),
             **self._access.describe(),
         }
 

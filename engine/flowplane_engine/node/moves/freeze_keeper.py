@@ -38,13 +38,13 @@ class FreezeKeeper:
         self._port = port
         self._views = views
         self._settings = settings
-        self._seal = node.seal
+        self._freeze = node.freeze
         self._has_news = asyncio.Event()
         self._was_port_taken = False
-        self._seal.request(settings.sealed_for)
+        self._freeze.request(settings.sealed_for)
         # This is true from a freeze until the node listens again, but not during a restart long after a move.
-        self._is_pausing = bool(self._seal.current.sealed_for)
-        self._seal.listeners.append(self._has_news.set)
+        self._is_pausing = bool(self._freeze.current.sealed_for)
+        self._freeze.listeners.append(self._has_news.set)
 
     @property
     def routes(self) -> Routes:
@@ -53,8 +53,8 @@ class FreezeKeeper:
 
     def describe(self) -> dict[str, Any]:
         """Return the freeze's part of the node's status."""
-        freeze = self._seal
-        number = self._seal.current.sealed_for
+        freeze = self._freeze
+        number = self._freeze.current.sealed_for
         is_quiet = (
             bool(number) and self._node.is_ready and all(member.quiet_for == number for member in self._node.members)
         )
@@ -67,7 +67,7 @@ class FreezeKeeper:
     async def start(self) -> None:
         """Listen before the logs are read, unless they may have a freeze. Raises `CannotRun`."""
         settings = self._settings
-        freeze = self._seal.current
+        freeze = self._freeze.current
         may_be_frozen = freeze.sealed_for or (settings.layout.is_cluster and settings.may_move)
         # Connections to a shared port must go to the nodes that can answer them.
         if not may_be_frozen and not settings.shares_port:
@@ -75,7 +75,7 @@ class FreezeKeeper:
 
     async def run(self) -> None:
         """Run until this is cancelled. Raises `CannotRun`."""
-        freeze = self._seal
+        freeze = self._freeze
         port = self._port
         while True:
             self._has_news.clear()
@@ -100,7 +100,7 @@ class FreezeKeeper:
             await self._port.open()
         except CannotRun as error:
             # The other side of a move may still have the port.
-            if not self._seal.current.number:
+            if not self._freeze.current.number:
                 raise
             if not self._was_port_taken:
                 logger.warning("waiting_for_port reason=%s", error)
@@ -110,7 +110,7 @@ class FreezeKeeper:
         number = read_number(query, "for", lowest=1)
         if not await self._request(number, is_lifted=False):
             return NOT_READY
-        if (sealed_for := self._seal.current.sealed_for) != number:
+        if (sealed_for := self._freeze.current.sealed_for) != number:
             if sealed_for:
                 return _OTHER_FREEZE
             return _LIFTED
@@ -118,7 +118,7 @@ class FreezeKeeper:
 
     async def _lift(self, query: Query) -> HttpResponse:
         number = read_number(query, "for", lowest=1)
-        if self._seal.current.sealed_for not in (0, number):
+        if self._freeze.current.sealed_for not in (0, number):
             return _OTHER_FREEZE
         if await self._request(number, is_lifted=True):
             return json_response(self.describe())
@@ -130,12 +130,12 @@ class FreezeKeeper:
         common_format = node.replicas[FIRST_PARTITION].partition.room.find_common_format()
         if node.state != "serving" or common_format < CONTROLS_FORMAT:
             return False
-        self._seal.request(number, is_lifted=is_lifted)
+        self._freeze.request(number, is_lifted=is_lifted)
         return await self._wait_until_logged(len(node.replicas) - 1)
 
     async def _wait_until_logged(self, max_unlogged: int) -> bool:
         deadline = time.monotonic() + _LOGGING_SECONDS
-        while self._seal.count_unlogged() > max_unlogged:
+        while self._freeze.count_unlogged() > max_unlogged:
             if time.monotonic() > deadline:
                 return False
             await asyncio.sleep(_POLL_SECONDS)

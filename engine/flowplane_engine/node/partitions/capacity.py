@@ -86,10 +86,9 @@ class Capacity:
         if memory_limit_bytes:
             self._tight_bytes = _TIGHT_SHARE * memory_limit_bytes
             self._low_bytes = LOW_MEMORY_SHARE * memory_limit_bytes
+        self._own_bytes = inf
         if memory_size_bytes:
             self._own_bytes = memory_size_bytes - _OTHER_PROCESSES_BYTES - _BUFFER_BYTES
-        else:
-            self._own_bytes = inf
         self._full_bytes = max(self._low_bytes, min(memory_limit_bytes, self._own_bytes - _RESERVE_BYTES))
         self._fork: BackgroundWork | None = None
         self._fork_bytes = 0

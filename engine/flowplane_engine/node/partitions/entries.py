@@ -96,7 +96,7 @@ class EntryStore:
                 return Replica("")
             created = await self._bucket.create(client)
             return Replica(created.id)
-        return Replica(head.id, head.last, [open_entry(self._cipher, entry) for entry in entries], has_loss)
+        return Replica(head.id, head.last, [decrypt_entry(self._cipher, entry) for entry in entries], has_loss)
 
     async def _read_without_loss(self, bucket_id: str = "", after: int = 0) -> Found:
         found = await self._bucket.read(await self._node.connect_for_view(), bucket_id, after)
@@ -127,7 +127,7 @@ class EntryStore:
         return entry._replace(value=self._cipher.encrypt(entry.key, content))
 
 
-def open_entry(cipher: Cipher, entry: KeyValue) -> Entry:
+def decrypt_entry(cipher: Cipher, entry: KeyValue) -> Entry:
     """Decrypt a stored entry."""
     if not entry.value or entry.key == LEASE:
         return Entry(entry.key, entry.value, entry.revision)

@@ -48,7 +48,7 @@ class FreezeSwitch:
         with suppress(OSError, ValueError):
             self._use(msgspec.json.decode((folder.path / FREEZE_FILE).read_bytes(), type=Freeze))
         for replica in replicas:
-            replica.listeners.append(lambda changed: self.follow(changed.seal))
+            replica.listeners.append(lambda changed: self.follow(changed.freeze))
 
     @property
     def timeline(self) -> int:
@@ -65,11 +65,11 @@ class FreezeSwitch:
     @property
     def sealed_for(self) -> int:
         """The number of the freeze that is in force on any partition, or 0."""
-        return max(self.current.sealed_for, *(replica.seal.sealed_for for replica in self._replicas))
+        return max(self.current.sealed_for, *(replica.freeze.sealed_for for replica in self._replicas))
 
     def count_unlogged(self) -> int:
         """Count the partitions that do not have `current` on disk."""
-        return sum(replica.seal != self.current for replica in self._replicas)
+        return sum(replica.freeze != self.current for replica in self._replicas)
 
     def request(self, number: int, *, is_lifted: bool = False) -> None:
         """Freeze the cluster or lift the freeze, unless a later request has already taken effect."""

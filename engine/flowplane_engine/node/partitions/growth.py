@@ -67,7 +67,7 @@ class PartitionGrowth:
             added < self._target
             and added == self.count_open()
             and partition.accepts_commands
-            and not partition.is_sealed
+            and not partition.is_frozen
         ):
             # A shortage is checked again with every batch.
             with suppress(Overloaded, CommandFailed):

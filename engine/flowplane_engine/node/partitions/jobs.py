@@ -46,7 +46,7 @@ class Host(Protocol):
     def check_leading(self) -> None:
         """Raise `Unavailable` when this node does not lead the partition."""
 
-    def check_room(self) -> None:
+    def check_capacity(self) -> None:
         """Raise `Overloaded` when nothing can be written."""
 
     def execute(self, command: Callable[..., T], *args: Any) -> T:
@@ -88,7 +88,7 @@ class JobDispatcher:
             Overloaded: the disk is full.
         """
         self._host.check_leading()
-        self._host.check_room()
+        self._host.check_capacity()
         waiter = Waiter(request)
         if not request.wait_ms:
             self._hand_out_to(waiter, request.limit, self.own)

@@ -76,13 +76,12 @@ class Node(ABC):
         self.clock = clock
         self.capacity = capacity
         self.growth = PartitionGrowth(replicas, folder)
+        self.relay: Relay | None = None
         if len(replicas) > 1:
             self.relay = Relay(replicas)
-        else:
-            self.relay = None
         self.ready_jobs = ReadyJobs(replicas)
         self.tracing = TracingSwitch(folder.path, [replica.partition for replica in replicas.values()])
-        self.seal = FreezeSwitch(replicas.values(), folder, self.tracing)
+        self.freeze = FreezeSwitch(replicas.values(), folder, self.tracing)
         self.replaced_by = 0
         self.hear_of_owner: Callable[[int], None] = lambda _: None
         self.address = ("", 0)
@@ -126,7 +125,7 @@ class Node(ABC):
     @property
     def is_held(self) -> bool:
         """Whether this node is frozen for a move, or has been replaced by a copy that runs elsewhere."""
-        return bool(self.seal.sealed_for or self.replaced_by)
+        return bool(self.freeze.sealed_for or self.replaced_by)
 
     # For the gateway --------------------------------------------------------------------------------------------------
 
@@ -154,7 +153,7 @@ class Node(ABC):
         shortage = self.capacity.shortage or ""
         lag = self.view_lag.measure()
         return [
-            Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=lag, quiet_for=self.seal.quiet_for)
+            Member(self.layout.node_id, *self.address, shortage=shortage, view_lag=lag, quiet_for=self.freeze.quiet_for)
         ]
 
     async def forward(self, partition: int, call: bytes, seconds: float) -> bytes:

@@ -103,16 +103,16 @@ class Partition:
     Attributes:
         wait_for_delivery: waits a short time until the requests to other partitions have taken effect.
         tracer: None while the cluster exports no traces.
-        is_sealed: the partition runs no command, although this node may lead.
+        is_frozen: the partition runs no command, although this node may lead.
     """
 
     def __init__(self, clock: Clock, capacity: CapacitySource, *, is_replicated: bool = False) -> None:
         """If `is_replicated`, another node may take over, which this node learns only when it appends."""
         self.wait_for_delivery: Callable[[], Awaitable[object]] | None = None
         self.tracer: Tracer | None = None
-        self.is_sealed = False
+        self.is_frozen = False
         self._is_halted = False
-        self._seal = NO_FREEZE
+        self._freeze = NO_FREEZE
         self._is_replicated = is_replicated
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
@@ -232,7 +232,7 @@ class Partition:
         if not self._is_leading:
             raise Unavailable(self._unavailable_reason)
 
-    def check_room(self, *, is_growing: bool = False) -> None:
+    def check_capacity(self, *, is_growing: bool = False) -> None:
         """Raise `Overloaded` when there is too little disk space or memory for a command."""
         shortage = self._capacity.shortage
         if shortage is not None and (is_growing or shortage is Shortage.DISK_FULL):
@@ -246,7 +246,7 @@ class Partition:
             CommandRejected, Unavailable, CommandFailed: as `submit`.
         """
         self.check_leading()
-        if self.is_sealed:
+        if self.is_frozen:
             raise Unavailable(FROZEN_REASON)
         engine = self.engine
         engine.set_time(self._clock.read_ms())
@@ -313,7 +313,7 @@ class Partition:
         batch = Batch()
         try:
             self._log_freeze()
-            if failed_item is not None and not self.is_sealed:
+            if failed_item is not None and not self.is_frozen:
                 self.counts.set_aside += 1
                 self.execute(engine.set_aside, failed_item)
             self._process_due()
@@ -349,9 +349,9 @@ class Partition:
         self._unavailable_reason = reason
         self._wake.set()
 
-    def follow_freeze(self, seal: Freeze) -> None:
+    def follow_freeze(self, freeze: Freeze) -> None:
         """Log a freeze or its lifting now, or else before the first command that this node runs as the leader."""
-        self._seal = seal
+        self._freeze = freeze
         self._log_freeze()
 
     def follow_clock(self) -> None:
@@ -362,7 +362,7 @@ class Partition:
 
     def halt(self) -> None:
         """Run no further command in this process."""
-        self.is_sealed = True
+        self.is_frozen = True
         self._is_halted = True
 
     def end_waits(self, error: Exception) -> None:
@@ -380,14 +380,14 @@ class Partition:
     def _log_freeze(self) -> None:
         """Log a changed freeze. A freeze applies at once, but its lifting applies only once it is in the open batch."""
         engine = self.engine
-        seal = self._seal.merge(engine.state.seal)
-        if seal != engine.state.seal and self.is_leading:
+        freeze = self._freeze.merge(engine.state.seal)
+        if freeze != engine.state.seal and self.is_leading:
             with suppress(Overloaded, CommandRejected):
-                self.check_room()
+                self.check_capacity()
                 engine.set_time(self._clock.read_ms())
-                engine.change_freeze(seal, self.room.find_common_format())
+                engine.change_freeze(freeze, self.room.find_common_format())
                 self._wake.set()
-        self.is_sealed = self._is_halted or bool(seal.sealed_for or engine.state.seal.sealed_for)
+        self.is_frozen = self._is_halted or bool(freeze.sealed_for or engine.state.seal.sealed_for)
 
     def _admit(self, command: Callable[..., Any], size: int) -> None:
         """Refuse a command if the open batch is full, or if disk space or memory is short."""
@@ -404,11 +404,11 @@ class Partition:
         if is_full:
             self.counts.refusals += 1
             raise Overloaded
-        self.check_room(is_growing=command.__name__ not in FINISHING_COMMANDS)
+        self.check_capacity(is_growing=command.__name__ not in FINISHING_COMMANDS)
 
     def _close_batch(self) -> Batch:
         """Hand out jobs, and begin a new open batch."""
-        if self._failure is None and not self.is_sealed and self._capacity.shortage is not Shortage.DISK_FULL:
+        if self._failure is None and not self.is_frozen and self._capacity.shortage is not Shortage.DISK_FULL:
             # The failure is recorded, and what was complete before it is still written.
             with suppress(CommandFailed):
                 self.jobs.hand_out()
@@ -444,7 +444,7 @@ class Partition:
     def _process_due(self) -> None:
         """Process the items that are due now."""
         self._timer = None
-        if self.is_sealed:
+        if self.is_frozen:
             return
         shortage = self._capacity.shortage
         if self.accepts_commands and len(self.engine.events) < MAX_OPEN_EVENTS and shortage is not Shortage.DISK_FULL:

@@ -40,7 +40,7 @@ class Relay:
             async with asyncio.timeout(seconds):
                 for receiver_id, number in sent.items():
                     while self._replicas[receiver_id].received.get(sender_id, 0) < number:
-                        if self._replicas[receiver_id].seal.sealed_for:
+                        if self._replicas[receiver_id].freeze.sealed_for:
                             return False
                         await self._changed.wait()
                 return True
@@ -69,7 +69,7 @@ def _carry(source: Replica, target: Replica) -> None:
     # While a partition is added, and while a state is loaded, one of the two may not know the other.
     if (
         not partition.accepts_commands
-        or partition.is_sealed
+        or partition.is_frozen
         or source.id not in target.state.outboxes
         or target.id not in source.state.outboxes
     ):
@@ -82,13 +82,13 @@ def _carry(source: Replica, target: Replica) -> None:
     # A full disk is checked again with every batch, and a failed request is set aside once the state is loaded again.
     with suppress(Overloaded, CommandFailed):
         if arrived > engine.state.outboxes[source.id].delivered:
-            partition.check_room()
+            partition.check_capacity()
             partition.execute(engine.confirm_delivery, source.id, arrived)
             # That only frees memory, so it waits for the next batch, unless a backlog's next portion follows from it.
             if engine.state.backlogs:
                 partition.request_commit()
         if sent > received:
-            partition.check_room()
+            partition.check_capacity()
             if received >= outbox.delivered:
                 partition.execute(engine.receive, source.id, outbox.read(received, sent))
             elif outbox.sent == sent:

@@ -41,7 +41,7 @@ class Replica:
     Attributes:
         sent, received: for each other partition, the number of the last request to it and from it that is on disk.
         known_partitions: how many partitions the cluster has, according to this partition's records on disk.
-        seal: whether the partition is frozen for a move, according to the same records.
+        freeze: whether the partition is frozen for a move, according to the same records.
         listeners: called after each change that is on disk.
     """
 
@@ -58,7 +58,7 @@ class Replica:
         self.sent: dict[int, int] = {}
         self.received: dict[int, int] = {}
         self.known_partitions = folder.layout.message_partitions
-        self.seal = NO_FREEZE
+        self.freeze = NO_FREEZE
         self.listeners: list[Callable[[Replica], None]] = []
         self._folder = folder
         self._layout = folder.layout
@@ -117,7 +117,7 @@ class Replica:
             self._take_snapshot_if_due(position)
         else:
             # A command has failed partway, so the state in memory is invalid.
-            counts = (self.sent, self.received, self.known_partitions, self.seal)
+            counts = (self.sent, self.received, self.known_partitions, self.freeze)
         try:
             for record in records:
                 await self.log.append(record)
@@ -146,17 +146,17 @@ class Replica:
         sent = {other: outbox.sent for other, outbox in state.outboxes.items()}
         return sent, dict(state.received), state.partitions, state.seal
 
-    def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Freeze) -> None:
+    def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int, freeze: Freeze) -> None:
         """Record that the log is on disk up to its last position, and tell the listeners."""
         self._last_record.advance(self.log.last_position, self.log.last_checksum)
         self.paging.confirm(self.log.last_position)
-        self._notify(sent, received, partitions, seal)
+        self._notify(sent, received, partitions, freeze)
 
-    def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int, seal: Freeze) -> None:
+    def _notify(self, sent: dict[int, int], received: dict[int, int], partitions: int, freeze: Freeze) -> None:
         self.sent = sent
         self.received = received
         self.known_partitions = partitions
-        self.seal = seal
+        self.freeze = freeze
         for listener in self.listeners:
             listener(self)
 

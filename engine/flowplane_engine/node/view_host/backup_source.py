@@ -57,7 +57,7 @@ class BackupSource:
             return election.generation
         return 0
 
-    def has_room_for_checkpoint(self) -> bool:
+    def has_space_for_checkpoint(self) -> bool:
         """See `backup.view_data.Views`."""
         return self._checkpoints.fits_into(self._node.capacity.disk.free_bytes)
 

@@ -100,7 +100,7 @@ class Checkpoints:
                 return messages.encode(checkpoint)
         except (Unavailable, TransferFailed, OSError, KeyError) as error:
             if isinstance(error, TransferFailed):
-                reason = error.reason
+                reason: str = error.reason
             else:
                 reason = describe_failure(error)
             logger.warning("checkpoint_not_served reason=%s", reason)

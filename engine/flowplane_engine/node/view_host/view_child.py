@@ -115,8 +115,8 @@ class ViewChild:
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
         self._asked_at: float | None = None
-        self._timeline = node.seal.timeline
-        node.seal.listeners.append(self._follow_freeze)
+        self._timeline = node.freeze.timeline
+        node.freeze.listeners.append(self._follow_freeze)
 
     @property
     def is_running(self) -> bool:
@@ -192,8 +192,8 @@ class ViewChild:
     def _follow_freeze(self) -> None:
         self.has_news.set()
         # A node without its copy of the freeze learns only from the log that the cluster has moved.
-        if self._timeline != self._node.seal.timeline:
-            self._timeline = self._node.seal.timeline
+        if self._timeline != self._node.freeze.timeline:
+            self._timeline = self._node.freeze.timeline
             self.stop()
 
     def _launch(self, connection: socket.socket, generation: int) -> ChildProcess:
@@ -210,11 +210,11 @@ class ViewChild:
             alert_delay_seconds=settings.alert_delay_seconds,
             console_url=settings.console_url,
             networks=settings.webhook_networks,
-            timeline=self._node.seal.timeline,
+            timeline=self._node.freeze.timeline,
             origin=self._origin.name,
             # An audience may end with /VERSION, which changes when its tokens are revoked.
             cluster=re.sub("/[0-9]+$", "", settings.audience)
-            or self._node.seal.current.folder
+            or self._node.freeze.current.folder
             or Generation.read(settings.data).folder
             or str(settings.data.resolve()),
             generation=generation if self._node.layout.is_cluster else 0,
@@ -284,7 +284,7 @@ class ViewChild:
         progress.has_current_standby = self.has_current_standby
         progress.missing_nodes = node.list_missing_nodes()
         progress.has_peer_with_room = self.has_peer_with_room
-        progress.sealed_for = node.seal.sealed_for
+        progress.sealed_for = node.freeze.sealed_for
         progress.models = stamp_models(node)
         progress.runs_connectors_by_default = self.connector_default.is_on
         progress.uploaded_erasures = self._services.erasures.uploaded_ids
@@ -329,7 +329,7 @@ class ViewChild:
     @property
     def _is_at_rest(self) -> bool:
         stored = self.stored
-        if self.is_active and stored.quiet_for != self._node.seal.sealed_for:
+        if self.is_active and stored.quiet_for != self._node.freeze.sealed_for:
             return False
         has_all = not self.unviewed_records and stored.event_position >= self._services.events.last_position
         is_settled = stored.state == "current" and stored.is_replicated

@@ -137,7 +137,7 @@ class ViewKeeper:
         is_idle = self._is_idle and not self._is_needed
         if is_idle:
             fitness = Fitness.CURRENT
-            quiet_for = self._node.seal.current.sealed_for
+            quiet_for = self._node.freeze.current.sealed_for
         else:
             fitness = _FITNESS.get(child.stored.state, Fitness.STARTING)
             quiet_for = child.stored.quiet_for
