@@ -1,1 +1,1 @@
-"""How routes below /view/v1 are declared, and what a node and its view tell each other."""
+"""What a node and its view share: the messages between them, routes and refusals, and the formats that both read."""

@@ -1,4 +1,4 @@
-"""The view's settings as documents, which its node replicates and backs up without reading them."""
+"""The view's settings as entries, which its node replicates and backs up without reading them."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ import msgspec
 if TYPE_CHECKING:
     from pathlib import Path
 
-# The documents that say how far a source has read.
+# The entries that say how far a source has read.
 OFFSETS: Final = "offsets"
 # The same for an export.
 EXPORTED: Final = "exported"
-# The document with a cluster's `Lease`. It is not sealed, so that nodes with different keys agree on it.
+# The entry with a cluster's `Lease`. It is not encrypted, so that nodes with different keys agree on it.
 LEASE: Final = "lease"
 
 
 class Entry(msgspec.Struct):
-    """Its name is KIND/ID. Its content is empty if it was deleted, and None if no sealing key opens it."""
+    """Its name is KIND/ID. Its content is empty if it was deleted, and None if no key of this node decrypts it."""
 
     name: str
     content: bytes | None
@@ -28,34 +28,34 @@ class Entry(msgspec.Struct):
 
 
 class Lease(msgspec.Struct):
-    """Names the one view that may write. It also says that the bucket has all documents of this generation."""
+    """Names the one view that may write. It also says that the bucket has all entries of this generation."""
 
     generation: int
     holder: str
 
 
 class Replica(msgspec.Struct):
-    """What the log servers have: the bucket's id, which is "" without one, its last revision, and documents.
+    """What the log servers have: the bucket's id, which is "" without one, its last revision, and entries.
 
-    With `has_loss`, damage has cost all servers a document, so one that is missing may not have been deleted.
+    With `has_loss`, damage has cost all servers an entry, so one that is missing may not have been deleted.
     """
 
     id: str = ""
     revision: int = 0
-    documents: list[Entry] = []
+    entries: list[Entry] = msgspec.field(default_factory=list, name="documents")
     has_loss: bool = False
 
     @property
     def lease(self) -> Lease | None:
-        """The lease, if it is among the documents."""
-        contents = [it.content for it in self.documents if it.name == LEASE and it.content]
+        """The lease, if it is among the entries."""
+        contents = [it.content for it in self.entries if it.name == LEASE and it.content]
         return msgspec.msgpack.decode(contents[-1], type=Lease) if contents else None
 
 
 class ReadEntries(msgspec.Struct, tag="ReadDocuments"):
     """Asks for the `Replica`, which `creates` makes if there is none. An empty reply says that this has failed.
 
-    The reply leaves out the documents up to `after`, unless that names another bucket.
+    The reply leaves out the entries up to `after`, unless that names another bucket.
     """
 
     creates: bool = False
@@ -63,16 +63,16 @@ class ReadEntries(msgspec.Struct, tag="ReadDocuments"):
 
 
 class WriteEntries(msgspec.Struct, tag="WriteDocuments"):
-    """Stores documents as the revisions after this one. An empty reply says that the outcome is not known."""
+    """Stores entries as the revisions after this one. An empty reply says that the outcome is not known."""
 
     contents: dict[str, bytes]
     after: int
 
 
 class Restored(msgspec.Struct):
-    """A backup's documents. `is_copy`: they are another cluster's. `is_move`: nothing has happened since."""
+    """A backup's entries. `is_copy`: they are another cluster's. `is_move`: nothing has happened since."""
 
-    documents: list[Entry]
+    entries: list[Entry] = msgspec.field(name="documents")
     is_copy: bool
     is_move: bool = False
 
@@ -91,6 +91,6 @@ class Mark(msgspec.Struct):
         return None
 
     def write(self, data: Path) -> None:
-        """Raises `OSError`. It needs no sync: with an older mark, the view takes the acknowledged documents again."""
+        """Raises `OSError`. It needs no sync: with an older mark, the view takes the acknowledged entries again."""
         (unfinished := data / "replicated.new").write_bytes(msgspec.json.encode(self))
         unfinished.replace(data / "replicated")

@@ -1,4 +1,4 @@
-"""What the routes of `running` share with the node and with the stalls."""
+"""What the routes of manual actions share with the node and with the stalls."""
 
 from typing import Final
 

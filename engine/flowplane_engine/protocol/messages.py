@@ -151,12 +151,12 @@ class Progress(msgspec.Struct, tag="Progress"):
         events: the event log; None until the node has asked for it.
         is_active: the view is no standby.
         has_current_standby: another view could take over at once.
-        has_peer_with_room: another view's disk has room for all history.
+        has_peer_with_room: another view's disk has space for all history.
         missing_nodes: since when each node that should run has been silent.
         uploaded_erasures: the ids of the unfinished ones that the backup store has; None without a store.
         rewritten_erasures: as in `Stored`, of each other running node that has a view.
         nodes_with_old_data: those that keep files which no erasure can rewrite.
-        sealed_for: the seal under which the view must change and send nothing, or 0.
+        sealed_for: the number of the freeze during which the view must change and send nothing, or 0.
         models: changes whenever a process is deployed or deleted.
     """
 
@@ -203,7 +203,7 @@ class Stored(msgspec.Struct):
         needs_snapshot: it cannot store a record, and can continue only from a later snapshot.
         lacks_events: its file cannot take those that wait in the event log.
         rewritten_erasures: the ids of the unfinished ones of which its files have no byte.
-        quiet_for: the seal for which it has stopped, and given the log servers its last positions.
+        quiet_for: the freeze for which it has stopped, and given the log servers its last positions.
         runs_connectors: None until a person has chosen.
     """
 

@@ -1,1 +1,1 @@
-"""A node's data folder: its layout and versions, the log's records, snapshots, and their replay."""
+"""A node's data folder: its layout and versions, the log's records, snapshots, the page file, and their replay."""

@@ -94,7 +94,7 @@ class Keys:
 
     @property
     def erasures(self) -> str:
-        """The sealed erasures, which every restore applies."""
+        """The encrypted erasures, which every restore applies."""
         return f"{self.prefix}/erasures/sealed"
 
     @property

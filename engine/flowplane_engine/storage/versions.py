@@ -25,13 +25,13 @@ from flowplane_engine.support.exit_codes import CannotRun, Problem
 from flowplane_engine.support.files import rename_durably, sync, sync_tree, write_durably
 
 _ORIGIN: Final = "origin.json"
-# A backup's documents, until the view has taken them.
+# A backup's entries, until the view has taken them.
 RESTORED_SETTINGS: Final = "restored-settings.json"
 # The same for the erasures in the store, which may be newer than the backup.
 RESTORED_ERASURES: Final = "restored-erasures.json"
 # The history that belongs to this version, until the view has taken it.
 RESTORED_HISTORY: Final = "history"
-# A copy of the seal in the logs, which a node needs before it has read them.
+# A copy of the freeze in the logs, which a node needs before it has read them.
 FREEZE_FILE: Final = "seal.json"
 # What one version consists of.
 _ENTRIES: Final = (

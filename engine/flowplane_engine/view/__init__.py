@@ -1,1 +1,4 @@
-"""The view process. It puts together all that follows the log, and passes each request to its route."""
+"""The view process, which follows the logs and keeps the history.
+
+`process` talks to the node, `app` puts the features together, and `dispatch` passes each request to its route.
+"""

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.view.app import View
 
-# The oldest history makes room well before the view would have to pause, and miss the newest.
+# The oldest history is deleted well before the view would have to pause, and miss the newest.
 _WANTED_SPARE_BYTES: Final = 4 * MIN_SPARE_BYTES
 # A short disk leaves the file of events this much. Deleting the last events would hardly help the engine.
 _MIN_EVENTS_BYTES: Final = 16 * 1024 * 1024
@@ -45,7 +45,7 @@ def keep_within_limit(view: View) -> Iterator[None]:
     now = view.follower.progress.now
     losses = LossCounter(database, LossCause.SIZE_LIMIT, now)
     large = LargeTrees(database, max_bytes, losses)
-    release_damaged_view(Path(view.settings.data), needs_room=False)
+    release_damaged_view(Path(view.settings.data), needs_space=False)
     if _measure_used(view) > max_bytes:
         yield from large.shorten()
 
@@ -57,7 +57,7 @@ def keep_within_limit(view: View) -> Iterator[None]:
     # Values go first, so that no instance or event is deleted for their sake.
     for_values = max_bytes + tolerated + large.measure() - view.events.used_bytes
     yield from retention.delete_large_values(database, for_values, losses)
-    yield from retention.make_room(database, for_history + tolerated, now, losses, large.measure)
+    yield from retention.free_space(database, for_history + tolerated, now, losses, large.measure)
     _, for_events = share_disk(max_bytes, measure_history(), view.events.used_bytes)
     yield from _delete_events(view, for_events, losses)
 
@@ -76,9 +76,9 @@ def _find_tolerated_excess(view: View, excess_bytes: int) -> Generator[None, Non
 
 
 def is_disk_short(view: View) -> bool:
-    """Return whether the disk is short, and no other node has room for the history.
+    """Return whether the disk is short, and no other node has space for the history.
 
-    Lists, copies and backups would lack what one view deletes. So a view rather pauses while another one has room.
+    Lists, copies and backups would lack what one view deletes. So a view rather pauses while another one has space.
     """
     progress = view.follower.progress
     return progress.spare_bytes < _WANTED_SPARE_BYTES and not progress.has_peer_with_room
@@ -95,7 +95,7 @@ def end_disk_shortage(view: View) -> Iterator[None]:
         in_events = max(view.events.used_bytes - _MIN_EVENTS_BYTES, 0)
         in_history = yield from measure_deletable(view.database, needed)
         if in_history + in_events >= needed and is_disk_short(view):
-            release_damaged_view(data, needs_room=True)
+            release_damaged_view(data, needs_space=True)
             yield from _free(view, needed, in_events)
     for database in (view.database, *([view.events.database] if view.events.exists else [])):
         yield from release_unused(database, 0)
@@ -116,14 +116,14 @@ def _free(view: View, needed_bytes: int, in_events: int) -> Iterator[None]:
         yield from LargeTrees(database, view.settings.max_bytes, losses).shorten()
     excess = max(_measure_used(view) - target, 0)
     from_events = excess * in_events // _measure_used(view)
-    yield from retention.make_room(database, target - view.events.used_bytes + from_events, now, losses)
+    yield from retention.free_space(database, target - view.events.used_bytes + from_events, now, losses)
     yield from _delete_events(view, max(target - measure_bytes(database)[0], _MIN_EVENTS_BYTES), losses)
 
 
 def _delete_events(view: View, max_bytes: int, losses: LossCounter) -> Iterator[None]:
     now = view.follower.progress.now
     kept_ms = now - view.retention_time + view.retention.periods.event_days * DAY
-    return delete_events(view.events, max_bytes, now, view.monitors.make_room, losses, kept_ms)
+    return delete_events(view.events, max_bytes, now, view.monitors.free_space, losses, kept_ms)
 
 
 def _measure_used(view: View) -> int:

@@ -89,7 +89,7 @@ class ViewProcess:
         await asyncio.gather(*following, self._keep_up(view), self._stand_by(), self._follow_freeze(view))
 
     async def _follow_freeze(self, view: View) -> None:
-        """Stop all that changes settings or reaches the outside while the cluster is sealed."""
+        """Stop all that changes settings or reaches the outside while the cluster is frozen for a move."""
         while True:
             self._quiet_for, number = 0, self._progress.sealed_for
             work = [self._become_quiet(number)] if number else [view.alerts.watch(), self._erase(view), self._act(view)]
@@ -197,7 +197,7 @@ class ViewProcess:
 
     def _report(self, view: View) -> Stored:
         follower, replicator, events = view.follower, self._replicator, self._progress.events
-        # While the sealing key changes, a standby that has the new one should take over.
+        # While the encryption key changes, a standby that has the new one should take over.
         may_lack_settings = replicator.mirror.locked and not self._is_chosen.is_set()
         view.events.sync()
         return Stored(

@@ -109,10 +109,10 @@ def _replay_exported(
     database: sqlite3.Connection, restored: Path, plan: ReplayPlan, settings: ViewSettings, progress: Progress
 ) -> Iterator[None]:
     """Have the journals follow the replay, as on a standby, and skip what each export has sent before the move."""
-    documents = read_restored(restored.parent).documents
-    write_entries(Files(restored), documents, Origin.NEWER_REPLICA)
+    entries = read_restored(restored.parent).entries
+    write_entries(Files(restored), entries, Origin.NEWER_REPLICA)
     exporters = Exports(database, Follower(database, progress), settings, SettingsStore(restored)).exporters
-    write_entries(Positions(EXPORTED, lambda: exporters), documents, Origin.NEWER_REPLICA)
+    write_entries(Positions(EXPORTED, lambda: exporters), entries, Origin.NEWER_REPLICA)
     for exporter in sorted(exporters.values(), key=lambda it: it.sent):
         for (partition, steps), sent in zip(plan.partitions.items(), exporter.sent, strict=False):
             yield from _replay(Projection(database, partition), restored, steps, min(sent, steps.end))
@@ -121,7 +121,7 @@ def _replay_exported(
 
 
 def _drop_outdated_tables(database: sqlite3.Connection, origin: str) -> None:
-    """The backup's documents are newer than its checkpoint, and the replay may have brought erased rows back."""
+    """The backup's entries are newer than its checkpoint, and the replay may have brought erased rows back."""
     with transaction(database):
         for name in ("applied_erasures", *(table.name for table in REPLICATED_TABLES)):
             database.execute(f"DROP TABLE IF EXISTS {name}")

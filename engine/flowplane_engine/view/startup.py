@@ -75,19 +75,19 @@ async def start_view(
     restored = Restored([], is_copy=False) if replica and replica.id else read_restored(data)
     origin = Origin.OTHER_CLUSTER if restored.is_copy else Origin.NEWER_REPLICA if restored.is_move else Origin.BACKUP
     replicator, files = Replicator(data, ask, settings.generation), Files(data)
-    write_entries(files, restored.documents, origin)
+    write_entries(files, restored.entries, origin)
     if restored.is_copy:
         pause_outbound(SettingsStore(data))
-    if restored.documents and origin is not Origin.NEWER_REPLICA:
+    if restored.entries and origin is not Origin.NEWER_REPLICA:
         SenderKeys(SettingsStore(data)).disable_restored(is_copy=restored.is_copy)
     replicator.add([files], replica)
     view = make_view(replicator)
     view.store.on_change, files.on_reload = files.note_change, view.reload
     parts = _list_other_parts(view)
     for part in parts:
-        write_entries(part, restored.documents, origin)
+        write_entries(part, restored.entries, origin)
     replicator.add(parts, replica)
-    _finish_restore(data, restored.documents)
+    _finish_restore(data, restored.entries)
     return view, replicator
 
 
@@ -108,7 +108,7 @@ def _has_read_log(database: sqlite3.Connection) -> bool:
 
 
 def read_restored(data: Path) -> Restored:
-    """Return the documents that a restore has left, if any."""
+    """Return the entries that a restore has left, if any."""
     try:
         return msgspec.json.decode((data / RESTORED_SETTINGS).read_bytes(), type=Restored)
     except FileNotFoundError:
@@ -118,9 +118,9 @@ def read_restored(data: Path) -> Restored:
     return Restored([], is_copy=False)
 
 
-def _finish_restore(data: Path, documents: list[Entry]) -> None:
+def _finish_restore(data: Path, entries: list[Entry]) -> None:
     file = data / RESTORED_SETTINGS
-    if any(document.content is None for document in documents):
+    if any(entry.content is None for entry in entries):
         set_aside(file)
     elif file.exists():
         file.unlink()

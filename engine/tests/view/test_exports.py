@@ -67,7 +67,7 @@ def test_the_journal_is_bounded_by_the_history_and_ends_with_the_export(scenario
         scenario.set(key, n=number)
     assert count(scenario, "changes") == before > 0
     scenario.complete("pay")
-    list(retention.make_room(scenario.database, 0, scenario.now, scenario.losses))
+    list(retention.free_space(scenario.database, 0, scenario.now, scenario.losses))
     assert (count(scenario, "changes"), scenario.describe()["lost_count"]) == (0, 1)
 
     scenario.start()

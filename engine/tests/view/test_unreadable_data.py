@@ -95,10 +95,10 @@ def test_a_damaged_view_gives_way_to_the_engine_and_is_reported_for_a_week(tmp_p
     (tmp_path / "view").mkdir()
     (tmp_path / "view" / "view.db").touch()
     kept = set_view_aside(tmp_path)
-    for needs_room in (False, True):
-        release_damaged_view(tmp_path, needs_room=needs_room)
-        assert ((kept / "view.db").exists(), len(find_damaged_files(tmp_path))) == (not needs_room, 1)
+    for needs_space in (False, True):
+        release_damaged_view(tmp_path, needs_space=needs_space)
+        assert ((kept / "view.db").exists(), len(find_damaged_files(tmp_path))) == (not needs_space, 1)
     later = time.time_ns() + 8 * 86_400 * 10**9
     monkeypatch.setattr(time, "time_ns", lambda: later)
-    release_damaged_view(tmp_path, needs_room=False)
+    release_damaged_view(tmp_path, needs_space=False)
     assert not kept.exists()

@@ -65,7 +65,7 @@ class Alerts:
         self._database = database
         self._follower = follower
         self._find_stalls = find_stalls
-        self._senders: dict[str, asyncio.Task[None]] = {}
+        self._delivery_tasks: dict[str, asyncio.Task[None]] = {}
         self._have_changed = asyncio.Event()
         self.reload()
 
@@ -88,8 +88,8 @@ class Alerts:
         if has_moved:
             webhook = msgspec.structs.replace(webhook, series=webhook.revision)
         self.webhooks.put(webhook)
-        if sender := self._senders.pop(webhook.id, None):
-            sender.cancel()
+        if delivery_task := self._delivery_tasks.pop(webhook.id, None):
+            delivery_task.cancel()
         self._have_changed.set()
         stalls = self._describe_open()
         untold = [alert for alert, stall in stalls.items() if not earlier.wants(stall)]
@@ -106,8 +106,8 @@ class Alerts:
         webhook = self.webhooks[webhook_id]
         self.webhooks.delete(webhook_id)
         self.retired.add(webhook, self.evaluator.list_open().values())
-        if sender := self._senders.pop(webhook_id, None):
-            sender.cancel()
+        if delivery_task := self._delivery_tasks.pop(webhook_id, None):
+            delivery_task.cancel()
         self.deliveries.delete_old(self._list_owners() - {webhook_id})
 
     async def run(self) -> None:
@@ -118,7 +118,7 @@ class Alerts:
             await asyncio.gather(self._deliver(), self._delete_old(), self._resolve_retired())
         finally:
             self._is_running = False
-            self._senders.clear()
+            self._delivery_tasks.clear()
 
     def _list_owners(self) -> set[str]:
         """Return the webhooks whose deliveries stay. One that cannot be read now may come back."""
@@ -176,9 +176,9 @@ class Alerts:
             async with asyncio.TaskGroup() as tasks:
                 while True:
                     self._have_changed.clear()
-                    for key in self.webhooks.keys() - self._senders.keys():
+                    for key in self.webhooks.keys() - self._delivery_tasks.keys():
                         if not self.webhooks[key].is_paused:
-                            self._senders[key] = tasks.create_task(self.deliveries.run(self.webhooks[key]))
+                            self._delivery_tasks[key] = tasks.create_task(self.deliveries.run(self.webhooks[key]))
                     await self._have_changed.wait()
         except ExceptionGroup as group:
             # The process tells a damaged file by the error itself.

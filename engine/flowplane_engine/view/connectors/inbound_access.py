@@ -57,7 +57,7 @@ class IssuerKeys:
     """Fetches the keys of JWTs under the address rules, and keeps them for a while."""
 
     def __init__(self, networks: Sequence[str]) -> None:
-        self._sender = HttpClient(
+        self._http_client = HttpClient(
             HttpRules("issuer", timeout_seconds=5, max_response_bytes=128 * 1024), networks, lookups=4
         )
         self._find_set = lru_cache(_MAX_KEY_SETS)(lambda _: _KeySet())
@@ -76,7 +76,7 @@ class IssuerKeys:
                 if known.next_fetch_at < (now := time.monotonic()):
                     known.next_fetch_at = now + _REFETCH_SECONDS
                     with suppress(RemoteFailed, *_INVALID):
-                        response = await self._sender.send(target, {}, b"", "GET")
+                        response = await self._http_client.send(target, {}, b"", "GET")
                         known.keys, known.expires_at = _read_keys(response.body), now + _KEYS_SECONDS
         if known.expires_at < time.monotonic():
             raise Refused("The keys of the token's issuer cannot be read now.", HTTPStatus.SERVICE_UNAVAILABLE)

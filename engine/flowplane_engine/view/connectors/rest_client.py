@@ -51,7 +51,7 @@ class RestClient:
     """Every request obeys the address rules. All coroutines raise `Unusable` and `RestCallFailed`."""
 
     def __init__(self, networks: Sequence[str]) -> None:
-        self._sender = HttpClient(_RULES, networks, lookups=_LOOKUPS)
+        self._http_client = HttpClient(_RULES, networks, lookups=_LOOKUPS)
         self._find_token = lru_cache(_MAX_TOKENS)(lambda *_: _Token())
 
     async def call(self, request: OutgoingRequest, inputs: Json, vault: Vault) -> Response:
@@ -74,7 +74,9 @@ class RestClient:
     async def _send(self, request: OutgoingRequest) -> Response:
         timeouts = Timeouts(request.connect_seconds, request.read_seconds)
         try:
-            response = await self._sender.send(request.target, request.headers, request.body, request.method, timeouts)
+            response = await self._http_client.send(
+                request.target, request.headers, request.body, request.method, timeouts
+            )
         except RemoteFailed as error:
             # Models expect this code whenever no response arrives, also if the connection is refused or lost.
             raise RestCallFailed(str(error), HTTPStatus.REQUEST_TIMEOUT) from None

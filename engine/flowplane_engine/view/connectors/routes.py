@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.connectors.runtime import HttpConnectors
 
 MAX_SECRETS: Final = 200
-# All are replicated as one document.
+# All secrets are replicated as one entry.
 _MAX_TOTAL_BYTES: Final = 256 * 1024
 _MAX_ITEMS: Final = 1000
 

@@ -1,7 +1,7 @@
 """Takes the REST connector's jobs, and shares its capacity between their hosts.
 
 All hosts' jobs are in one queue. Those of a busy host are therefore postponed: they stay activated, so that the engine
-hands out the jobs behind them, and are released when their host has room.
+hands out the jobs behind them, and are released when their host has capacity.
 """
 
 from __future__ import annotations

@@ -1,10 +1,11 @@
 """One folder for each kind of outside system, with its settings, its encoding and its requests.
 
-The `registry` imports only settings. A connector loads the rest when it is used.
+The `registry` imports only settings. A destination loads the rest when it is used.
 
 To add an export destination:
 
-1. Subclass `Export` in a new folder of `connectors/`, with a tag and `first_release`. Its fields are the request.
+1. Subclass `Export` in a new folder of `view/destinations/`, with a tag and `first_release`. Its fields are
+   the request.
 2. Write `clean`, `describe_destination` and `connect`, which returns a feed and a `Destination` with a `probe`. Send
    with `HttpClient`, and raise `RemoteFailed` for a retry. With credentials, override `change` and call
    `require_again`.

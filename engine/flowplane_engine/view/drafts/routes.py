@@ -66,7 +66,7 @@ def store_draft(request: _Request, body: schemas.DraftUpload) -> schemas.ModelDr
     if present and not request.if_match:
         detail = "This draft exists. To replace it, send its ETag as If-Match. Nothing was changed."
         raise Refused(detail, HTTPStatus.PRECONDITION_FAILED, "FAILED_PRECONDITION")
-    _check_room(request, len(content))
+    _check_capacity(request, len(content))
     return _store(request, draft)
 
 
@@ -93,7 +93,7 @@ def _find(request: _Request) -> StoredDraft:
     raise not_found("This cluster has no such draft.")
 
 
-def _check_room(request: _Request, size: int) -> None:
+def _check_capacity(request: _Request, size: int) -> None:
     if size > schemas.MAX_DRAFT_BYTES:
         raise Refused(f"A draft can have at most {schemas.MAX_DRAFT_BYTES >> 20} MB.")
     others = [it["size"] for it in request.view.drafts.listed.values() if it["id"] != request.name]

@@ -68,7 +68,7 @@ class EventFollower:
 
     async def _reach(self, head: Head, last_record: bytes = b"") -> bool:
         """A file that cannot take records leaves them in the log, and does not hold up the history."""
-        if not head.last or not self._store.has_room:
+        if not head.last or not self._store.has_space:
             self.is_blocked = self.find_position(head.id) < head.last
             return True
         try:
@@ -113,7 +113,7 @@ class EventFollower:
                     losses = LossCounter(self._history, LossCause.LOG_TRUNCATED, self._follower.progress.now)
                     losses.add(LossKind.RECORDS, first - 1 - position)
                 self._store_position(head.id, first - 1)
-            elif not records or not self._store.has_room:
+            elif not records or not self._store.has_space:
                 return False
             self._store_records(head.id, records)
         return True

@@ -77,7 +77,7 @@ class EventStore:
         return self._database
 
     @property
-    def has_room(self) -> bool:
+    def has_space(self) -> bool:
         """Whether the disk has space for more. Whoever writes to the file asks this first."""
         return self._follower.progress.spare_bytes >= SPARE_BYTES_FOR_EVENTS
 

@@ -55,7 +55,7 @@ class ExportState(StrEnum):
 
 
 class _Replicated(msgspec.Struct):
-    """An export's position as a document. `sent` has each log's last record that the destination has, if known."""
+    """An export's position as an entry. `sent` has each log's last record that the destination has, if known."""
 
     members: dict[str, Any]
     sent: list[int]
@@ -134,7 +134,7 @@ class Exporter:
         self.follow_active()
 
     def recall_position(self, content: bytes) -> None:
-        """Take `sent` from this view's own document. The file lacks it, and a move would repeat much without it."""
+        """Take `sent` from this view's own entry. The file lacks it, and a move would repeat much without it."""
         if not self.sent and not self._position.is_copying:
             self.sent = msgspec.msgpack.decode(content, type=_Replicated).sent
 

@@ -28,7 +28,7 @@ _AT_ONCE: Final = 500
 
 _DELETE_LARGE_VALUES: Final = "DELETE FROM {0} WHERE rowid IN (SELECT rowid FROM {0} ORDER BY rowid LIMIT {1})"
 _HAD_INCIDENT: Final = "EXISTS (SELECT 1 FROM incidents WHERE instance = instances.key)"
-# The order in which they make room, and whether they count as troubled.
+# The order in which they are deleted for space, and whether they count as troubled.
 _OUTCOMES: Final = (
     (f"state = 'completed' AND NOT {_HAD_INCIDENT}", False),
     ("state = 'unknown'", False),
@@ -71,7 +71,7 @@ def delete_large_values(database: sqlite3.Connection, max_bytes: int, losses: Lo
             yield
 
 
-def make_room(
+def free_space(
     database: sqlite3.Connection, max_bytes: int, now: int, losses: LossCounter, measure_exempt: Callable[[], int] = int
 ) -> Iterator[None]:
     """Delete the oldest history until the file is this small, or has none left. Yields between transactions.

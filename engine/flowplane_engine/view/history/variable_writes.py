@@ -73,14 +73,14 @@ class VariableWrites:
         self._execute("REPLACE INTO write_positions VALUES (?, ?, ?, ?, ?)", row)
 
     def add(self, event: VariablesSet, variables: dict[str, msgspec.Raw], instance: int | None, now: int) -> int:
-        """Note a write, and return its bytes. `variables` is its document, split."""
-        document: bytes | None = event.variables
+        """Note a write, and return its bytes. `variables` has the event's variables by name."""
+        encoded: bytes | None = event.variables
         long_values, size = None, len(event.variables)
         if size > SHORT_BYTES:
-            document, long_values = _shorten(variables)
-            if (size := len(document) + len(long_values or "")) > _MAX_WRITE_BYTES:
-                document = long_values = None
-        return self._append(event, document, long_values, size, instance, now)
+            encoded, long_values = _shorten(variables)
+            if (size := len(encoded) + len(long_values or "")) > _MAX_WRITE_BYTES:
+                encoded = long_values = None
+        return self._append(event, encoded, long_values, size, instance, now)
 
     def add_unknown(self, event: VariablesSet, name: str, size: int, instance: int | None, now: int) -> None:
         """Note a write of a long value that is not kept. No value has a negative checksum."""
@@ -90,7 +90,7 @@ class VariableWrites:
     def _append(
         self,
         event: VariablesSet,
-        document: bytes | None,
+        encoded: bytes | None,
         long_values: str | None,
         size: int,
         instance: int | None,
@@ -98,7 +98,7 @@ class VariableWrites:
     ) -> int:
         self._number += 1
         self._buffer.writes.append(
-            (instance, self._number, self._order.last_key, event.key, event.source, now, document, long_values)
+            (instance, self._number, self._order.last_key, event.key, event.source, now, encoded, long_values)
         )
         self._bytes += _ROW_BYTES + size
         if self._bytes >= _SAMPLE_BYTES:

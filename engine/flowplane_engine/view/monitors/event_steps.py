@@ -66,10 +66,10 @@ class EventSteps:
 
     def _find_last(self, position: int) -> int:
         """Return the number of the last event that fits into one batch."""
-        room = _BYTES_AT_ONCE
+        remaining_bytes = _BYTES_AT_ONCE
         for number, size in self._cases.database.execute(_SIZES, (position,)).fetchall():
-            position, room = number, room - size
-            if room < 0:
+            position, remaining_bytes = number, remaining_bytes - size
+            if remaining_bytes < 0:
                 break
         return position
 

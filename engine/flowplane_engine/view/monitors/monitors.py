@@ -100,10 +100,10 @@ class Monitors:
         evaluated = {tracker.monitor.id for tracker in self._list_trackers() if tracker.is_evaluated}
         return [monitor_id for monitor_id in self.definitions if monitor_id not in evaluated]
 
-    def make_room(self, max_bytes: int, losses: LossCounter) -> Iterator[None]:
+    def free_space(self, max_bytes: int, losses: LossCounter) -> Iterator[None]:
         """Delete old cases while the file of events is larger than this. Yields between transactions."""
         if self._trackers:
-            yield from self._trackers.make_room(max_bytes, losses)
+            yield from self._trackers.free_space(max_bytes, losses)
 
     async def run(self) -> None:
         """Run until this is cancelled."""

@@ -105,7 +105,7 @@ def _read_monitor(body: Definition, default_id: str, created_at: int) -> Monitor
 
 
 def _store(request: MonitorRequest, monitor: Monitor) -> schemas.Monitor:
-    if not request.view.events.has_room:
+    if not request.view.events.has_space:
         detail = "The cluster's disk is too full for a monitor. Nothing was changed. Enlarge the disk."
         raise Refused(detail, HTTPStatus.INSUFFICIENT_STORAGE, "NO_SPACE")
     with writing("monitors"):

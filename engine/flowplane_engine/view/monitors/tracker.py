@@ -57,7 +57,7 @@ class Tracker:
     def is_evaluated(self) -> bool:
         """Whether a step that a case lacks has really not happened."""
         is_near = self.pending_count <= _MAX_PENDING_WHEN_JUDGED and not self._is_searching
-        return self._has_caught_up and is_near and self._events.has_room
+        return self._has_caught_up and is_near and self._events.has_space
 
     @property
     def _is_searching(self) -> bool:
@@ -65,7 +65,7 @@ class Tracker:
 
     def work(self) -> bool:
         """Take one short step, and return whether another can follow at once."""
-        if not self._events.has_room:
+        if not self._events.has_space:
             return False
         self._event_steps.work()
         has_instances = self.engine_steps is not None and self.engine_steps.work()

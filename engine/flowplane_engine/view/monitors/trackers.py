@@ -90,7 +90,7 @@ class Trackers:
                 self._delete_some(next(iter(self._deletions)))
         return bool(self._deletions)
 
-    def make_room(self, max_bytes: int, losses: LossCounter) -> Iterator[None]:
+    def free_space(self, max_bytes: int, losses: LossCounter) -> Iterator[None]:
         """Delete the cases that are older than all events, until the file is this small. Yields between transactions.
 
         Otherwise the cases of a busy engine would drive out every event.

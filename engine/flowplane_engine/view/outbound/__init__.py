@@ -1,1 +1,1 @@
-"""Reaches the servers that a tenant names, by the same rules for alerts, exports and sources."""
+"""Reaches the servers that a tenant names, by the same rules for alerts, exports, sources and connectors."""

@@ -1,1 +1,1 @@
-"""The routes that read the projection, and what the routes of other features share with them."""
+"""The routes that read the history or work on user tasks, and what the routes of other features share with them."""

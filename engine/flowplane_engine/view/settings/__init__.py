@@ -1,1 +1,1 @@
-"""Stores what users have set up, such as webhooks. Unlike the projection, the log cannot rebuild it."""
+"""Stores what users have set up, such as webhooks. The log can rebuild the history, but not these settings."""

@@ -67,14 +67,14 @@ def measure_damaged_view(data: Path) -> int:
     return sum(file.stat().st_size for file in data.glob(f"{FOLDER}.damaged-*/view.db*"))
 
 
-def release_damaged_view(data: Path, *, needs_room: bool) -> None:
+def release_damaged_view(data: Path, *, needs_space: bool) -> None:
     """Delete a damaged view once it is no longer reported. If the disk runs short before, only its name stays."""
     for folder in data.glob(f"{FOLDER}.damaged-*"):
         if not (found := _NAME.fullmatch(folder.name)):
             continue
         if not _is_recent(found):
             shutil.rmtree(folder, ignore_errors=True)
-        elif needs_room:
+        elif needs_space:
             for file in folder.glob("view.db*"):
                 file.unlink()
 

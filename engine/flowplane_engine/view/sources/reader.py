@@ -151,7 +151,7 @@ class Reader(ABC):
 
     async def _try_to_read(self) -> str | None:
         """Return why that has failed."""
-        if not self._view.events.has_room:
+        if not self._view.events.has_space:
             return _NO_SPACE
         try:
             await self._find_partitions()
@@ -321,5 +321,5 @@ class Reader(ABC):
         tally = self.position.tally
         tally.is_failing, tally.behind_since = True, tally.behind_since or self._now
         tally.error, tally.error_at = error, self._now
-        if self._view.events.has_room:
+        if self._view.events.has_space:
             self.position.save()

@@ -110,7 +110,7 @@ def create_source(request: _Request, body: schemas.NewSource) -> schemas.SavedSo
         detail = f"A cluster has at most {MAX_SOURCES} sources. Remove one, or give one source several topics."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     _refuse_repeat(request, source)
-    if not view.events.has_room:
+    if not view.events.has_space:
         raise Refused("The cluster's disk is nearly full. Free some space first.", HTTPStatus.CONFLICT, "INVALID_STATE")
     with writing("sources"):
         return _describe(view.sources.add(source.revise(changed_by=request.actor_id)))

@@ -132,9 +132,9 @@ def test_another_view_remembers_a_key_for_two_days(scenario):
     successor = RepeatScenario()
     for table in REPLICATED_TABLES:
         source = Rows(scenario.database, table)
-        for document_id in source.list_ids():
-            assert b"private" not in source.read(document_id)
-            Rows(successor.database, table).write(document_id, source.read(document_id), Origin.REPLICA)
+        for entry_id in source.list_ids():
+            assert b"private" not in source.read(entry_id)
+            Rows(successor.database, table).write(entry_id, source.read(entry_id), Origin.REPLICA)
     for hours, count in ((47, 0), (2, 1)):
         successor.view.follower.progress.now += hours * HOUR_MS
         assert successor.post("signals", {"name": "private"}, "private").status == 200

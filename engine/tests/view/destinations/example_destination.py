@@ -57,11 +57,11 @@ class LinesExport(Export, frozen=True, kw_only=True, tag="lines"):
 
 class LogServer(Destination):
     def __init__(self, settings, networks):
-        self._settings, self._sender = settings, HttpClient(RULES, networks)
+        self._settings, self._http_client = settings, HttpClient(RULES, networks)
 
     async def send(self, records):
         body = "".join(f"{self._settings.stream} {it.type}\n" for it in records).encode()
-        response = await self._sender.send(parse_url(self._settings.url), {}, body)
+        response = await self._http_client.send(parse_url(self._settings.url), {}, body)
         if refusal := RULES.describe_refusal(response.status):
             raise RemoteFailed(refusal)
         return 0

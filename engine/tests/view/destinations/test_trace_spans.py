@@ -169,7 +169,7 @@ def test_unsent_spans_are_deleted_with_the_history_and_counted(scenario):
     scenario.finish()
     scenario.export()
     scenario.finish()
-    list(retention.make_room(scenario.database, 0, scenario.now, scenario.losses))
+    list(retention.free_space(scenario.database, 0, scenario.now, scenario.losses))
     assert (scenario.describe()["lost_count"], scenario.count_rows()) == (1, 0)
 
 

@@ -38,7 +38,7 @@ def add(scenario, body):
 
 def trim(scenario, max_bytes):
     list(
-        delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.monitors.make_room, scenario.losses)
+        delete_events(scenario.view.events, max_bytes, scenario.now, scenario.view.monitors.free_space, scenario.losses)
     )
 
 

@@ -33,11 +33,11 @@ def run(*path, items=6000, text=200, journal=None, is_upgraded=False):
     assert measure_bytes(scenario.database)[0] > MAX_BYTES
     if is_upgraded:
         scenario.database.executescript("DELETE FROM tree_sizes; UPDATE elements SET is_final = NULL")
-    make_room(scenario)
+    free_space(scenario)
     return scenario, key
 
 
-def make_room(scenario):
+def free_space(scenario):
     scenario.view.follower.progress.now = scenario.now
     list(keep_within_limit(scenario.view))
     assert scenario.ask("instances", process="other", state="completed")["total"] == 50
@@ -62,7 +62,7 @@ def test_a_large_tree_stays_whole_while_it_runs_and_goes_first_afterwards():
     assert scenario.ask("instances", root=key)["total"] == 51
 
     scenario.do(scenario.engine.cancel_instance, key)
-    make_room(scenario)
+    free_space(scenario)
 
     assert scenario.keys(root=key) == [key]
     assert measure_bytes(scenario.database)[0] < MAX_BYTES
@@ -91,6 +91,6 @@ def test_many_cancelled_runs_of_a_faulty_model_evict_nothing():
         scenario.do(scenario.engine.cancel_instance, key)
     assert measure_bytes(scenario.database)[0] > 10 * MAX_BYTES
 
-    make_room(scenario)
+    free_space(scenario)
 
     assert [len(scenario.keys(root=key)) for key in (keys[0], keys[-1])] == [1, 16]

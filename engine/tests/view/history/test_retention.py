@@ -35,8 +35,8 @@ def test_old_history_is_deleted_by_its_outcome():
 
 def test_a_full_file_loses_the_oldest_completed_instances_first():
     scenario, keys = make_history(completed=1200, text="x" * 10_000)
-    list(retention.make_room(scenario.database, 5_000_000, scenario.now, scenario.losses))
+    list(retention.free_space(scenario.database, 5_000_000, scenario.now, scenario.losses))
     assert sum(measure_bytes(scenario.database)) < 5_000_000
     assert set(keys.values()) < set(scenario.keys(limit=1000))
-    list(retention.make_room(scenario.database, 0, scenario.now, scenario.losses))
+    list(retention.free_space(scenario.database, 0, scenario.now, scenario.losses))
     assert scenario.keys() == [keys["running"]]

@@ -140,7 +140,7 @@ def test_a_full_file_loses_the_cases_that_are_older_than_its_events(scenario):
     scenario.send_cases(["with event"], "placed", ago=0)
     start_order(scenario, "new")
     scenario.catch_up()
-    list(scenario.view.monitors.make_room(2**30, scenario.losses))
+    list(scenario.view.monitors.free_space(2**30, scenario.losses))
     assert len(scenario.case_keys()) == 3
-    list(scenario.view.monitors.make_room(0, scenario.losses))
+    list(scenario.view.monitors.free_space(0, scenario.losses))
     assert scenario.case_keys() == ["new", "with event"]

@@ -170,7 +170,7 @@ def test_a_case_is_deleted_as_a_whole_with_its_last_event(scenario):
     scenario.catch_up()
     list(
         delete_events(
-            scenario.view.events, 2**30, scenario.now + EVENTS_MS, scenario.view.monitors.make_room, scenario.losses
+            scenario.view.events, 2**30, scenario.now + EVENTS_MS, scenario.view.monitors.free_space, scenario.losses
         )
     )
     assert scenario.case_keys() == ["going on"]

@@ -7,7 +7,7 @@ import pytest
 from flowplane_engine.core.limits.memory_limits import MemoryLimits
 from flowplane_engine.core.records.decision_records import MAX_RECORD_BYTES
 from flowplane_engine.core.state.formats import DECISIONS_FORMAT
-from flowplane_engine.view.history.retention import delete_old, make_room
+from flowplane_engine.view.history.retention import delete_old, free_space
 from tests.languages.bpmn.build import end, process, start
 from tests.languages.dmn.build import DISCOUNT, decision, decision_task, decisions, literal, table
 from tests.view.scenario import ViewScenario
@@ -50,7 +50,7 @@ def test_a_shortage_answers_a_client_without_a_record():
     assert (evaluate(scenario, total=1), scenario.find("decision-instances")) == (0, [])
 
 
-def test_evaluations_expire_and_make_room():
+def test_evaluations_expire_and_free_space():
     scenario = ViewScenario(ORDER, DISCOUNT)
     for _ in range(2):
         scenario.wait(10)
@@ -58,7 +58,7 @@ def test_evaluations_expire_and_make_room():
         evaluate(scenario, total=1)
     list(delete_old(scenario.database, scenario.now, 5000))
     assert len(scenario.find("decision-instances")) == 2
-    list(make_room(scenario.database, 0, scenario.now, scenario.losses))
+    list(free_space(scenario.database, 0, scenario.now, scenario.losses))
     assert scenario.find("decision-instances") == []
 
 

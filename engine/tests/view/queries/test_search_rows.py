@@ -157,7 +157,7 @@ def test_a_variable_keeps_its_key_through_changes_and_a_rebuild(skipped_keys):
     assert len(set(pick(scenario.find("variables"), "variableKey"))) == 3
 
 
-def test_a_large_value_follows_its_variable_and_is_the_first_to_make_room():
+def test_a_large_value_follows_its_variable_and_is_the_first_to_free_space():
     def read():
         return pick(
             scenario.read("POST /variables/search", query="truncateValues=false")["items"], "value", "isTruncated"

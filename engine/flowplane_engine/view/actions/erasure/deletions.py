@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.settings.store import Entries
 
 COLLECTING_SECONDS: Final = 30.0
-# All erasures are one document. Only the latest deletions are repeated after a restore.
+# All erasures are replicated as one entry. Only the latest deletions are repeated after a restore.
 MAX_UNFINISHED: Final = 50_000
 MAX_REMEMBERED: Final = 10_000
 _MAX_UNFINISHED_ERASURES: Final = 50
@@ -72,7 +72,7 @@ class DeletionCollector:
                 _merge(entries, [*erasures, replace(erasures[-1], id=make_id(), erased_at=0, counts={})])
 
 
-def has_room(entries: Entries[Erasure], count: int) -> bool:
+def has_capacity(entries: Entries[Erasure], count: int) -> bool:
     """Return whether this many further deletions can wait for the logs to be cleaned."""
     return count + sum(len(it.roots) for it in entries.values() if it.is_deletion and not it.clean_at) <= MAX_UNFINISHED
 

@@ -16,7 +16,7 @@ from flowplane_engine.protocol.messages import Section
 from flowplane_engine.protocol.routes.changes import make_etag
 from flowplane_engine.storage.versions import RESTORED_ERASURES
 from flowplane_engine.support.clock import read_wall_ms
-from flowplane_engine.view.actions.erasure.deletions import DeletionCollector, has_room, make_id
+from flowplane_engine.view.actions.erasure.deletions import DeletionCollector, has_capacity, make_id
 from flowplane_engine.view.actions.erasure.eraser import Eraser, send_purge
 from flowplane_engine.view.actions.erasure.removal import remove_deleted, rewrite_file
 from flowplane_engine.view.actions.erasure.schemas import ErasedCounts
@@ -107,7 +107,7 @@ class Erasures:
 
     def delete(self, keys: list[int], own_sources: tuple[str, ...]) -> bool:
         """Delete ended instances and evaluations, unless too many deletions are unfinished. Raises `OSError`."""
-        if not has_room(self.entries, len(keys)):
+        if not has_capacity(self.entries, len(keys)):
             return False
         if not (starts := find_deletable(self._database, keys)):
             return True

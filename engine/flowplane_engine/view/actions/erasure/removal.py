@@ -103,11 +103,11 @@ def redact_alerts(database: sqlite3.Connection, quotes: Callable[[dict[str, Any]
         for table, column, time, also in places:
             for row, content, at in database.execute(f"SELECT id, {column}, {time} FROM {table}").fetchall():
                 with suppress(msgspec.MsgspecError, UnicodeError):
-                    stall = _find_stall(document := msgspec.json.decode(content or b""))
+                    stall = _find_stall(decoded := msgspec.json.decode(content or b""))
                     if stall and quotes(stall, at):
                         stall |= _ERASED
                         query = f"UPDATE {table} SET {column} = ?{also} WHERE id = ?"
-                        database.execute(query, (msgspec.json.encode(document), row))
+                        database.execute(query, (msgspec.json.encode(decoded), row))
 
 
 def _find_stall(value: Any) -> dict[str, Any] | None:

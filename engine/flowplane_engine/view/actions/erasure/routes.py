@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from flowplane_engine.view.events.store import EventStore
     from flowplane_engine.view.monitors.monitors import Monitors
 
-# All erasures are one document.
+# All erasures are replicated as one entry.
 MAX_ERASURES: Final = 1000
 _MAX_ROOTS: Final = 50_000
 _MAX_LAG_MS: Final = 2 * SECOND

@@ -9,7 +9,7 @@ from typing import Final
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.support.times import SECOND
 from flowplane_engine.view.actions.manual import schemas
-from flowplane_engine.view.actions.manual.repeats import RunRequest, once
+from flowplane_engine.view.actions.manual.repeats import ManualRequest, once
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import record_intervention
 from flowplane_engine.view.stalls.near_misses import list_waiting_keys, pair_keys
@@ -37,11 +37,11 @@ _LOST_KEYS: Final = (
     "SELECT correlation_key FROM messages WHERE name = ? AND state = ? ORDER BY published_at DESC LIMIT 500"
 )
 
-route = Router[RunRequest](schemas.FIRST_RUNS)
+route = Router[ManualRequest](schemas.FIRST_RUNS)
 
 
 @route("GET", "awaited-events")
-def get_awaited_events(request: RunRequest, query: schemas.AwaitedQuery) -> schemas.AwaitedEvents:
+def get_awaited_events(request: ManualRequest, query: schemas.AwaitedQuery) -> schemas.AwaitedEvents:
     """Read which messages and signals are awaited, and which keys nearly match those sent."""
 
     def read(statement: str, *values: str) -> list[str]:
@@ -60,7 +60,7 @@ def get_awaited_events(request: RunRequest, query: schemas.AwaitedQuery) -> sche
 
 @route("POST", "messages")
 @once
-async def publish_message(request: RunRequest, body: schemas.MessageToPublish) -> schemas.ReachedInstances:
+async def publish_message(request: ManualRequest, body: schemas.MessageToPublish) -> schemas.ReachedInstances:
     """Publish a message."""
     message: commands.Message = {
         "name": body.name,
@@ -75,7 +75,7 @@ async def publish_message(request: RunRequest, body: schemas.MessageToPublish) -
     return {"instance_keys": None} if receivers is None else _record(request, "publish_message", receivers)
 
 
-async def find_receivers(request: RunRequest, correlation_key: str, key: int) -> list[tuple[int, int]] | None:
+async def find_receivers(request: ManualRequest, correlation_key: str, key: int) -> list[tuple[int, int]] | None:
     """Return a message's receivers, if the history can tell. Other partitions get it only after its publication."""
     with suppress(TimeoutError):
         async with asyncio.timeout(_CATCH_UP_SECONDS):
@@ -90,13 +90,13 @@ async def find_receivers(request: RunRequest, correlation_key: str, key: int) ->
 
 @route("POST", "signals")
 @once
-async def broadcast_signal(request: RunRequest, body: schemas.SignalToBroadcast) -> schemas.ReachedInstances:
+async def broadcast_signal(request: ManualRequest, body: schemas.SignalToBroadcast) -> schemas.ReachedInstances:
     """Broadcast a signal."""
     return await broadcast(request, body.name, body)
 
 
 async def broadcast(
-    request: RunRequest, name: str, body: schemas.StepResult, *known: tuple[int, int]
+    request: ManualRequest, name: str, body: schemas.StepResult, *known: tuple[int, int]
 ) -> schemas.ReachedInstances:
     """Send a signal. The log does not name its receivers, so they are those that have waited just before."""
     waiting, sent_at = request.database.execute(_SUBSCRIBERS, (name,)).fetchall(), request.view.follower.progress.now
@@ -113,14 +113,14 @@ async def broadcast(
     return reached if is_certain else {"instance_keys": None}
 
 
-async def _catch_up(request: RunRequest) -> bool:
+async def _catch_up(request: ManualRequest) -> bool:
     with suppress(TimeoutError):
         await asyncio.wait_for(request.view.node.catch_up(), _CATCH_UP_SECONDS)
         return True
     return False
 
 
-def _record(request: RunRequest, kind: str, receivers: list[tuple[int, int]]) -> schemas.ReachedInstances:
+def _record(request: ManualRequest, kind: str, receivers: list[tuple[int, int]]) -> schemas.ReachedInstances:
     for instance, element in dict.fromkeys(receivers):
         record_intervention(request, kind, instance, element)
     return {"instance_keys": list(dict.fromkeys(str(instance) for instance, _ in receivers))}

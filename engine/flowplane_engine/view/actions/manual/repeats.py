@@ -40,7 +40,7 @@ class _View(ReadSide, Protocol):
     attempts: FirstAttempts
 
 
-RunRequest: TypeAlias = FeatureRequest[_View]
+ManualRequest: TypeAlias = FeatureRequest[_View]
 _Handler: TypeAlias = "Callable[..., Awaitable[Any]]"
 
 
@@ -51,7 +51,7 @@ def once(handler: _Handler) -> _Handler:
     """
 
     @wraps(handler)
-    async def handle(request: RunRequest, body: Repeatable) -> Any:
+    async def handle(request: ManualRequest, body: Repeatable) -> Any:
         if not request.idempotency_key and not body.request_id:
             return await handler(request, body)
         key = _make_digest(request.actor_id, request.idempotency_key.strip('"')) if request.idempotency_key else None
@@ -62,7 +62,9 @@ def once(handler: _Handler) -> _Handler:
     return handle
 
 
-async def _run_once(handler: _Handler, request: RunRequest, body: Repeatable, key: bytes | None, digest: bytes) -> Any:
+async def _run_once(
+    handler: _Handler, request: ManualRequest, body: Repeatable, key: bytes | None, digest: bytes
+) -> Any:
     attempts = request.view.attempts
     timeline = request.view.settings.timeline
     now = request.view.follower.progress.now

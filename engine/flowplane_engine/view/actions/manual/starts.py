@@ -16,7 +16,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.task_forms import ModelForm
 from flowplane_engine.view.actions.manual import schemas
-from flowplane_engine.view.actions.manual.repeats import RunRequest, once
+from flowplane_engine.view.actions.manual.repeats import ManualRequest, once
 from flowplane_engine.view.actions.manual.suggestions import read_process, suggest_names
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.interventions import has_starter, record_intervention
@@ -31,11 +31,11 @@ SELECT s.name, coalesce(start_message, (SELECT name FROM waits WHERE owner = s.d
     AND +kind = 'signal'))
 FROM steps s LEFT JOIN step_details USING (id) WHERE s.process_id = ? AND s.element_id = ? AND s.definition = ?"""
 
-route = Router[RunRequest](schemas.FIRST_RUNS)
+route = Router[ManualRequest](schemas.FIRST_RUNS)
 
 
 @route("GET", "definitions/{definition_key}/start-options")
-async def get_start_options(request: RunRequest) -> schemas.StartOptions:
+async def get_start_options(request: ManualRequest) -> schemas.StartOptions:
     """Read how a version starts, and which variables it reads."""
     process = read_process(request, request.key)
     return {
@@ -47,7 +47,7 @@ async def get_start_options(request: RunRequest) -> schemas.StartOptions:
     }
 
 
-def _describe(request: RunRequest, start: Element) -> schemas.StartEvent:
+def _describe(request: ManualRequest, start: Element) -> schemas.StartEvent:
     label, name = request.database.execute(_NAMES, (start.process.id, start.id, request.key)).fetchone()
     kind, written = (start.event.type.value, start.event.name.text) if start.event else ("none", "")
     return {"kind": kind, "element_id": start.id, "element_name": label, "name": name or written}
@@ -55,7 +55,7 @@ def _describe(request: RunRequest, start: Element) -> schemas.StartEvent:
 
 @route("POST", "instances", proxy_status=HTTPStatus.CREATED)
 @once
-async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> schemas.AffectedInstance:
+async def start_instance(request: ManualRequest, body: schemas.InstanceStart) -> schemas.AffectedInstance:
     """Start an instance.
 
     For a message or signal start event, publish or broadcast instead.
@@ -77,7 +77,7 @@ async def start_instance(request: RunRequest, body: schemas.InstanceStart) -> sc
     return {"instance_key": str(key)}
 
 
-def _list_first_steps(request: RunRequest, body: schemas.InstanceStart) -> list[str]:
+def _list_first_steps(request: ManualRequest, body: schemas.InstanceStart) -> list[str]:
     if not body.start_event:
         return []
     for start in read_process(request, body.definition_key).start_events if body.definition_key else ():
@@ -92,7 +92,7 @@ def _list_first_steps(request: RunRequest, body: schemas.InstanceStart) -> list[
     raise Refused("start_event must be a timer or conditional start event of the version in definition_key.")
 
 
-async def _read_form(request: RunRequest, key: int) -> ModelForm:
+async def _read_form(request: ManualRequest, key: int) -> ModelForm:
     form_id = read_process(request, key).start_form_id
     try:
         found = await request.view.node.call(commands.read_start_form(key))
@@ -106,7 +106,7 @@ async def _read_form(request: RunRequest, key: int) -> ModelForm:
     return ModelForm("linked" if form_id else "embedded", found["formId"], found["schema"])
 
 
-async def _add_form_data(request: RunRequest, body: schemas.InstanceStart) -> msgspec.Raw:
+async def _add_form_data(request: ManualRequest, body: schemas.InstanceStart) -> msgspec.Raw:
     if not body.definition_key or not (schema := (await _read_form(request, body.definition_key)).schema):
         raise Refused("form_data needs the definition_key of a version with a start form.")
     variables = bytes(body.read_variables())

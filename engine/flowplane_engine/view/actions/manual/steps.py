@@ -11,7 +11,7 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.events import broadcast
-from flowplane_engine.view.actions.manual.repeats import RunRequest, once
+from flowplane_engine.view.actions.manual.repeats import ManualRequest, once
 from flowplane_engine.view.actions.manual.suggestions import list_error_codes, read_process, suggest_names
 from flowplane_engine.view.history.jobs import JOIN_LISTENER
 from flowplane_engine.view.history.tables.rows import JOIN_PLACE, read_rows
@@ -42,11 +42,11 @@ _HOW_TO_CONTINUE: Final = {
     "condition": "This is a condition. Set the variables that it reads.",
 }
 
-route = Router[RunRequest](schemas.FIRST_RUNS)
+route = Router[ManualRequest](schemas.FIRST_RUNS)
 
 
 @route("GET", "instances/{instance_key}/waits")
-def list_waiting_steps(request: RunRequest) -> schemas.WaitingSteps:
+def list_waiting_steps(request: ManualRequest) -> schemas.WaitingSteps:
     """List what an instance and its called instances wait for.
 
     What an incident blocks is left out.
@@ -60,7 +60,7 @@ def list_waiting_steps(request: RunRequest) -> schemas.WaitingSteps:
 
 
 @route("GET", "waits/{wait_key}")
-async def get_waiting_step(request: RunRequest) -> schemas.WaitingStepDetail:
+async def get_waiting_step(request: ManualRequest) -> schemas.WaitingStepDetail:
     """Read a job, timer or subscription of an instance."""
     step = _find(request)
     process = read_process(request, int(step["definition_key"]))
@@ -73,7 +73,7 @@ async def get_waiting_step(request: RunRequest) -> schemas.WaitingStepDetail:
 
 @route("POST", "waits/{wait_key}/completion")
 @once
-async def complete_job(request: RunRequest, body: schemas.StepResult) -> schemas.AffectedInstance:
+async def complete_job(request: ManualRequest, body: schemas.StepResult) -> schemas.AffectedInstance:
     """Complete a job.
 
     A worker that has the job is not stopped, and its result will be refused.
@@ -85,7 +85,7 @@ async def complete_job(request: RunRequest, body: schemas.StepResult) -> schemas
 
 @route("POST", "waits/{wait_key}/failure")
 @once
-async def fail_job(request: RunRequest, body: schemas.StepFailure) -> schemas.AffectedInstance:
+async def fail_job(request: ManualRequest, body: schemas.StepFailure) -> schemas.AffectedInstance:
     """Fail a job, also one that no worker has."""
     step, message = _find(request, "job"), body.message or "The job was failed by hand."
     await request.view.node.call(commands.fail_any_job(request.key, retries=body.retries, message=message))
@@ -94,7 +94,7 @@ async def fail_job(request: RunRequest, body: schemas.StepFailure) -> schemas.Af
 
 @route("POST", "waits/{wait_key}/error")
 @once
-async def throw_job_error(request: RunRequest, body: schemas.StepError) -> schemas.AffectedInstance:
+async def throw_job_error(request: ManualRequest, body: schemas.StepError) -> schemas.AffectedInstance:
     """Throw a BPMN error from a job."""
     step = _find(request, "job")
     await request.view.node.call(commands.throw_job_error(request.key, body.code, body.message, body.read_variables()))
@@ -103,7 +103,7 @@ async def throw_job_error(request: RunRequest, body: schemas.StepError) -> schem
 
 @route("POST", "waits/{wait_key}/trigger")
 @once
-async def trigger_event(request: RunRequest, body: schemas.StepResult) -> schemas.AffectedInstance:
+async def trigger_event(request: ManualRequest, body: schemas.StepResult) -> schemas.AffectedInstance:
     """Fire a timer now, or send the awaited message or signal.
 
     The message reaches only this step. The signal reaches all that wait for it.
@@ -125,7 +125,7 @@ async def trigger_event(request: RunRequest, body: schemas.StepResult) -> schema
     return _record(request, "publish_message", step)
 
 
-def _find(request: RunRequest, *kinds: str) -> schemas.WaitingStep:
+def _find(request: ManualRequest, *kinds: str) -> schemas.WaitingStep:
     found: list[schemas.WaitingStep] = read_rows(request.database, _STEP, (request.key,))
     if not found:
         raise not_found(_ENDED)
@@ -136,6 +136,6 @@ def _find(request: RunRequest, *kinds: str) -> schemas.WaitingStep:
     return found[0]
 
 
-def _record(request: RunRequest, kind: str, step: schemas.WaitingStep) -> schemas.AffectedInstance:
+def _record(request: ManualRequest, kind: str, step: schemas.WaitingStep) -> schemas.AffectedInstance:
     record_intervention(request, kind, int(step["instance_key"]), int(step["element_key"]))
     return {"instance_key": step["instance_key"]}

@@ -1,1 +1,1 @@
-"""Changes running instances for an operator, one or many, and reports success once the view shows it."""
+"""Batch operations, called repairs here. Each changes one or many instances, and checks the result in the history."""

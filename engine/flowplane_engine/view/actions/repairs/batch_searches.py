@@ -6,7 +6,7 @@ from typing import Final
 
 from flowplane_engine.view.actions.repairs.runner import STOPPED, UNFINISHED
 from flowplane_engine.view.queries.searches.operators import KEY, TIME
-from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, choice, column, document, word
+from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, choice, column, json_value, word
 
 _TYPE: Final = choice(
     {
@@ -51,7 +51,7 @@ BATCHES: Final = Searchable(
         "operationsCompletedCount": ResultMember(
             f"(SELECT count(*) {_ITEMS} AND state IN ('succeeded', 'skipped') AND NOT {_WAS_STOPPED})", int
         ),
-        "errors": document("'[]'"),
+        "errors": json_value("'[]'"),
     },
 )
 BATCH_ITEMS: Final = Searchable(

@@ -116,7 +116,7 @@ def add_repair(request: RepairRequest, action: StoredAction, instances: list[int
     """Store a repair, and return its id. Raises `Refused`."""
     if isinstance(action, Retry):
         action, instances = follow_calls(request.database, action, instances)
-    if not request.view.repairs.make_room(len(instances)):
+    if not request.view.repairs.free_capacity(len(instances)):
         detail = "Too many batch operations are running. Nothing was changed. Wait for them, or stop some."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     record_repair(request, repair := request.view.repairs.add(action, instances, requested_by))

@@ -102,7 +102,7 @@ class RepairRunner:
         # The sent items whose commands the engine has confirmed.
         self._accepted: set[tuple[int, int]] = set()
 
-    def make_room(self, instance_count: int) -> bool:
+    def free_capacity(self, instance_count: int) -> bool:
         """Delete the oldest repairs that have ended until a new one fits. Return whether it does."""
         database, deleted = self._database, []
         repairs, items = database.execute(

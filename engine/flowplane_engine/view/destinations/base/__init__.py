@@ -1,1 +1,1 @@
-"""What a connector implements, and what several of them share."""
+"""What each kind of destination implements, and what several kinds share."""

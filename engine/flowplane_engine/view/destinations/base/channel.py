@@ -110,14 +110,14 @@ class Channel(OutboundSetting, frozen=True, kw_only=True):
         """Return a sentence, unless this response confirms a message."""
         return self.rules.describe_refusal(response.status)
 
-    async def post(self, sender: HttpClient, body: bytes, own_headers: dict[str, str]) -> Response:
+    async def post(self, http_client: HttpClient, body: bytes, own_headers: dict[str, str]) -> Response:
         """Make one request. Raises `RemoteFailed`."""
         headers = self.headers | {"content-type": "application/json"} | own_headers
-        return await sender.send(parse_url(self.url), headers, body)
+        return await http_client.send(parse_url(self.url), headers, body)
 
-    async def probe(self, sender: HttpClient) -> str:
+    async def probe(self, http_client: HttpClient) -> str:
         """Try the receiver for `run_probe`. It may take any request for an alert, so this only connects."""
-        await sender.send(parse_url(self.url), {}, b"", method=None)
+        await http_client.send(parse_url(self.url), {}, b"", method=None)
         raise Inconclusive("The receiver accepts connections, and its certificate is trusted. Send a test to be sure.")
 
     def make_headers(self, message_id: str, seconds: int, body: bytes) -> dict[str, str]:

@@ -44,7 +44,7 @@ class Receiver(EventBatches):
         self._origin = settings.handshake_origin
         self._headers = settings.headers | ({ORIGIN_HEADER: self._origin} if self._origin else {})
         self._secret = secret
-        self._sender = KeepAliveClient(_RULES, networks, settings.ca_certificate)
+        self._http_client = KeepAliveClient(_RULES, networks, settings.ca_certificate)
         self._interval_seconds = self._next_at = 0.0
 
     async def probe(self) -> str:
@@ -70,11 +70,11 @@ class Receiver(EventBatches):
 
     async def close(self) -> None:
         """End the connection that single events share."""
-        self._sender.close()
+        self._http_client.close()
 
     async def _ask(self) -> Response:
-        self._sender.close()
-        return await self._sender.send(self._target, self._headers, b"", "OPTIONS")
+        self._http_client.close()
+        return await self._http_client.send(self._target, self._headers, b"", "OPTIONS")
 
     def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
         return [[it] for it in events] if self._is_single else [events]
@@ -87,7 +87,7 @@ class Receiver(EventBatches):
         message_id = f"msg_{hashlib.sha256(body).hexdigest()[:32]}"
         headers = self._headers | (_SINGLE if self._is_single else _BATCH)
         headers |= sign(self._secret, message_id, read_wall_ms() // SECOND, body)
-        send = self._sender.post if self._is_single else self._sender.send
+        send = self._http_client.post if self._is_single else self._http_client.send
         response = await send(self._target, headers, body)
         if response.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
             raise TooLarge

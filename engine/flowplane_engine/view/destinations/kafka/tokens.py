@@ -53,7 +53,7 @@ class TokenEndpoint:
 
     def __init__(self, settings: KafkaConnection, networks: Sequence[str]) -> None:
         self._settings = settings
-        self._sender = HttpClient(_RULES, networks, settings.oauth_ca_certificate)
+        self._http_client = HttpClient(_RULES, networks, settings.oauth_ca_certificate)
         self._fetching = asyncio.Lock()
         self._token = self._failure = ""
         self._fetched_at = self._renew_at = 0.0
@@ -83,14 +83,14 @@ class TokenEndpoint:
         form = {"grant_type": "client_credentials"} | {name: it for name, it in wanted.items() if it}
         client = {"client_id": settings.oauth_client_id, "client_secret": settings.oauth_client_secret}
         basic = base64.b64encode(":".join(quote(it, safe="") for it in client.values()).encode()).decode()
-        first = await self._sender.send(
+        first = await self._http_client.send(
             target, _HEADERS | {"authorization": f"Basic {basic}"}, urlencode(form).encode()
         )
         is_refused = first.status in (HTTPStatus.BAD_REQUEST, HTTPStatus.UNAUTHORIZED, HTTPStatus.FORBIDDEN)
         if not is_refused or _decode(first).get("error") == "invalid_scope":
             return first
         # RFC 6749 has two places for the credentials, and many providers accept only one for a client.
-        return await self._sender.send(target, _HEADERS, urlencode(form | client).encode())
+        return await self._http_client.send(target, _HEADERS, urlencode(form | client).encode())
 
 
 def _decode(response: Response) -> Json:

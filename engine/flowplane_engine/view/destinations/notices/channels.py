@@ -68,9 +68,9 @@ class Slack(_Service, frozen=True, kw_only=True):
             return f"{refusal} Slack's reason is {response.body.decode()}."
         return refusal
 
-    async def probe(self, sender: HttpClient) -> str:
+    async def probe(self, http_client: HttpClient) -> str:
         """Send broken JSON, which posts nothing. Slack checks the URL before the body."""
-        response = await self.post(sender, b"{", {})
+        response = await self.post(http_client, b"{", {})
         if response.body == b"invalid_payload":
             return "Slack knows this URL. Nothing was posted."
         is_unclear = response.status == HTTPStatus.BAD_REQUEST and b"invalid_token" not in response.body
@@ -103,10 +103,10 @@ class PagerDuty(_Service, frozen=True, kw_only=True):
             f"{refusal} Check the routing key and its region." if response.status == HTTPStatus.BAD_REQUEST else refusal
         )
 
-    async def probe(self, sender: HttpClient) -> str:
+    async def probe(self, http_client: HttpClient) -> str:
         """Resolve the incident of a test, which pages nobody."""
         notice = notices.describe_end(notices.name_test(self.id))
-        response = await self.post(sender, notices.encode_notice(self.kind, notice, self.routing_key), {})
+        response = await self.post(http_client, notices.encode_notice(self.kind, notice, self.routing_key), {})
         if refusal := self.describe_refusal(response):
             raise RemoteFailed(refusal)
         raise Inconclusive("PagerDuty accepts events, and nobody was paged. Send a test to see whom this key reaches.")

@@ -34,7 +34,7 @@ _ERROR_TYPE: Final = re.compile("[a-z_]{1,60}_exception")
 
 
 class Hit(msgspec.Struct, rename=lambda name: f"_{name}"):
-    """A document that a search has found."""
+    """A record that a search has found."""
 
     index: str
     id: str
@@ -90,7 +90,7 @@ class SearchClient:
         self.indices = f"{settings.index_prefix}.*"
         self._target = parse_url(settings.url)
         self._settings = settings
-        self._sender = HttpClient(_RULES, networks, settings.ca_certificate)
+        self._http_client = HttpClient(_RULES, networks, settings.ca_certificate)
 
     async def request(
         self, route: str, answer: type[_Answer], body: object = None, *, if_missing: _Answer | None = None
@@ -104,7 +104,7 @@ class SearchClient:
             "content-type": kind,
             "accept": "application/json",
         }
-        response = await self._sender.send(target, headers, content, method)
+        response = await self._http_client.send(target, headers, content, method)
         if response.status == HTTPStatus.NOT_FOUND and if_missing is not None:
             return if_missing
         if _RULES.classify(response.status) is not Outcome.ACCEPTED:
@@ -115,17 +115,17 @@ class SearchClient:
             raise RemoteFailed(NOT_UNDERSTOOD) from None
 
     async def search(self, query: object, fields: Sequence[str], limit: int, **options: Any) -> list[Hit]:
-        """Return the documents that match, with these text fields."""
+        """Return the records that match, with these text fields."""
         return (await self._search({"query": query, "_source": fields, "size": limit, **options})).hits.hits
 
     async def sum_bytes(self, query: object, field: str, limit: int) -> dict[str, float]:
-        """Return the size of the documents that match, for each value of a field."""
+        """Return the size of the records that match, for each value of a field."""
         groups = {"terms": {"field": field, "size": limit}, "aggs": {"bytes": {"sum": {"field": "bytes"}}}}
         found = await self._search({"query": query, "size": 0, "aggs": {"groups": groups}})
         return {bucket.key: bucket.bytes.value for group in found.aggregations.values() for bucket in group.buckets}
 
     async def change(self, verb: str, query: object, **options: Any) -> None:
-        """Update or delete the documents that match."""
+        """Update or delete the records that match."""
         route = f"POST {self.indices}/_{verb}_by_query?refresh=true&conflicts=proceed"
         if (await self.request(route, _Changed, {"query": query, **options})).failures:
             raise RemoteFailed(f"The search server could not {verb} some documents.")

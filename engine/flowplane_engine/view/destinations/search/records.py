@@ -1,4 +1,4 @@
-"""The documents that records become, and the template of their indices."""
+"""How records are written for a search server, and the template of their indices."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 _KEYWORD: Final = {"type": "keyword", "ignore_above": 1000}
 _TEXT: Final = {"type": "text", "fields": {"keyword": {"type": "keyword", "ignore_above": 256}}}
-# A variable is a document with a name and a value, so no variable adds a field.
+# A variable is a record with a name and a value, so no variable adds a field.
 _FIELDS: Final = {
     **dict.fromkeys(("record", "state", "reason", "worker", "process_id", "element_id", "element_kind"), _KEYWORD),
     **dict.fromkeys(("instance", "key", "instance_key", "scope_key", "definition_key"), _KEYWORD),
@@ -50,29 +50,29 @@ def make_template(indices: str, cluster: str, *, sets_shards: bool = True) -> di
 
 
 def name_instance(timeline: int, members: Mapping[str, Any]) -> str:
-    """Return the id of the document of a record's instance. Restores by earlier releases used keys again."""
+    """Return the id under which a record's instance is stored. Restores by earlier releases used keys again."""
     return f"{timeline}-{members['instance_key']}"
 
 
 def name_record(timeline: int, members: Mapping[str, Any]) -> str:
-    """Return the id of a record's document, which is the same whenever it is sent."""
+    """Return the id of a record, which is the same whenever it is sent."""
     if members["record"] != "variable":
         return f"{timeline}-{members['key']}"
     return f"{timeline}-{members['scope_key']}-{hashlib.sha256(members['name'].encode()).hexdigest()[:20]}"
 
 
 def encode_record(timeline: int, members: Mapping[str, Any], earlier_start: str | None) -> bytes:
-    """Return a record's document. `earlier_start` is a start that the view no longer knows."""
-    document = {**members, "timeline": timeline, "instance": name_instance(timeline, members)}
+    """Return a record as the server stores it. `earlier_start` is a start that the view no longer knows."""
+    stored = {**members, "timeline": timeline, "instance": name_instance(timeline, members)}
     if earlier_start:
         with suppress(ValueError):
-            document["started_at"] = datetime.fromisoformat(earlier_start).astimezone(members["started_at"].tzinfo)
-    document["@timestamp"] = document.get("started_at") or document["changed_at"]
-    if "ended_at" in document:
-        document["duration_ms"] = (document["ended_at"] - document["started_at"]) // timedelta(milliseconds=1)
-    if "value" in document:
-        document |= _read_value(document["value"])
-    return msgspec.json.encode(document | {"bytes": len(msgspec.json.encode(document))})
+            stored["started_at"] = datetime.fromisoformat(earlier_start).astimezone(members["started_at"].tzinfo)
+    stored["@timestamp"] = stored.get("started_at") or stored["changed_at"]
+    if "ended_at" in stored:
+        stored["duration_ms"] = (stored["ended_at"] - stored["started_at"]) // timedelta(milliseconds=1)
+    if "value" in stored:
+        stored |= _read_value(stored["value"])
+    return msgspec.json.encode(stored | {"bytes": len(msgspec.json.encode(stored))})
 
 
 def _read_value(text: str) -> dict[str, Any]:

@@ -27,7 +27,7 @@ _DAILY_INDEX: Final = re.compile(r"[a-z0-9_-]+\.[0-9]{4}-[0-9]{2}-[0-9]{2}")
 
 _INSTANCE: Final = {"term": {"record": "instance"}}
 _OPEN: Final = {"terms": {"state": ["active", "compensating"]}}
-# The order in which they make room.
+# The order in which they are deleted for space.
 _OUTCOMES: Final = (
     ([{"term": {"state": "completed"}}, {"term": {"is_troubled": False}}], _COMPLETED_MS),
     ([{"term": {"state": "unknown"}}], _COMPLETED_MS),
@@ -53,7 +53,7 @@ class SearchRetention:
 
     async def apply(self) -> AsyncIterator[None]:
         """Yield after each few requests. Raises `RemoteFailed`."""
-        for steps in (self._end_forgotten(), self._delete_old(), self._make_room(), self._delete_empty_indices()):
+        for steps in (self._end_forgotten(), self._delete_old(), self._free_space(), self._delete_empty_indices()):
             async for _ in steps:
                 yield
 
@@ -79,8 +79,8 @@ class SearchRetention:
                 await self._delete(found)
                 yield
 
-    async def _make_room(self) -> AsyncIterator[None]:
-        # The server's own figures count deleted documents until it merges its files, so they would delete too much.
+    async def _free_space(self) -> AsyncIterator[None]:
+        # The server's own figures count deleted records until it merges its files, so they would delete too much.
         sizes = await self._client.sum_bytes({"match_all": {}}, "record", _RECORD_KINDS)
         excess = sum(sizes.values()) - _SIZE_FACTOR * self._view.max_bytes
         for outcome, _ in _OUTCOMES:
@@ -108,7 +108,7 @@ class SearchRetention:
         return [hit.id for hit in hits]
 
     async def _delete(self, instances: Sequence[str]) -> None:
-        # An instance's own document goes last, because the others are found through it.
+        # An instance's own record goes last, because the others are found through it.
         await self._client.change("delete", {"bool": {"filter": _belongs_to(instances), "must_not": _INSTANCE}})
         await self._client.change("delete", {"ids": {"values": instances}})
 

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
 
 # The comma is encoded, so that the query is sent as it is signed.
 _BULK: Final = "POST _bulk?filter_path=items.index.status%2Citems.index.error.type"
-# These are a document's own fault. Any other error may pass, even with the status 400.
+# These are a record's own fault. Any other error may pass, even with the status 400.
 _REJECTIONS: Final = ("mapper_parsing_exception", "document_parsing_exception", "strict_dynamic_mapping_exception")
 _TAKEN: Final = (
     "The search server has an index template with the name of this prefix, which is not this cluster’s. Give the "
@@ -121,13 +121,13 @@ class SearchServer(Destination[Record]):
     async def _has_template(self) -> bool:
         route = f"GET _index_template/{self._prefix}"
         found = (await self._client.request(route, _Templates, if_missing=_Templates([]))).index_templates
-        # Two clusters would overwrite and delete each other's documents.
+        # Two clusters would overwrite and delete each other's records.
         if any(it.index_template.meta.get("cluster") != self._view.cluster for it in found):
             raise RemoteFailed(_TAKEN)
         return bool(found)
 
     async def _find_earlier(self, records: Sequence[Record]) -> dict[str, Hit]:
-        """Return the documents of instances whose start a rebuild has lost. It decides which index has them."""
+        """Return the records of instances whose start a rebuild has lost. It decides which index has them."""
         partial = [record.members for record in records if record.members["is_partial"]]
         ids = {name(self._view.timeline, members) for members in partial for name in (name_instance, name_record)}
         hits = await self._client.search({"ids": {"values": ids}}, ["started_at"], len(ids)) if ids else []

@@ -32,7 +32,7 @@ class Collector(Destination[Span]):
         self._service_name = settings.service_name
         self._targets = settings.list_targets()
         self._headers = {**settings.headers, "content-type": self._format.CONTENT_TYPE}
-        self._sender = HttpClient(_RULES, networks, settings.ca_certificate)
+        self._http_client = HttpClient(_RULES, networks, settings.ca_certificate)
 
     def is_failure(self, rejected: int, count: int) -> bool:
         """Any span that is left out breaks a trace."""
@@ -69,7 +69,7 @@ class Collector(Destination[Span]):
     async def _post(self, spans: Sequence[Span]) -> Response:
         body = self._format.encode(spans, self._service_name)
         for target in self._targets:
-            response = await self._sender.send(target, self._headers, body)
+            response = await self._http_client.send(target, self._headers, body)
             if response.status not in (HTTPStatus.NOT_FOUND, HTTPStatus.METHOD_NOT_ALLOWED):
                 break
         if _RULES.classify(response.status) is Outcome.ACCEPTED:

@@ -14,7 +14,7 @@ TABLES: Final = {
     # An earlier release has stored a part of the instances up to `earlier_key`.
     "write_positions": "(id INTEGER PRIMARY KEY, position INT, number INT, gap_number INT, earlier_key INT)",
     # A write comes before the elements whose keys are above `last_key`. `long_values` has the size and checksum of
-    # those that `document` lacks. A row without a document says that writes up to here are missing.
+    # those that the column `document` lacks. NULL in that column says that writes up to here are missing.
     "variable_writes": """(instance INT, number INT, last_key INT, scope INT, source INT, written_at INT,
         document BLOB, long_values TEXT, PRIMARY KEY (instance, number)) WITHOUT ROWID""",
     "earlier_values": "(instance INT, scope INT, name TEXT, size INT, value TEXT)",

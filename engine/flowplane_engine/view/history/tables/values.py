@@ -8,7 +8,7 @@ from typing import Final
 
 import msgspec
 
-# Of a longer value, `variables` has the start. `large_values` has all of it while the disk has room.
+# Of a longer value, `variables` has the start. `large_values` has all of it while the disk has space.
 MAX_VALUE_BYTES: Final = 64 * 1024
 # Up to this size, the history and the exports have each value of an output collection that is being filled.
 SMALL_COLLECTION_BYTES: Final = 1024

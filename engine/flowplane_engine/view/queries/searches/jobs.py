@@ -9,7 +9,7 @@ from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.view.history.jobs import MAX_DISTANCE
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME
 from flowplane_engine.view.queries.searches.places import business_id_of, in_instance, in_model
-from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, document, flag, word
+from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag, json_value, word
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -79,7 +79,7 @@ JOBS: Final = Searchable(
         "worker": column("x.worker"),
         "retries": column("x.retries", NUMBER),
         "priority": column("0", NUMBER),
-        "customHeaders": document("coalesce(x.headers, (SELECT headers FROM step_details WHERE id = x.step))"),
+        "customHeaders": json_value("coalesce(x.headers, (SELECT headers FROM step_details WHERE id = x.step))"),
         "hasFailedWithRetriesLeft": flag("x.is_open AND x.state = 'FAILED' AND x.retries > 0"),
         "errorCode": column("x.error_code"),
         "errorMessage": column("x.message"),

@@ -67,7 +67,7 @@ def flag(sql: str, indexed: str = "") -> ResultMember:
     return ResultMember(f"(({sql}) IS TRUE)", bool, whether(indexed or sql), is_required=True)
 
 
-def document(sql: str) -> ResultMember:
+def json_value(sql: str) -> ResultMember:
     """Return a member that is stored as JSON, such as a list."""
     return ResultMember(sql, msgspec.Raw)
 

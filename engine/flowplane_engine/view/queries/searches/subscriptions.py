@@ -9,7 +9,7 @@ from flowplane_engine.view.history.subscriptions import START_KEY
 from flowplane_engine.view.queries.searches.definitions import IS_LATEST
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME
 from flowplane_engine.view.queries.searches.places import business_id_of, in_element, in_instance, in_model, of_step
-from flowplane_engine.view.queries.searches.resource import Searchable, choice, column, document, word
+from flowplane_engine.view.queries.searches.resource import Searchable, choice, column, json_value, word
 
 _RECEIVED_AT: Final = (
     "(SELECT max(correlated_at) FROM correlations WHERE instance = u.instance AND subscription = u.key)"
@@ -53,7 +53,7 @@ SUBSCRIPTIONS: Final = Searchable(
         **_COMMON,
         "processDefinitionName": of_step("dd.name", "x.step"),
         "processDefinitionVersion": of_step("d.version", "x.step", NUMBER),
-        "toolProperties": document(of_step("sd.tool_properties", "x.step").sql),
+        "toolProperties": json_value(of_step("sd.tool_properties", "x.step").sql),
         "toolName": of_step("""json_extract(sd.tool_properties, '$."io.camunda.tool:name"')""", "x.step"),
         "inboundConnectorType": of_step("sd.inbound_type", "x.step"),
     },

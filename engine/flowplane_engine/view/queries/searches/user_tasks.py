@@ -20,7 +20,7 @@ from flowplane_engine.view.queries.searches.places import (
     of_step,
     tags_of,
 )
-from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, document
+from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, json_value
 from flowplane_engine.view.queries.searches.variables import VARIABLES, by_variables
 
 if TYPE_CHECKING:
@@ -55,8 +55,8 @@ USER_TASKS: Final = Searchable(
         "name": of_step("sd.name", "t.step"),
         "state": column("t.state"),
         "assignee": column("t.assignee"),
-        "candidateGroups": document("t.candidate_groups"),
-        "candidateUsers": document("t.candidate_users"),
+        "candidateGroups": json_value("t.candidate_groups"),
+        "candidateUsers": json_value("t.candidate_users"),
         "priority": column("t.priority", NUMBER, is_required=True),
         "creationDate": column("t.created", _DATE, is_required=True),
         "dueDate": column("t.due", _DATE),
@@ -64,7 +64,7 @@ USER_TASKS: Final = Searchable(
         "completionDate": column("t.ended", _DATE),
         "formKey": ResultMember(FORM_KEY, str),
         "externalFormReference": ResultMember("t.external_form", str),
-        "customHeaders": document("t.headers"),
+        "customHeaders": json_value("t.headers"),
         "elementInstanceKey": in_element("t.owner", "t.instance"),
         **in_model("t.step"),
         "processName": of_step("dd.name", "t.step"),

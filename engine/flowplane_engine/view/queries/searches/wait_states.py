@@ -8,7 +8,7 @@ from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.view.queries.searches.instances import ELEMENTS
 from flowplane_engine.view.queries.searches.operators import KEY, compare
 from flowplane_engine.view.queries.searches.places import in_instance
-from flowplane_engine.view.queries.searches.resource import Searchable, document
+from flowplane_engine.view.queries.searches.resource import Searchable, json_value
 
 _TYPE: Final = "iif(t.is_native, 'USER_TASK', upper(w.kind))"
 _DETAILS: Final = {
@@ -35,7 +35,7 @@ WAIT_STATES: Final = Searchable(
         "elementType": ELEMENTS.members["type"],
         "bpmnProcessId": ELEMENTS.members["processDefinitionId"],
         **in_instance("e.instance"),
-        "details": document(f"json_set(CASE {_TYPE} {_CASES} END, '$.waitStateType', {_TYPE})"),
+        "details": json_value(f"json_set(CASE {_TYPE} {_CASES} END, '$.waitStateType', {_TYPE})"),
     },
     filters={"waitStateType": lambda words, values: f"{_TYPE} IN {values.add_all(choose_words(words, _DETAILS))}"},
     implied={

@@ -52,11 +52,11 @@ class _Write(NamedTuple):
     scope: int
     source: int
     written_at: int
-    document: bytes
+    variables: bytes
     long_values: str | None
 
     def read_values(self) -> dict[str, _Value]:
-        values: dict[str, _Value] = {name: (len(it), store_value(it)) for name, it in split(self.document).items()}
+        values: dict[str, _Value] = {name: (len(it), store_value(it)) for name, it in split(self.variables).items()}
         if self.long_values:
             values.update(msgspec.json.decode(self.long_values, type=dict[str, tuple[int, int]]))
         return values
@@ -74,7 +74,7 @@ class VariableHistory:
         has_gap, gap_number, self._started_at, forgotten = known
         self._is_whole = not (has_gap or forgotten)
         self._missing_until = max(gap_number if has_gap else 0, forgotten)
-        self._room = _MAX_LENGTH
+        self._remaining_length = _MAX_LENGTH
         self._scope_names: dict[int, str] = {}
 
     def describe_step(self, key: int) -> schemas.ElementVariables:
@@ -132,8 +132,8 @@ class VariableHistory:
         else:
             values, is_complete = self._read_unchanged(instance, self._started_at + 1), False
         texts = {name: text for name, it in values.items() if (text := self._read_whole(name, it))}
-        document = join({name: msgspec.Raw(text) for name, text in texts.items()}).decode()
-        return {"document": document, "is_complete": is_complete and len(texts) == len(values)}
+        encoded = join({name: msgspec.Raw(text) for name, text in texts.items()}).decode()
+        return {"document": encoded, "is_complete": is_complete and len(texts) == len(values)}
 
     def _read_writes(self, scopes: list[int]) -> list[_Write]:
         return [_Write(*row) for row in self._execute(_WRITES, (self._instance, to_json(scopes)))]
@@ -164,8 +164,8 @@ class VariableHistory:
 
     def _describe(self, scope: int, name: str, value: _Value) -> schemas.PastVariable:
         text = self._read_text(scope, name, value)
-        shown = text and text[: max(self._room, _CUT_LENGTH)]
-        self._room -= len(shown or "")
+        shown = text and text[: max(self._remaining_length, _CUT_LENGTH)]
+        self._remaining_length -= len(shown or "")
         return {
             "name": name,
             "value": shown,

@@ -1,4 +1,4 @@
-"""The files of `SettingsStore` as documents: one for each section with all its files, and one for each model."""
+"""The files of `SettingsStore` as entries: one for each section with all its files, and one for each model."""
 
 from __future__ import annotations
 
@@ -43,15 +43,15 @@ class Files(Part):
         changed, self._changed = self._changed, set()
         return changed
 
-    def read(self, document_id: str) -> bytes:
+    def read(self, entry_id: str) -> bytes:
         """See `Part`."""
-        files = self._read_files(document_id)
+        files = self._read_files(entry_id)
         return msgspec.msgpack.encode(files) if files else b""
 
-    def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
+    def write(self, entry_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`."""
         wanted = msgspec.msgpack.decode(content, type=dict[str, bytes]) if content else {}
-        present, folder = self._read_files(document_id), self._find_folder(document_id)
+        present, folder = self._read_files(entry_id), self._find_folder(entry_id)
         if origin is Origin.REPLICA:
             wanted |= present
         for name, text in wanted.items() - present.items():
@@ -75,14 +75,14 @@ class Files(Part):
     def _find_id(self, file: Path) -> str:
         return file.stem.partition("-")[0] if file.parent == self._data else f"{file.parent.name}/{file.stem}"
 
-    def _find_folder(self, document_id: str) -> Path:
-        return next((self._data / it for it in SETTINGS_FOLDERS if document_id.startswith(f"{it}/")), self._data)
+    def _find_folder(self, entry_id: str) -> Path:
+        return next((self._data / it for it in SETTINGS_FOLDERS if entry_id.startswith(f"{it}/")), self._data)
 
-    def _read_files(self, document_id: str) -> dict[str, bytes]:
+    def _read_files(self, entry_id: str) -> dict[str, bytes]:
         """Return those that are not damaged, by their names. Raises `OSError`."""
         files = {}
-        for file in sorted(self._find_folder(document_id).glob("*.json")):
-            if self._find_id(file) == document_id:
+        for file in sorted(self._find_folder(entry_id).glob("*.json")):
+            if self._find_id(file) == entry_id:
                 # A passing error must not look like a deletion. The store reports a lasting one.
                 lasting = (OSError,) if file in self._unreadable else ()
                 with suppress(msgspec.MsgspecError, UnicodeError, RecursionError, *lasting):

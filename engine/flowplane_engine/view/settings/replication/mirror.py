@@ -1,4 +1,4 @@
-"""Makes the documents of a view that does not hold the lease equal to those on the log servers."""
+"""Makes the entries of a view that does not hold the lease equal to those on the log servers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class Mirror:
 
     Attributes:
         seen: the last revision that was taken; None before the first.
-        locked: the documents that another key has sealed, so that the local ones may be outdated.
+        locked: the entries that another key has encrypted, so that the local ones may be outdated.
     """
 
     def __init__(self, data: Path, generation: int) -> None:
@@ -31,27 +31,27 @@ class Mirror:
         self._generation = generation
 
     def can_take(self, replica: Replica) -> bool:
-        """Return whether a bucket has all documents of this view's generation."""
+        """Return whether a bucket has all entries of this view's generation."""
         lease = replica.lease
         return lease.generation == self._generation if lease else self.seen is not None and self.seen.id == replica.id
 
     def take(self, parts: Iterable[Part], replica: Replica) -> bool:
-        """Return whether anything has changed. The replica must have all documents after `seen`. Raises `OSError`."""
+        """Return whether anything has changed. The replica must have all entries after `seen`. Raises `OSError`."""
         after = self.seen.revision if self.seen and self.seen.id == replica.id else 0
-        documents, has_changed = {it.name: it for it in replica.documents if it.revision > after}, False
+        entries, has_changed = {it.name: it for it in replica.entries if it.revision > after}, False
         for part in parts:
             names = [] if after or replica.has_loss else [f"{part.kind}/{it}" for it in part.list_ids()]
-            deleted = [Entry(name, b"") for name in names if name not in documents]
+            deleted = [Entry(name, b"") for name in names if name not in entries]
             # What a failed attempt has written is no change to this one.
             was_interrupted = part.kind in self._interrupted
             self._interrupted.add(part.kind)
-            if write_entries(part, [*deleted, *documents.values()], Origin.NEWER_REPLICA) or was_interrupted:
+            if write_entries(part, [*deleted, *entries.values()], Origin.NEWER_REPLICA) or was_interrupted:
                 has_changed = True
                 part.reload()
             self._interrupted.remove(part.kind)
             part.take_changed()
-        self.locked = self.locked - documents.keys() | {name for name, it in documents.items() if it.content is None}
-        if documents:
-            self.seen = Mark(replica.id, max(replica.revision, *(it.revision for it in documents.values())))
+        self.locked = self.locked - entries.keys() | {name for name, it in entries.items() if it.content is None}
+        if entries:
+            self.seen = Mark(replica.id, max(replica.revision, *(it.revision for it in entries.values())))
             self.seen.write(self._data)
         return has_changed

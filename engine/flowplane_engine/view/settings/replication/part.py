@@ -1,4 +1,4 @@
-"""What the view stores locally, seen as documents."""
+"""What the view stores locally, seen as entries."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 class Origin(Enum):
-    """Where a document comes from, which decides whether it replaces the local one."""
+    """Where an entry comes from, which decides whether it replaces the local one."""
 
     # The local one is as new, so this only fills in what is missing or damaged.
     REPLICA = auto()
@@ -24,42 +24,42 @@ class Origin(Enum):
 
 
 class Part(ABC):
-    """Documents of one kind, by their ids. One that does not exist has empty content.
+    """Entries of one kind, by their ids. One that does not exist has empty content.
 
     Attributes:
-        kind: begins the documents' names. It is stored in backups.
+        kind: begins the entries' names. It is stored in backups.
     """
 
     kind: str
 
     @abstractmethod
     def list_ids(self) -> set[str]:
-        """Return the ids of all local documents."""
+        """Return the ids of all local entries."""
 
     @abstractmethod
     def take_changed(self) -> set[str]:
         """Return the ids of those that the view may have changed or deleted since the last call."""
 
     @abstractmethod
-    def read(self, document_id: str) -> bytes:
-        """Return a document."""
+    def read(self, entry_id: str) -> bytes:
+        """Return an entry."""
 
     @abstractmethod
-    def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
-        """Take a document as far as its origin calls for that, and return whether anything has changed."""
+    def write(self, entry_id: str, content: bytes, origin: Origin) -> bool:
+        """Take an entry as far as its origin calls for that, and return whether anything has changed."""
 
     def reload(self) -> None:  # noqa: B027 - most parts keep nothing in memory
         """Make a running view use what `write` has stored."""
 
     def sync(self) -> None:  # noqa: B027 - most parts sync each change, or may go back
-        """Put the local documents on the disk. After a power failure, older ones would replace the replicated ones."""
+        """Put the local entries on the disk. After a power failure, older ones would replace the replicated ones."""
 
 
-def write_entries(part: Part, documents: Iterable[Entry], origin: Origin) -> bool:
-    """Give a part the documents of its kind that could be opened, and return whether it has changed."""
+def write_entries(part: Part, entries: Iterable[Entry], origin: Origin) -> bool:
+    """Give a part the entries of its kind that could be opened, and return whether it has changed."""
     has_changed = False
-    for document in documents:
-        kind, _, document_id = document.name.partition("/")
-        if kind == part.kind and document.content is not None:
-            has_changed |= part.write(document_id, document.content and zlib.decompress(document.content), origin)
+    for entry in entries:
+        kind, _, entry_id = entry.name.partition("/")
+        if kind == part.kind and entry.content is not None:
+            has_changed |= part.write(entry_id, entry.content and zlib.decompress(entry.content), origin)
     return has_changed

@@ -1,4 +1,4 @@
-"""How far each source or export has come, as documents."""
+"""How far each source or export has come, as entries."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Positions(Part):
         find_owners: Callable[[], Mapping[str, HasPosition]],
         recall: Callable[[str, bytes], None] = lambda *_: None,
     ) -> None:
-        """`recall` gets each document that is no newer than its owner's position."""
+        """`recall` gets each entry that is no newer than its owner's position."""
         self._recall = recall
         self.kind = kind
         self._find_owners = find_owners
@@ -44,18 +44,18 @@ class Positions(Part):
         before, self._seen = self._seen, self._read_all()
         return {owner_id for owner_id, _ in before ^ self._seen}
 
-    def read(self, document_id: str) -> bytes:
+    def read(self, entry_id: str) -> bytes:
         """See `Part`."""
-        owner = self._find_owners().get(document_id)
+        owner = self._find_owners().get(entry_id)
         return owner.dump_position() if owner else b""
 
-    def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
+    def write(self, entry_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`."""
-        owner = self._find_owners().get(document_id)
+        owner = self._find_owners().get(entry_id)
         if not owner or not content:
             return False
         if origin is Origin.REPLICA and owner.dump_position():
-            self._recall(document_id, content)
+            self._recall(entry_id, content)
             return False
         owner.load_position(content)
         return True

@@ -1,4 +1,4 @@
-"""Keeps the local documents and those on the log servers equal.
+"""Keeps the local entries and those on the log servers equal.
 
 The active view changes its own files first, and acknowledges a change only when the log servers have it too. In a
 cluster it holds a lease. Each write is conditional on the last revision, so none succeeds after another view has taken
@@ -94,7 +94,7 @@ class Replicator:
         await written
 
     def find_stalls(self) -> list[Stall]:
-        """Return a stall if the log servers have documents that this node neither has nor can open."""
+        """Return a stall if the log servers have entries that this node neither has nor can open."""
         if not self.is_replicated or not (count := len(self._locked)):
             return []
         summary = "Replicated settings cannot be opened"
@@ -129,16 +129,14 @@ class Replicator:
         mark = self._mark
         if self.mirror.can_take(replica):
             # Only damaged files need this before the view reads them. The mirror does the rest.
-            return write_entries(part, replica.documents, Origin.REPLICA)
+            return write_entries(part, replica.entries, Origin.REPLICA)
         if mark is not None and mark.id != replica.id:
             # The bucket is from before a restore or a downgrade, so what only it has was deleted since.
-            self._unwritten |= {
-                it.name for it in replica.documents if it.content and it.name.startswith(f"{part.kind}/")
-            }
+            self._unwritten |= {it.name for it in replica.entries if it.content and it.name.startswith(f"{part.kind}/")}
             return False
-        newer = [it for it in replica.documents if mark is not None and it.revision > mark.revision]
+        newer = [it for it in replica.entries if mark is not None and it.revision > mark.revision]
         has_changed = write_entries(part, newer, Origin.NEWER_REPLICA)
-        return write_entries(part, replica.documents, Origin.REPLICA) or has_changed
+        return write_entries(part, replica.entries, Origin.REPLICA) or has_changed
 
     async def _write_changes(self) -> None:
         head = self._head or await self._compare(ReadEntries(creates=self._lease is not None))
@@ -147,7 +145,7 @@ class Replicator:
         while contents := self._read_unwritten():
             head = head if head.id else await self._compare(ReadEntries(creates=True))
             await self._write(head, contents)
-        # Any write ends a loss, even if this view had none of the lost documents.
+        # Any write ends a loss, even if this view had none of the lost entries.
         if self._has_loss or (self._lease and not self._is_leased):
             await self._write_lease(head)
             self._has_loss = False
@@ -156,7 +154,7 @@ class Replicator:
         self.is_replicated = True
 
     def _read_unwritten(self) -> dict[str, bytes]:
-        """Return the next documents that differ from the log servers'."""
+        """Return the next entries that differ from the log servers'."""
         contents, size = {}, 0
         for kind, part in self._parts.items():
             for name in sorted(it for it in self._unwritten if it.startswith(f"{kind}/")):
@@ -173,7 +171,7 @@ class Replicator:
         for kind in {name.partition("/")[0] for name in contents}:
             self._parts[kind].sync()
         if self.is_replicated:
-            # Before the write, so that a restart does not take this view's own documents for newer ones.
+            # Before the write, so that a restart does not take this view's own entries for newer ones.
             Mark(head.id, head.revision + len(contents)).write(self._data)
         if await self._ask(WriteEntries(contents, head.revision)) is None:
             raise _Failed
@@ -187,7 +185,7 @@ class Replicator:
                 self._digests.pop(name, None)
 
     async def _compare(self, request: ReadEntries) -> Mark:
-        """Find out what the log servers have, and have every local document checked against that."""
+        """Find out what the log servers have, and have every local entry checked against that."""
         if (replica := await self._ask(request)) is None:
             raise _Failed
         head = Mark(replica.id, replica.revision)
@@ -195,15 +193,15 @@ class Replicator:
             raise Outdated
         await self._check_lease(replica, head)
         self._has_merged, self._has_loss = True, replica.has_loss
-        self._digests = {it.name: None if it.has_old_key else _digest(it.content) for it in replica.documents}
-        self._locked = {it.name for it in replica.documents if it.content is None}
+        self._digests = {it.name: None if it.has_old_key else _digest(it.content) for it in replica.entries}
+        self._locked = {it.name for it in replica.entries if it.content is None}
         for kind, part in self._parts.items():
             self._unwritten |= {f"{kind}/{it}" for it in part.list_ids() if part.read(it)}
         self._head = head
         return head
 
     async def _check_lease(self, replica: Replica, head: Mark) -> None:
-        """Take over from another view, once. A new generation writes its lease only after its documents."""
+        """Take over from another view, once. A new generation writes its lease only after its entries."""
         self._is_leased = replica.lease == self._lease
         self._has_taken_over |= self._is_leased
         if self._is_leased or not self.mirror.can_take(replica):

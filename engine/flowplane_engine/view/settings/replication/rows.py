@@ -1,4 +1,4 @@
-"""A table of the view's file that the log cannot rebuild, as documents of neighbouring rows."""
+"""A table of the view's file that the log cannot rebuild, as entries of neighbouring rows."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class Table(NamedTuple):
     """A replicated table.
 
     Attributes:
-        span: how many consecutive row ids share a document. It is part of the backup format.
+        span: how many consecutive row ids share an entry. It is part of the backup format.
         watched: the columns whose updates are worth a write; all by default.
         from_replica, from_backup: assignments that adapt rows to this file.
     """
@@ -31,7 +31,7 @@ class Table(NamedTuple):
 
 
 class Rows(Part):
-    """A document names its columns, so a later release may add some. Temporary triggers note the changes."""
+    """An entry names its columns, so a later release may add some. Temporary triggers note the changes."""
 
     def __init__(self, database: sqlite3.Connection, table: Table) -> None:
         self.kind = name = table.name
@@ -59,15 +59,15 @@ class Rows(Part):
         self._changed.clear()
         return changed
 
-    def read(self, document_id: str) -> bytes:
+    def read(self, entry_id: str) -> bytes:
         """See `Part`."""
         query = f"SELECT rowid, * FROM {self.kind} WHERE {self._in_entry} ORDER BY rowid"
-        rows = self._database.execute(query, (int(document_id),)).fetchall()
+        rows = self._database.execute(query, (int(entry_id),)).fetchall()
         return msgspec.msgpack.encode((self._columns, rows)) if rows else b""
 
-    def write(self, document_id: str, content: bytes, origin: Origin) -> bool:
+    def write(self, entry_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`. Another cluster's alerts and repairs are not this one's."""
-        present, database, number = self.read(document_id), self._database, (int(document_id),)
+        present, database, number = self.read(entry_id), self._database, (int(entry_id),)
         if present == content or origin is Origin.OTHER_CLUSTER or (present and origin is Origin.REPLICA):
             return False
         columns, rows = msgspec.msgpack.decode(content, type=tuple[list[str], list[Any]]) if content else ([], [])

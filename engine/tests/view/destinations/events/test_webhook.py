@@ -130,7 +130,7 @@ def test_what_the_view_deletes_first_is_counted_as_lost(scenario, receiver):
     hook.send()
     scenario.finish()
     running = scenario.start()
-    list(retention.make_room(scenario.database, 0, scenario.now, scenario.losses))
+    list(retention.free_space(scenario.database, 0, scenario.now, scenario.losses))
     assert (list(group_ids(hook.send())), hook.state["lost_count"]) == ([str(running)], 1)
     assert scenario.database.execute("SELECT count(*) FROM transitions").fetchone() == (0,)
 
@@ -138,7 +138,7 @@ def test_what_the_view_deletes_first_is_counted_as_lost(scenario, receiver):
 def test_history_is_lost_only_to_an_export_that_wants_it(scenario, receiver):
     scenario.finish()
     hooks = [Hook(scenario, receiver, includes_history=it) for it in (True, False)]
-    list(retention.make_room(scenario.database, 0, scenario.now, scenario.losses))
+    list(retention.free_space(scenario.database, 0, scenario.now, scenario.losses))
     assert [scenario.describe(hook.export)["lost_count"] for hook in hooks] == [1, 0]
 
 

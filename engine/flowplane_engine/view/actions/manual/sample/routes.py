@@ -55,7 +55,7 @@ async def add_sample(request: _Request) -> schemas.SampleShop:
         await view.node.catch_up()
         await place_orders(request, await models.deploy(request))
         monitors = view.monitors.definitions
-        if PROCESS_ID not in monitors and len(monitors) < MAX_MONITORS and view.events.has_room:
+        if PROCESS_ID not in monitors and len(monitors) < MAX_MONITORS and view.events.has_space:
             with writing("monitors"):
                 view.monitors.put(_make_monitor(request))
         view.stalls.forget()
