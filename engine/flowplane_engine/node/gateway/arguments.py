@@ -32,9 +32,9 @@ def read_variables(text: str) -> bytes:
     """
     if text in ("", "{}", "null"):
         return NO_VARIABLES
-    document = text.encode()
+    content = text.encode()
     try:
-        values = _decode_object(document)
+        values = _decode_object(content)
     except RecursionError:
         raise _too_deep() from None
     except msgspec.ValidationError as error:
@@ -44,9 +44,9 @@ def read_variables(text: str) -> bytes:
     except msgspec.DecodeError as error:
         raise invalid_argument(f"The variables are not valid JSON: {_explain(error, text)}.") from None
     # This also counts brackets inside strings, so the check below decides.
-    if document.count(b"{") + document.count(b"[") > MAX_VARIABLE_DEPTH and is_too_deep(values):
+    if content.count(b"{") + content.count(b"[") > MAX_VARIABLE_DEPTH and is_too_deep(values):
         raise _too_deep()
-    return document
+    return content
 
 
 def _explain(error: msgspec.DecodeError, text: str) -> str:
@@ -54,7 +54,9 @@ def _explain(error: msgspec.DecodeError, text: str) -> str:
     if reason != "Input data was truncated":
         return reason
     # The decoder says the same of an emoji that a program has cut in half.
-    return "they end too early, or half of a character is missing" if "\\u" in text else "they end too early"
+    if "\\u" in text:
+        return "they end too early, or half of a character is missing"
+    return "they end too early"
 
 
 def _too_deep() -> Refused:

@@ -60,7 +60,7 @@ def partition_handlers(partition: Partition) -> Handlers:
         "ThrowError": jobs.throw_error,
         "UpdateJobRetries": jobs.update_retries,
         "UpdateJobTimeout": jobs.update_timeout,
-        # Those of `own_protocol`.
+        # The following calls are those of `own_protocol`.
         **AttachmentCalls(partition).handlers,
         "GetProcessXml": definitions.get_process_xml,
         "DeployPreviewed": deployments.deploy_previewed,

@@ -55,15 +55,18 @@ def describe_kind(job: gateway.ActivatedJob) -> Mapping[str, Any]:
 def _read_user_task(headers_json: bytes | str) -> dict[str, Any]:
     """Return the user task that a task listener's headers describe."""
     headers = decode_headers(headers_json)
-    form_key = read_attribute(headers, "formKey") or ""
+    # A model may have any text as its form key, but the protocol has only numbers.
+    form_reference = read_attribute(headers, "formKey") or ""
+    form_key = None
+    if re.fullmatch("[0-9]{1,18}", form_reference):
+        form_key = int(form_reference)
     return {
         "action": headers.get(f"{HEADER_PREFIX}action", ""),
         "assignee": read_attribute(headers, "assignee"),
         **{name: list(read_attribute(headers, name)) for name in ("candidateGroups", "candidateUsers")},
         "changedAttributes": msgspec.json.decode(headers[f"{HEADER_PREFIX}changedAttributes"]),
         **{name: read_attribute(headers, name) for name in ("dueDate", "followUpDate")},
-        # A model may have any text there.
-        "formKey": int(form_key) if re.fullmatch("[0-9]{1,18}", form_key) else None,
+        "formKey": form_key,
         "priority": read_attribute(headers, "priority"),
         "userTaskKey": int(headers[f"{HEADER_PREFIX}userTaskKey"]),
     }

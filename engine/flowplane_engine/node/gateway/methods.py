@@ -22,6 +22,7 @@ from flowplane_engine.protocol.requests import Scope
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
 
+    from google.protobuf.descriptor import MethodDescriptor
     from google.protobuf.message import Message
 
     from flowplane_engine.node.gateway.calls.cluster import Topology
@@ -43,7 +44,7 @@ def methods(handlers: Handlers, topology: Topology, authorize: Authorize | None 
     """Return the methods of the gateway and of the health service, by their paths.
 
     Args:
-        handlers: those of the calls that run commands.
+        handlers: the handlers of the calls that run commands.
         topology: describes the cluster.
         authorize: checks the authorization header of all calls but those about health; None allows all.
     """
@@ -52,21 +53,36 @@ def methods(handlers: Handlers, topology: Topology, authorize: Authorize | None 
     by_path = {}
     for method in GATEWAY_SERVICE.methods:
         handler: Callable[[Any], Any] = handlers.get(method.name) or _refuse(method.name)
-        by_path[path_of(method)] = Method(
-            request_type=getattr(gateway, method.input_type.name),
-            handler=with_statuses_in_stream(handler) if method.server_streaming else with_statuses(handler),
-            is_streaming=method.server_streaming,
-            authorize=partial(_admit, authorize, CALL_SCOPES.get(method.name, ())) if authorize else None,
-            authorize_request=partial(_admit_deletion, authorize)
-            if authorize and method.name == "DeleteResource"
-            else None,
-            take_metadata=take_warning_metadata if method.name.startswith("Deploy") else None,
-        )
-    check, watch = (path_of(HEALTH_SERVICE.methods_by_name[name]) for name in ("Check", "Watch"))
+        by_path[path_of(method)] = _build_method(method, handler, authorize)
+    check = path_of(HEALTH_SERVICE.methods_by_name["Check"])
+    watch = path_of(HEALTH_SERVICE.methods_by_name["Watch"])
     # Probes have no token.
     by_path[check] = Method(health.HealthCheckRequest, cluster.check_health)
     by_path[watch] = Method(health.HealthCheckRequest, cluster.watch_health, is_streaming=True)
     return by_path
+
+
+def _build_method(method: MethodDescriptor, handler: Callable[[Any], Any], authorize: Authorize | None) -> Method:
+    add_statuses: Callable[[Any], Any] = with_statuses
+    if method.server_streaming:
+        add_statuses = with_statuses_in_stream
+    authorize_header = None
+    authorize_request = None
+    if authorize:
+        authorize_header = partial(_admit, authorize, CALL_SCOPES.get(method.name, ()))
+        if method.name == "DeleteResource":
+            authorize_request = partial(_admit_deletion, authorize)
+    take_metadata = None
+    if method.name.startswith("Deploy"):
+        take_metadata = take_warning_metadata
+    return Method(
+        request_type=getattr(gateway, method.input_type.name),
+        handler=add_statuses(handler),
+        is_streaming=method.server_streaming,
+        authorize=authorize_header,
+        authorize_request=authorize_request,
+        take_metadata=take_metadata,
+    )
 
 
 def _admit(authorize: Authorize, accepted: tuple[Scope, ...], header: str) -> None:

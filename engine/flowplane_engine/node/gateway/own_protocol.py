@@ -19,7 +19,7 @@ from flowplane_engine.protocol.variable_changes import ChangePreview, VariableCh
 
 
 class OwnMessage(msgspec.Struct):
-    """Has the two methods by which protocol buffers are forwarded."""
+    """A message that nodes can forward, because it has the same two methods as a protocol buffer."""
 
     def SerializeToString(self) -> bytes:  # noqa: N802
         """Return the message as bytes."""
@@ -293,7 +293,7 @@ class Removal(OwnMessage):
 
 
 class Removed(OwnMessage):
-    """How many a removal has ended or would end, and the keys or correlation keys of some."""
+    """How many instances or messages a removal has ended or would end, and the keys or correlation keys of some."""
 
     count: int
     samples: list[str]
@@ -301,7 +301,7 @@ class Removed(OwnMessage):
 
 
 class PartitionPurge(OwnMessage):
-    """One partition's share of `contract.erasures.Purge`."""
+    """One partition's share of `protocol.erasures.Purge`."""
 
     partition: int
     messages: list[int]

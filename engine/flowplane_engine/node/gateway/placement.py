@@ -20,13 +20,14 @@ _RUN_SECONDS: Final = 1.0
 FEW_STARTS: Final = 16
 # A partition may hold twice the element instances of the emptiest one, and this many more.
 SURPLUS: Final = 10_000
-# Shares of a core. Forwarding costs nearly as much as a simple instance, so it only pays between these extremes.
+# A load is a share of a core. Forwarding a start costs nearly as much as running a simple instance, so it only pays
+# from a busy node to an idle one.
 _BUSY_LOAD: Final = 0.9
 _IDLE_LOAD: Final = 0.4
 
 
 class Placement:
-    """The starts that reach one node."""
+    """Spreads the starts that reach one node over the partitions."""
 
     def __init__(self, node: Node) -> None:
         self._node = node
@@ -39,15 +40,23 @@ class Placement:
 
     def choose(self, _: object = None) -> int:
         """Return a partition that has a leader, if there is any."""
-        node, now = self._node, time.monotonic()
+        node = self._node
+        now = time.monotonic()
         if now >= self._run_ends_at:
             self._was_busy = self._starts > FEW_STARTS and now < self._run_ends_at + _RUN_SECONDS
-            self._run_ends_at, self._starts, self._chosen = now + _RUN_SECONDS, 0, 0
+            self._run_ends_at = now + _RUN_SECONDS
+            self._starts = 0
+            self._chosen = 0
         self._starts += 1
         if self._chosen and node.find_leader(self._chosen) is not None:
             return self._chosen
         partitions = range(FIRST_PARTITION, node.growth.count_open() + 1)
-        if not (leaders := {it: leader for it in partitions if (leader := node.find_leader(it)) is not None}):
+        leaders = {}
+        for partition in partitions:
+            leader = node.find_leader(partition)
+            if leader is not None:
+                leaders[partition] = leader
+        if not leaders:
             return FIRST_PARTITION
         if not self._was_busy and self._starts <= FEW_STARTS:
             return self._take_next(list(leaders))
@@ -58,10 +67,11 @@ class Placement:
         return partitions[next(self._rotation) % len(partitions)]
 
     def _list_best(self, leaders: dict[int, int]) -> list[int]:
-        """One client must not fill one partition: its leader alone would run all their timers and jobs."""
-        node, own_id = self._node, self._node.layout.node_id
-        sizes = {it: node.replicas[it].state.count_elements() for it in leaders}
-        fitting = [it for it, size in sizes.items() if size <= 2 * min(sizes.values()) + SURPLUS]
-        loads = {it.node_id: it.load for it in node.members}
-        idle = {it for it, load in loads.items() if load < _IDLE_LOAD and loads[own_id] > _BUSY_LOAD}
-        return [it for it in fitting if leaders[it] in {own_id, *idle}] or fitting
+        """One client must not fill one partition: its leader alone would run all those timers and jobs."""
+        node = self._node
+        own_id = self._node.layout.node_id
+        sizes = {partition: node.replicas[partition].state.count_elements() for partition in leaders}
+        fitting = [partition for partition, size in sizes.items() if size <= 2 * min(sizes.values()) + SURPLUS]
+        loads = {member.node_id: member.load for member in node.members}
+        idle = {node_id for node_id, load in loads.items() if load < _IDLE_LOAD and loads[own_id] > _BUSY_LOAD}
+        return [partition for partition in fitting if leaders[partition] in {own_id, *idle}] or fitting

@@ -38,19 +38,20 @@ class RoutedJobCalls:
 
     async def activate(self, request: gateway.ActivateJobsRequest) -> AsyncGenerator[gateway.ActivateJobsResponse]:
         """Respond with jobs as soon as there are any, or with none when the request times out."""
-        wait_ms, room = read_wait_ms(request), request.maxJobsToActivate
+        wait_ms = read_wait_ms(request)
+        remaining = request.maxJobsToActivate
         if not wait_ms:
             # A replica may not show the newest jobs yet, so ask each leader.
             for partition in self._node.ready_jobs.rotate(request.type):
-                if room and (jobs := await self._take(partition, request, room)):
-                    room -= len(jobs)
+                if remaining and (jobs := await self._take(partition, request, remaining)):
+                    remaining -= len(jobs)
                     with self._releasing_unsent(jobs):
                         yield gateway.ActivateJobsResponse(jobs=jobs)
-        elif room:
+        elif remaining:
             for replica in self._node.replicas.values():
                 if replica.partition.accepts_commands:
                     replica.partition.check_capacity()
-            wanted = read_request(request, room, wait_ms)
+            wanted = read_request(request, remaining, wait_ms)
             wanted.fetch = partial(self._fetch, request)
             if jobs := await self._node.ready_jobs.poll(wanted):
                 with self._releasing_unsent(jobs):
@@ -62,28 +63,32 @@ class RoutedJobCalls:
         poll = gateway.ActivateJobsRequest(
             type=request.type, worker=request.worker, timeout=request.timeout, fetchVariable=request.fetchVariable
         )
-        node, wanted = self._node, read_request(request, PUSHED_JOBS)
+        node = self._node
+        wanted = read_request(request, PUSHED_JOBS)
         node.ready_jobs.check_open()
         wanted.fetch = partial(self._fetch, poll)
         watch = StreamWatch(request.type, PUSHED_JOBS, node.list_states, node.clock.read_ms)
-        pace = StreamPace(lambda key: node.replicas[partition_of_key(key)].state) if node.layout.is_cluster else None
+        pace = None
+        if node.layout.is_cluster:
+            pace = StreamPace(lambda key: node.replicas[partition_of_key(key)].state)
         async with aclosing(node.ready_jobs.waiters.stream(Waiter(wanted, watch, pace))) as jobs:
             async for job in jobs:
                 yield job
 
     async def _fetch(self, request: gateway.ActivateJobsRequest, partition: int, limit: int) -> list[HandedJob]:
         return [
-            HandedJob(job.key, job.deadline, job, job.ByteSize(), lambda it: self._release([it.description]))
+            HandedJob(job.key, job.deadline, job, job.ByteSize(), lambda handed: self._release([handed.description]))
             for job in await self._take(partition, request, limit)
         ]
 
     async def _take(
         self, partition: int, request: gateway.ActivateJobsRequest, limit: int
     ) -> list[gateway.ActivatedJob]:
-        """Activate the jobs that a partition has now. One without a leader has none."""
+        """Activate the jobs that a partition has now. A partition without a leader has none."""
         poll = gateway.ActivateJobsRequest()
         poll.CopyFrom(request)
-        poll.maxJobsToActivate, poll.requestTimeout = limit, _NO_WAIT
+        poll.maxJobsToActivate = limit
+        poll.requestTimeout = _NO_WAIT
         # Once the leader is asked, its answer must be read even if the worker leaves, or the jobs would stay locked.
         asking = self._background.start(self._ask(partition, poll))
         try:
@@ -119,7 +124,7 @@ class RoutedJobCalls:
             self._background.start(self._expire(job))
 
     async def _expire(self, job: gateway.ActivatedJob) -> None:
-        """End an activation now or leave it to its deadline. Near that, a late call might end another worker's."""
+        """End an activation now, unless its deadline is so near that a late call might end the next activation."""
         if job.deadline > self._node.clock.read_ms() + _DEADLINE_MARGIN_MS:
             request = gateway.UpdateJobTimeoutRequest(jobKey=job.key, timeout=1)
             with suppress(Refused, Unavailable, NotLeader):

@@ -91,13 +91,15 @@ class Router:
         return await self._leaders.call(lambda: FIRST_PARTITION, "DeleteResource", request)
 
     async def _route(self, name: str, choose: Callable[[Any], int], request: Any) -> Any:
-        waits_ms = limit_duration(request.requestTimeout) if name == "CreateProcessInstanceWithResult" else 0
+        waits_ms = 0
+        if name == "CreateProcessInstanceWithResult":
+            waits_ms = limit_duration(request.requestTimeout)
         return await self._leaders.call(partial(choose, request), name, request, max(waits_ms, 0) / 1000)
 
     def _choose_for_start(self, _: object) -> int:
-        """An idempotency key has one home for ever, like a correlation key.
+        """An idempotency key always belongs to the same partition, like a correlation key.
 
-        It is not refused during an upgrade: that would stop clients that have always sent one, and protect nobody,
+        A key is not refused during an upgrade: that would stop clients that have always sent one, and protect nobody,
         because the nodes of an earlier release accept and ignore it.
         """
         if not (key := IDEMPOTENCY_KEY.get()):
@@ -107,4 +109,6 @@ class Router:
     def _choose_by_key(self, field: str, request: Any) -> int:
         partition = partition_of_key(getattr(request, field))
         # Any partition can say that it does not know a key.
-        return partition if partition in self._node.replicas else FIRST_PARTITION
+        if partition in self._node.replicas:
+            return partition
+        return FIRST_PARTITION

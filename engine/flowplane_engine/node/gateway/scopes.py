@@ -36,7 +36,16 @@ _CALLS: Final = {
     Scope.DEPLOY: ("DeployResource", "DeployProcess"),
     Scope.DELETE_MODELS: ("DeleteResource",),
 }
-CALL_SCOPES: Final = {name: (scope,) for scope, names in _CALLS.items() for name in names}
+
+
+def _index_by_call() -> dict[str, tuple[Scope, ...]]:
+    by_call: dict[str, tuple[Scope, ...]] = {}
+    for scope, names in _CALLS.items():
+        by_call |= dict.fromkeys(names, (scope,))
+    return by_call
+
+
+CALL_SCOPES: Final = _index_by_call()
 
 
 def require_any(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:

@@ -1,4 +1,4 @@
-"""The pages of searches without the view. Each partition selects candidates, and the gateway cuts the page. Pure."""
+"""The pages of searches without the view. Each partition selects candidates, and the gateway cuts the page."""
 
 from __future__ import annotations
 
@@ -43,12 +43,14 @@ class Columns:
 
 
 class Candidates:
-    """The rows from the cursor to the page's far end, nearest first. Adding one is quick, however many come."""
+    """The rows from the cursor to the page's far end, nearest first. Further rows are dropped, so adding is quick."""
 
     def __init__(self, search: Search) -> None:
         self._search = search
         self._ranked: list[tuple[_Rank, Row]] = []
-        self._cursor = None if search.cursor is None else self._rank(search.cursor)
+        self._cursor: _Rank | None = None
+        if search.cursor is not None:
+            self._cursor = self._rank(search.cursor)
 
     @property
     def rows(self) -> list[Row]:
@@ -65,10 +67,14 @@ class Candidates:
     def _rank(self, position: Sequence[Any]) -> _Rank:
         """Missing values come last, whether a column ascends or descends."""
         is_backward = self._search.is_backward
-        return [
-            ((value is None) is not is_backward, value if descends is is_backward else _Reversed(value))
-            for value, (_, descends) in zip(position, self._search.order, strict=True)
-        ]
+        rank: _Rank = []
+        for value, (_, descends) in zip(position, self._search.order, strict=True):
+            comes_last = (value is None) != is_backward
+            if descends == is_backward:
+                rank.append((comes_last, value))
+            else:
+                rank.append((comes_last, _Reversed(value)))
+        return rank
 
 
 @dataclass(frozen=True, slots=True)

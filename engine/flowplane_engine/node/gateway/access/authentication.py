@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import time
+from itertools import product
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from joserfc import jws, jwt
@@ -19,14 +20,14 @@ if TYPE_CHECKING:
     from flowplane_engine.node.gateway.access.revocations import Revocations
 
 ALGORITHMS = ("RS256", "ES256")
-# Many times the length of a real one. To check a longer one would only cost time.
+# This is many times the length of a real token. Checking a longer token would only cost time.
 MAX_TOKEN_CHARACTERS = 8192
 MAX_CACHED_TOKENS = 1000
 # How far this host's clock may be behind the issuer's. It does not make an expired token valid.
 CLOCK_TOLERANCE_SECONDS = 600
 # A token for the audience with this suffix opens only the view. Releases without a view refuse it.
 VIEW_SUFFIX = "/view"
-# One with this suffix opens what its scopes say. Releases that would ignore them refuse it.
+# A token with this suffix opens what its scopes say. Releases that would ignore them refuse it.
 SCOPED_SUFFIX = "/scoped"
 _SUFFIXES = ("", VIEW_SUFFIX, SCOPED_SUFFIX)
 
@@ -65,7 +66,7 @@ class TokenVerifier:
         """Read the keys.
 
         Raises:
-            InvalidKeyFile: there are none.
+            InvalidKeyFile: the file has no keys.
             ValueError: there is no audience.
         """
         if not audience:
@@ -74,7 +75,7 @@ class TokenVerifier:
         self._revocations = revocations
         self._claims = jwt.JWTClaimsRegistry(
             leeway=CLOCK_TOLERANCE_SECONDS,
-            aud={"essential": True, "values": [it + suffix for it in self._audiences for suffix in _SUFFIXES]},
+            aud={"essential": True, "values": [name + suffix for name, suffix in product(self._audiences, _SUFFIXES)]},
             exp={"essential": True},
         )
         self._key_file = TokenKeyFile(key_file)
@@ -110,7 +111,9 @@ class TokenVerifier:
         """Return why an admitted call must end, or "". A stream outlasts its token's expiry, and its key."""
         try:
             claims = json.loads(jws.extract_compact(header.partition(" ")[2].encode()).payload)
-            return _REVOKED if self._revocations and self._revocations.refuses(claims) else ""
+            if self._revocations and self._revocations.refuses(claims):
+                return _REVOKED
+            return ""
         except (JoseError, ValueError, TypeError, AttributeError, RecursionError):
             # Probes and inbound webhooks are admitted with any header.
             return ""
@@ -157,17 +160,21 @@ class TokenVerifier:
             raise _refusal(_NOT_SIGNED) from None
 
     def _read_grant(self, claims: dict[str, Any]) -> _Grant:
-        audiences = claims["aud"] if isinstance(claims["aud"], list) else [claims["aud"]]
+        audiences = claims["aud"]
+        if not isinstance(audiences, list):
+            audiences = [audiences]
         scopes = set(str(claims.get("scope", "")).split()) - {Scope.CREDENTIAL}
-        if opens_all := any(it in audiences for it in self._audiences):
+        opens_all = any(audience in audiences for audience in self._audiences)
+        if opens_all:
             scopes = set(map(str, Scope))
-        elif any(it + SCOPED_SUFFIX in audiences for it in self._audiences):
+        elif any(audience + SCOPED_SUFFIX in audiences for audience in self._audiences):
             scopes.add(Scope.CREDENTIAL.value)
             # A credential has no tasks of its own, so one scope stands for both.
             if Scope.MANAGE_TASKS in scopes:
                 scopes.add(Scope.WORK_TASKS.value)
-        actor = [f"{ACTOR_PREFIX}{claims['sub']}"] if claims.get("sub") else []
-        return _Grant(float(claims["exp"]), frozenset([*scopes, *actor]), opens_all)
+        if claims.get("sub"):
+            scopes.add(f"{ACTOR_PREFIX}{claims['sub']}")
+        return _Grant(float(claims["exp"]), frozenset(scopes), opens_all)
 
     def _remember(self, token: str, grant: _Grant) -> None:
         if len(self._grants) >= MAX_CACHED_TOKENS:

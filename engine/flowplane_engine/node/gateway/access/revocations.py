@@ -25,13 +25,13 @@ MAX_REVOCATIONS: Final = 1000
 
 class _Stored(msgspec.Struct):
     through: int = 0
-    # The number of the last revocation that has made room for others. All tokens up to that time are refused.
+    # The number of the last revocation that was dropped from a full list. All tokens up to that time are refused.
     dropped: int = 0
     numbers: dict[str, int] = {}
 
 
 class Revocations:
-    """Only grows stricter, whatever it is told. `revision` counts how often this process was told."""
+    """A node's revocations, which no update can take back. `revision` counts the updates in this process."""
 
     def __init__(self, folder: Path) -> None:
         self._file = folder / "revocations"
@@ -42,7 +42,7 @@ class Revocations:
         except FileNotFoundError:
             pass
         except (OSError, msgspec.MsgspecError, UnicodeError):
-            # The control plane sees `through`, and sends them again.
+            # The control plane sees `through`, and sends the revocations again.
             logger.error("revocations_unreadable")
 
     @property
@@ -59,12 +59,18 @@ class Revocations:
         return bool(stored.dropped and claims.get("iat", 0) * 1000 <= stored.dropped)
 
     def encode(self) -> bytes:
-        """Return them for another node's `merge`, or nothing if there are none."""
-        return msgspec.json.encode(self._stored) if self._stored.numbers else b""
+        """Return the revocations for another node's `merge`, or nothing if there are none."""
+        if self._stored.numbers:
+            return msgspec.json.encode(self._stored)
+        return b""
 
     def merge(self, content: bytes) -> None:
-        """Like `add`. Only the control plane sets `through`, which it lowers after a restore of its database."""
-        own, other = self._stored, msgspec.json.decode(content, type=_Stored)
+        """Add another node's revocations.
+
+        Only the control plane sets `through`, which it lowers after a restore of its database.
+        """
+        own = self._stored
+        other = msgspec.json.decode(content, type=_Stored)
         news = {subject: number for subject, number in other.numbers.items() if number > own.numbers.get(subject, 0)}
         if news or other.dropped > own.dropped:
             own.dropped = max(own.dropped, other.dropped)
@@ -79,6 +85,8 @@ class Revocations:
         for subject in sorted(stored.numbers, key=stored.numbers.__getitem__)[:-MAX_REVOCATIONS]:
             # A number from a clock that was ahead must not refuse the tokens of the future.
             stored.dropped = max(stored.dropped, min(stored.numbers.pop(subject), read_wall_ms()))
-        written = msgspec.structs.replace(stored, through=through) if after <= stored.through else stored
+        written = stored
+        if after <= stored.through:
+            written = msgspec.structs.replace(stored, through=through)
         write_durably(self._file, msgspec.json.encode(written))
         self._stored = written

@@ -32,7 +32,7 @@ class InvalidKeyFile(Exception):
     """The file of token keys cannot be read, or does not hold any."""
 
 
-class _Document(msgspec.Struct):
+class _KeyFileContent(msgspec.Struct):
     keys: list[dict[str, Any]]
     issuers: list[str] | None = None
 
@@ -71,7 +71,7 @@ class TokenKeyFile:
         return self._latest
 
     def _read(self) -> TokenKeys:
-        # Before the content, so that a file which is replaced meanwhile is read once more.
+        # The version is read before the content, so that a file which is replaced meanwhile is read once more.
         self._version = self._stat_file()
         try:
             return _parse(self._path.read_bytes())
@@ -89,8 +89,10 @@ class TokenKeyFile:
 
 
 def _parse(content: bytes) -> TokenKeys:
-    document = msgspec.json.decode(content, type=_Document)
-    keys = [JWKRegistry.import_key(entry) for entry in document.keys if entry.get("kty") in KEY_TYPES]
+    parsed = msgspec.json.decode(content, type=_KeyFileContent)
+    keys = [JWKRegistry.import_key(entry) for entry in parsed.keys if entry.get("kty") in KEY_TYPES]
     if not keys:
         raise ValueError("it holds no RSA or EC key.")
-    return TokenKeys(KeySet(keys), None if document.issuers is None else frozenset(document.issuers))
+    if parsed.issuers is None:
+        return TokenKeys(KeySet(keys), None)
+    return TokenKeys(KeySet(keys), frozenset(parsed.issuers))

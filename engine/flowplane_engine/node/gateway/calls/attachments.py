@@ -34,7 +34,9 @@ _SECONDS_FOR_MEMORY_LIMIT: Final = 20
 def sign_link(attachment: Attachment, expires_at: int, audience: str) -> str:
     """Return the part of a link that nobody can guess. The link is valid where tokens for the audience are."""
     # Release 1.7.0 signed no audience, so its links count as those of the first token version.
-    signed = f"{expires_at}/{audience}" if token_version_of(audience) > 1 else str(expires_at)
+    signed = str(expires_at)
+    if token_version_of(audience) > 1:
+        signed = f"{expires_at}/{audience}"
     return hmac.digest(attachment.link_secret, signed.encode(), "sha256").hex()
 
 
@@ -50,21 +52,23 @@ def invalid_link() -> CommandRejected:
 
 
 class UploadPace:
-    """Spaces the pieces of all uploads out, so that the kernel does not kill a small node for its log server."""
+    """Spaces the pieces of all uploads out, so that a small node's log server stays within the memory limit."""
 
     def __init__(self, memory_bytes: int) -> None:
-        self._seconds_a_byte = _SECONDS_FOR_MEMORY_LIMIT / memory_bytes if memory_bytes else 0
+        self._seconds_per_byte = 0.0
+        if memory_bytes:
+            self._seconds_per_byte = _SECONDS_FOR_MEMORY_LIMIT / memory_bytes
         self._free_at = 0.0
 
     def reserve(self, size: int, now: float) -> float:
         """Return how many seconds a piece waits."""
         start = max(self._free_at, now)
-        self._free_at = start + size * self._seconds_a_byte
+        self._free_at = start + size * self._seconds_per_byte
         return start - now
 
 
 class AttachmentCalls:
-    """Content travels a piece at a time."""
+    """The calls that store, read and delete attachments. Each call carries at most one piece of the content."""
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
@@ -95,13 +99,14 @@ class AttachmentCalls:
 
     async def _find(self, request: AttachmentLookup) -> AttachmentFound:
         async with self._partition.reading() as state:
-            found, now = state.attachments.find(request.id), self._partition.read_ms()
+            found = state.attachments.find(request.id)
+            now = self._partition.read_ms()
             if found is None or found.missing_pieces or 0 < found.expires_at <= now:
                 raise no_attachment(request.id)
             return AttachmentFound(found, now)
 
     async def _follow_link(self, link: AttachmentLink) -> AttachmentFound:
-        """A refusal does not wait for the disk. In a cluster that appends to the log, and anybody can send this."""
+        """Refuse without waiting for the disk: in a cluster the wait writes to the log, and links need no token."""
         found = self._get(link.key)
         is_signed = found and any(
             hmac.compare_digest(sign_link(found, link.expires_at, audience), link.signature)
@@ -123,12 +128,12 @@ class AttachmentCalls:
     def _get(self, key: int) -> Attachment | None:
         with self._peeking() as state:
             found = state.attachments.get(key)
-        # A deleted one has no secret any more, so anybody could sign for it.
+        # A deleted attachment has no secret any more, so anybody could sign a link to it.
         return found if found and found.id else None
 
     @contextmanager
     def _peeking(self) -> Iterator[State]:
-        """Like `Partition.reading`, without its wait."""
+        """Give the state as `Partition.reading` does, but without waiting for the disk."""
         self._partition.check_leading()
         try:
             yield self._partition.engine.state
@@ -138,7 +143,9 @@ class AttachmentCalls:
             raise
 
     async def _delete(self, request: AttachmentRemoval) -> Removed:
-        partition, names, count = self._partition, list(request.names), 0
+        partition = self._partition
+        names = list(request.names)
+        count = 0
         while names:
             count += await partition.submit(partition.engine.delete_attachments, names)
         return Removed(count, [], 0)

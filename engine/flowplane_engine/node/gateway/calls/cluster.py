@@ -22,7 +22,7 @@ MAX_HEALTH_WATCHERS = 100
 
 
 class Topology(Protocol):
-    """What a node knows about its cluster. `node.node.Node` describes the members."""
+    """What a node knows about its cluster. `node.partitions.node.Node` describes the members."""
 
     @property
     def layout(self) -> Layout: ...
@@ -42,7 +42,8 @@ class ClusterCalls:
 
     async def describe_topology(self, _: gateway.TopologyRequest) -> gateway.TopologyResponse:
         """Describe the running nodes. Each of them follows the partitions that it does not lead."""
-        layout, members = self._topology.layout, self._topology.members
+        layout = self._topology.layout
+        members = self._topology.members
         leaders = {partition: self._topology.find_leader(partition) for partition in layout.partition_ids}
         return gateway.TopologyResponse(
             brokers=[_describe(member, leaders) for member in members],
@@ -86,14 +87,16 @@ class ClusterCalls:
 
 
 def _describe(member: Member, leaders: dict[int, int | None]) -> gateway.BrokerInfo:
-    partitions = [
-        gateway.Partition(
-            partitionId=partition,
-            role=gateway.Partition.LEADER if leader == member.node_id else gateway.Partition.FOLLOWER,
-            health=gateway.Partition.UNHEALTHY if leader is None else gateway.Partition.HEALTHY,
+    partitions = []
+    for partition_id, leader in leaders.items():
+        partition = gateway.Partition(
+            partitionId=partition_id, role=gateway.Partition.FOLLOWER, health=gateway.Partition.HEALTHY
         )
-        for partition, leader in leaders.items()
-    ]
+        if leader == member.node_id:
+            partition.role = gateway.Partition.LEADER
+        if leader is None:
+            partition.health = gateway.Partition.UNHEALTHY
+        partitions.append(partition)
     return gateway.BrokerInfo(
         nodeId=member.node_id, host=member.host, port=member.port, version=member.version, partitions=partitions
     )

@@ -26,7 +26,7 @@ _MAX_SAMPLE_LENGTH: Final = 200
 
 
 class ControlCalls:
-    """Removals go in portions, so that other commands run between them."""
+    """The calls that pause, limit and remove. A removal runs in portions, with other commands between them."""
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
@@ -58,8 +58,10 @@ class ControlCalls:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No process with the id {request.name!r} is deployed.")
         last_key = request.last_key or state.last_key
         keys = await _collect(partial(list_instance_keys, state, request.name), last_key)
-        removed = Removed(len(keys) if request.is_dry_run else 0, list(map(str, keys[:MAX_SAMPLES])), last_key)
-        # The newest go first and at once, before a process that starts itself has a successor.
+        removed = Removed(0, list(map(str, keys[:MAX_SAMPLES])), last_key)
+        if request.is_dry_run:
+            removed.count = len(keys)
+        # The newest instances are cancelled first and at once, before a process that starts itself has a successor.
         while keys and not request.is_dry_run:
             removed.count += await partition.submit(partition.engine.cancel_instances, keys)
         await partition.wait_for_disk()
@@ -67,11 +69,15 @@ class ControlCalls:
 
     async def purge(self, request: PartitionPurge) -> Done:
         """Delete erased messages, or move the log past erased data."""
-        partition, keys = self._partition, list(request.messages)
+        partition = self._partition
+        keys = list(request.messages)
         while keys:
             await partition.submit(partition.engine.delete_messages, keys)
         if not request.messages:
-            for size in [*[PADDING_BYTES] * (PADDING_RECORDS if request.pads else 0), 0]:
+            sizes = []
+            if request.pads:
+                sizes = [PADDING_BYTES] * PADDING_RECORDS
+            for size in [*sizes, 0]:
                 await partition.submit(partition.engine.purge_log, bytes(size), partition.room.find_common_format())
         return Done()
 
@@ -83,8 +89,10 @@ class ControlCalls:
         last_key = request.last_key or state.last_key
         keys = await _collect(partial(list_message_keys, state, request.name, request.correlation_key), last_key)
         first = [state.messages.get(key) or _read_paged(state, key) for key in keys[:MAX_SAMPLES]]
-        samples = [it.correlation_key[:_MAX_SAMPLE_LENGTH] for it in first if it]
-        removed = Removed(len(keys) if request.is_dry_run else 0, samples, last_key)
+        samples = [message.correlation_key[:_MAX_SAMPLE_LENGTH] for message in first if message]
+        removed = Removed(0, samples, last_key)
+        if request.is_dry_run:
+            removed.count = len(keys)
         while keys and not request.is_dry_run:
             removed.count += await partition.submit(partition.engine.delete_messages, keys)
         await partition.wait_for_disk()
@@ -101,4 +109,6 @@ async def _collect(list_next: Callable[[int, int], list[int]], last_key: int) ->
 
 
 def _read_paged(state: State, key: int) -> MessageRow | None:
-    return state.pages.read(key).messages[0] if state.pages.find_page(key) else None
+    if state.pages.find_page(key):
+        return state.pages.read(key).messages[0]
+    return None

@@ -38,11 +38,12 @@ class DecisionCalls:
             decisionRequirementsKey=decision.file.key,
             decisionOutput=_as_json(evaluation.result),
             evaluatedDecisions=map(_describe, evaluation.decisions),
-            failedDecisionId=evaluation.decisions[-1].decision.id if evaluation.failure else "",
             failureMessage=evaluation.failure,
             tenantId=DEFAULT_TENANT,
             decisionInstanceKey=key,
         )
+        if evaluation.failure:
+            response.failedDecisionId = evaluation.decisions[-1].decision.id
         if response.ByteSize() > MAX_RESPONSE_BYTES:
             # Clients refuse a larger response, and the explanation repeats the values.
             response.ClearField("evaluatedDecisions")
@@ -50,17 +51,19 @@ class DecisionCalls:
 
 
 def _describe(evaluated: EvaluatedDecision) -> gateway.EvaluatedDecision:
-    decision, table = evaluated.decision, evaluated.decision.logic
+    decision = evaluated.decision
+    table = evaluated.decision.logic
     described = gateway.EvaluatedDecision(
         decisionKey=decision.key,
         decisionId=decision.id,
         decisionName=decision.name,
         decisionVersion=decision.version,
-        decisionType="DECISION_TABLE" if isinstance(table, Table) else "LITERAL_EXPRESSION",
+        decisionType="LITERAL_EXPRESSION",
         decisionOutput=_as_json(evaluated.result),
         tenantId=DEFAULT_TENANT,
     )
     if isinstance(table, Table):
+        described.decisionType = "DECISION_TABLE"
         for column, value in zip(table.inputs, evaluated.inputs, strict=False):
             described.evaluatedInputs.add(inputId=column.id, inputName=column.label, inputValue=_as_json(value))
         for rule, values in evaluated.matches:

@@ -43,7 +43,8 @@ class DefinitionCalls:
     async def get_decision_file_xml(self, request: Lookup) -> Found:
         """Return a version of a DMN file."""
         async with self._partition.reading() as state:
-            if not isinstance(file := state.resources.by_key.get(request.key), AddDecisions):
+            file = state.resources.by_key.get(request.key)
+            if not isinstance(file, AddDecisions):
                 raise CommandRejected(RejectionCode.NOT_FOUND, f"No DMN file with the key {request.key} is deployed.")
             return Found(file.content)
 
@@ -51,10 +52,14 @@ class DefinitionCalls:
         """Return the form that a process's start event links or embeds."""
         async with self._partition.reading() as state:
             process = _find_process(state, request.key)
-            form, xml = choose_form(state, process, process.start_form_id, process.start_form_binding), process.xml
-        if not process.start_form_id and (embedded := await asyncio.to_thread(read_start_form, xml, process.id)):
-            # It has no key or version of its own.
-            form = AddForm(process.key, process.version, embedded[1].encode(), embedded[0])
+            form = choose_form(state, process, process.start_form_id, process.start_form_binding)
+            xml = process.xml
+        if process.start_form_id:
+            return describe_form(form)
+        if embedded := await asyncio.to_thread(read_start_form, xml, process.id):
+            # An embedded form has no key or version of its own.
+            form_id, schema = embedded
+            form = AddForm(process.key, process.version, schema.encode(), form_id)
         return describe_form(form)
 
     async def get_form(self, request: Lookup) -> Found:

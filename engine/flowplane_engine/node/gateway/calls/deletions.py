@@ -17,7 +17,7 @@ _NO_HISTORY: Final = "This engine runs without a history, and nothing was done. 
 
 
 class DeletionCalls:
-    """See `core.commands.deletions`, and `node.rest.history_deletions` for a node with a view."""
+    """The calls of `core.commands.deletions`. On a node with a view, `node.rest.history_deletions` wraps them."""
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.deployments import CheckedFiles, check_decisions, kind_of, list_checked
@@ -34,7 +35,7 @@ class DeploymentCalls:
         deployed = await self._deploy([(resource.name, resource.content) for resource in request.resources])
         response = gateway.DeployResourceResponse(
             key=_key_of(deployed),
-            deployments=[description for item in deployed for description in _describe(item)],
+            deployments=chain.from_iterable(map(_describe, deployed)),
             tenantId=DEFAULT_TENANT,
         )
         attach_warnings(response, deployed)
@@ -43,14 +44,17 @@ class DeploymentCalls:
     async def deploy_processes(self, request: gateway.DeployProcessRequest) -> gateway.DeployProcessResponse:
         """Deploy files by the older call, which knows processes only."""
         deployed = await self._deploy([(process.name, process.definition) for process in request.processes])
-        processes = [_describe_process(it.model, it.resource_name) for it in deployed if isinstance(it.model, Process)]
+        processes = [
+            _describe_process(item.model, item.resource_name) for item in deployed if isinstance(item.model, Process)
+        ]
         response = gateway.DeployProcessResponse(key=_key_of(deployed), processes=processes)
         attach_warnings(response, deployed)
         return response
 
     async def deploy_previewed(self, request: PreviewedDeployment) -> DeployedVersions:
         """Deploy files, unless their preview is out of date."""
-        return DeployedVersions([_describe_version(it) for it in await self._deploy(request.files, request.preview_id)])
+        deployed = await self._deploy(request.files, request.preview_id)
+        return DeployedVersions([_describe_version(item) for item in deployed])
 
     async def _deploy(self, files: Sequence[tuple[str, bytes]], preview_id: str = "") -> list[Deployed]:
         if not files:
@@ -58,7 +62,8 @@ class DeploymentCalls:
         for name, _ in files:
             if name.lower().endswith(".rpa"):
                 raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
-        partition, checked = self._partition, await self._check_tables(files)
+        partition = self._partition
+        checked = await self._check_tables(files)
         return await partition.submit(
             partition.engine.deploy, files, partition.room.find_common_format(), checked, preview_id
         )
@@ -79,13 +84,21 @@ def _key_of(deployed: Sequence[Deployed]) -> int:
 
 
 def _describe_version(deployed: Deployed) -> DeployedVersion:
-    it = deployed.model
-    model_id, name = (it.form_id, "") if isinstance(it, AddForm) else (it.id, it.name)
-    return DeployedVersion(kind_of(it), model_id, name, it.version, it.key, deployed.resource_name, deployed.is_new)
+    model = deployed.model
+    if isinstance(model, AddForm):
+        model_id = model.form_id
+        name = ""
+    else:
+        model_id = model.id
+        name = model.name
+    return DeployedVersion(
+        kind_of(model), model_id, name, model.version, model.key, deployed.resource_name, deployed.is_new
+    )
 
 
 def _describe(deployed: Deployed) -> Iterator[gateway.Deployment]:
-    model, name = deployed.model, deployed.resource_name
+    model = deployed.model
+    name = deployed.resource_name
     if isinstance(model, Process):
         yield gateway.Deployment(process=_describe_process(model, name))
     elif isinstance(model, AddForm):

@@ -57,7 +57,7 @@ class EventCalls:
         return gateway.PublishMessageResponse(key=key, tenantId=DEFAULT_TENANT)
 
     async def correlate_message(self, request: MessageCorrelation) -> Receivers:
-        """Give a message to those on this partition who wait for it, and name those on other partitions."""
+        """Give a message to the subscriptions on this partition, and name the subscriptions on other partitions."""
         correlation = await self._partition.submit(
             self._partition.engine.correlate_message,
             request.name,
@@ -82,9 +82,10 @@ class EventCalls:
         variables = read_variables(request.variables)
         key = await self._partition.submit(self._partition.engine.broadcast_signal, request.signalName, variables)
         # The client's next command may depend on a signal that is delivered in portions.
-        partition, deadline = self._partition, time.monotonic() + _SIGNAL_SECONDS
+        partition = self._partition
+        deadline = time.monotonic() + _SIGNAL_SECONDS
         while time.monotonic() < deadline:
-            if not any(it.signals for it in (partition.engine.state, *partition.room.list_others())):
+            if not any(state.signals for state in (partition.engine.state, *partition.room.list_others())):
                 break
             await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)

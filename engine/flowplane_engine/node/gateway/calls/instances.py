@@ -97,14 +97,16 @@ class InstanceCalls:
             read_variables(request.variables),
             is_local=request.local,
         )
-        # The protocol has a key for each such change. This engine keeps none: the scope's is the nearest to it.
+        # The protocol has a key for each such change. This engine keeps none, so it sends the scope's key.
         return gateway.SetVariablesResponse(key=request.elementInstanceKey)
 
     async def get_variable(self, request: VariableLookup) -> Found:
         """Return a variable's JSON, or nothing if its scope has ended."""
         async with self._partition.reading() as state:
             scope = state.find_instance(request.key)
-            return Found(b"" if scope is None else bytes(split(scope.variables).get(request.name, b"")))
+            if scope is None:
+                return Found(b"")
+            return Found(bytes(split(scope.variables).get(request.name, b"")))
 
     async def resolve_incident(self, request: gateway.ResolveIncidentRequest) -> gateway.ResolveIncidentResponse:
         """Resolve an incident and retry the failed step."""

@@ -65,7 +65,9 @@ class JobCalls:
 
     async def complete(self, request: gateway.CompleteJobRequest) -> gateway.CompleteJobResponse:
         """Complete a job with the worker's result."""
-        variables, result, engine = read_variables(request.variables), read_result(request), self._partition.engine
+        variables = read_variables(request.variables)
+        result = read_result(request)
+        engine = self._partition.engine
         try:
             if change := await self._partition.submit(engine.complete_job, request.jobKey, variables, result):
                 await wait_for_listeners(self._partition, engine, change)
@@ -136,10 +138,12 @@ def read_request(
     request: gateway.ActivateJobsRequest | gateway.StreamActivatedJobsRequest, limit: int, wait_ms: int = 0
 ) -> JobRequest[gateway.ActivatedJob]:
     """Return what a worker asks for: jobs with all their variables, or with those named."""
-    worker, names = request.worker, frozenset(request.fetchVariable)
+    worker = request.worker
+    names = frozenset(request.fetchVariable)
 
     def describe(engine: Engine, job: Job) -> gateway.ActivatedJob:
-        process, instance = job.process, job.process_instance
+        process = job.process
+        instance = job.process_instance
         activated = gateway.ActivatedJob(
             key=job.key,
             type=job.type,

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import asyncio
-from contextlib import nullcontext
+from contextlib import ExitStack
 from typing import TYPE_CHECKING
 
 from flowplane_engine.node.gateway.own_protocol import CheckedInstances, Done
@@ -46,11 +46,12 @@ def _check(engine: Engine, key: int, request: MigrationDryRun) -> CheckedInstanc
     if request.target_key not in state.processes or request.target_key not in state.catalogue.deployed:
         return CheckedInstance(key, f"No process with the key {request.target_key} is deployed.")
     target = state.processes[request.target_key]
-    # An instance on disk is only copied, so that a preview does not fill the memory.
-    page = state.pages.find_page(key)
-    in_memory = [state.instances[key]] if key in state.instances else []
-    with state.pages.copying_tree(page) if page else nullcontext(in_memory) as instances:
-        instance = next((it for it in instances if it.key == key), None)
+    with ExitStack() as stack:
+        instance = state.instances.get(key)
+        if page := state.pages.find_page(key):
+            # An instance on disk is only copied, so that a preview does not fill the memory.
+            copies = stack.enter_context(state.pages.copying_tree(page))
+            instance = next((copy for copy in copies if copy.key == key), None)
         if instance is None:
             return None
         return check_instance(engine, instance, target, request.element_ids, request.renewed)

@@ -37,7 +37,8 @@ async def wait_for_listeners(partition: Partition, engine: Engine, change: Pendi
         CommandRejected: a listener has denied it, or the task was cancelled.
         Refused, Unavailable: the outcome is not known. The listeners continue.
     """
-    ended, deadline = asyncio.Event(), time.monotonic() + LISTENER_WAIT_SECONDS
+    ended = asyncio.Event()
+    deadline = time.monotonic() + LISTENER_WAIT_SECONDS
     change.notify = ended.set
     while True:
         if partition.engine is not engine or not partition.is_leading:

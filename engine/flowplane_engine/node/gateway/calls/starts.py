@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.partitions.partition import Partition
 
 DEFAULT_RESULT_TIMEOUT_MS: Final = 15_000
-# Far beyond the official protocol's limits, because release 1.6.0 has accepted any value.
+# These are far beyond the official protocol's limits, because release 1.6.0 has accepted any value.
 _MAX_TAGS: Final = 100
 _MAX_LABEL_LENGTH: Final = 1000
 
@@ -46,8 +46,12 @@ class StartCalls:
 
     async def create(self, request: gateway.CreateProcessInstanceRequest) -> gateway.CreateProcessInstanceResponse:
         """Start an instance, or name the one that the same request has started."""
-        arguments, partition = _read_creation(request), self._partition
-        if "fingerprint" in arguments and (first := await self._find_first(request, arguments)):
+        arguments = _read_creation(request)
+        partition = self._partition
+        first = None
+        if "fingerprint" in arguments:
+            first = await self._find_first(request, arguments)
+        if first:
             members = self._describe_first(first)
             await partition.wait_for_disk()
             if partition.wait_for_delivery is not None:
@@ -61,7 +65,9 @@ class StartCalls:
     ) -> gateway.CreateProcessInstanceWithResultResponse:
         """Start an instance, and respond with its variables once it has completed. A repeat waits for the first."""
         arguments = _read_creation(request.request)
-        timeout_ms = limit_duration(request.requestTimeout) if request.requestTimeout > 0 else DEFAULT_RESULT_TIMEOUT_MS
+        timeout_ms = DEFAULT_RESULT_TIMEOUT_MS
+        if request.requestTimeout > 0:
+            timeout_ms = limit_duration(request.requestTimeout)
         members = await self._begin(request.request, arguments)
         end = await self._wait_for_end(members["processInstanceKey"], timeout_ms)
         # Avoid a status that clients retry, because a retry would start another instance.
@@ -80,7 +86,10 @@ class StartCalls:
     async def _begin(self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]) -> dict[str, Any]:
         """Describe the instance to wait for. This pauses only before it raises, so the caller cannot miss the end."""
         partition = self._partition
-        if "fingerprint" in arguments and (first := await self._find_first(request, arguments)):
+        first = None
+        if "fingerprint" in arguments:
+            first = await self._find_first(request, arguments)
+        if first:
             if partition.engine.state.find_instance(first.instance_key):
                 return self._describe_first(first)
             await partition.wait_for_disk()
@@ -110,7 +119,7 @@ class StartCalls:
     async def _find_first(
         self, request: gateway.CreateProcessInstanceRequest, arguments: dict[str, Any]
     ) -> FirstStart | None:
-        """This is no command, so a repeat is also answered during a shortage."""
+        """Find the start with the same idempotency key. This runs no command, so it also works during a shortage."""
         self._partition.check_leading()
         keys = self._partition.engine.state.start_keys
         now = self._partition.read_ms()

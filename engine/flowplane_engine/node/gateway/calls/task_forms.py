@@ -25,8 +25,13 @@ async def read_task_content(partition: Partition, request: WorkFor) -> TaskConte
     """Return a task's form and variables, if the caller may do this work."""
     async with partition.reading() as state:
         task = find_task_for(state, request.key, request.work)
-        row, element, process = UserTaskRow(task, state), task.owner.element, task.process
-        linked, xml, variables, instance = row.form, process.xml, visible_json(task.owner), task.process_instance
+        row = UserTaskRow(task, state)
+        element = task.owner.element
+        process = task.process
+        linked = row.form
+        xml = process.xml
+        variables = visible_json(task.owner)
+        instance = task.process_instance
         reference = read_attribute(row.headers, "externalReference") or read_attribute(row.headers, "formKey")
     if linked:
         form = ModelForm(
@@ -47,10 +52,12 @@ def merge_result(state: State, request: WorkFor, form: ModelForm) -> bytes:
     try:
         result = fields.merge(stored, request.work.variables)
     except NotInForm as error:
-        reason = str(error) if form.schema else "This task has no form, so setting variables needs workflows:write."
+        reason = "This task has no form, so setting variables needs workflows:write."
+        if form.schema:
+            reason = str(error)
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason) from None
     # A task opens the files that it refers to, so an invented reference would open any.
     new = find_references(result).keys() - find_references(stored).keys()
-    if not all(it.startswith(upload_prefix(request.key)) for it in new):
+    if not all(document_id.startswith(upload_prefix(request.key)) for document_id in new):
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, "A value refers to a file that is not this task's.")
     return result

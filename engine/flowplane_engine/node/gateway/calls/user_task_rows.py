@@ -86,9 +86,10 @@ class UserTaskRow(Mapping[str, Any]):
 
     @property
     def form(self) -> AddForm | None:
-        """The version that the task began with. A form that was deployed later is found too."""
+        """The version of the form that the task began with. A form that was deployed later is found too."""
         form = self._state.resources.forms.get(read_attribute(self.headers, "formKey") or "")
-        if form is None and (definition := self.job.owner.element.job):
+        definition = self.job.owner.element.job
+        if form is None and definition:
             return choose_form(self._state, self.job.process, definition.form_id, definition.form_binding)
         return form
 
@@ -106,9 +107,27 @@ def _attribute(name: str) -> Callable[[UserTaskRow], Any]:
     return lambda row: read_attribute(row.headers, name)
 
 
-def _as_texts(document: bytes) -> dict[str, str]:
+def _read_name(row: UserTaskRow) -> str | None:
+    if definition := row.job.owner.element.job:
+        return definition.name or None
+    return None
+
+
+def _read_state(row: UserTaskRow) -> str:
+    if listening := row.job.owner.listening:
+        return listening.event.name
+    return "CREATED"
+
+
+def _read_form_key(row: UserTaskRow) -> str | None:
+    if form := row.form:
+        return str(form.key)
+    return None
+
+
+def _as_texts(variables: bytes) -> dict[str, str]:
     texts = {}
-    for name, value in split(document).items():
+    for name, value in split(variables).items():
         try:
             texts[name] = normalize_json(bytes(value))
         except EvaluationError:
@@ -118,12 +137,12 @@ def _as_texts(document: bytes) -> dict[str, str]:
 
 _MEMBERS: Final[dict[str, Callable[[UserTaskRow], Any]]] = {
     "userTaskKey": lambda row: str(row.job.key),
-    "name": lambda row: (definition.name or None) if (definition := row.job.owner.element.job) else None,
-    "state": lambda row: listening.event.name if (listening := row.job.owner.listening) else "CREATED",
+    "name": _read_name,
+    "state": _read_state,
     **{name: _attribute(name) for name in ("assignee", "candidateGroups", "candidateUsers", "priority")},
     **{name: _attribute(name) for name in ("creationDate", "dueDate", "followUpDate")},
     "completionDate": lambda _: None,
-    "formKey": lambda row: str(form.key) if (form := row.form) else None,
+    "formKey": _read_form_key,
     "externalFormReference": _attribute("externalReference"),
     "customHeaders": lambda row: {
         name: text for name, text in row.headers.items() if not name.startswith(HEADER_PREFIX)

@@ -51,7 +51,7 @@ class UserTaskCalls:
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
-        # With one search at a time, many of them slow commands down no more than one.
+        # Searches run one at a time, so that many searches slow commands down no more than a single one.
         self._searching = asyncio.Lock()
 
     async def get(self, request: Lookup) -> Found:
@@ -65,7 +65,7 @@ class UserTaskCalls:
             return describe_form(_find_row(state, request.key).form)
 
     async def search(self, request: PartitionSearch) -> Matches:
-        """Scan the open tasks, in place of the view. One that begins or changes meanwhile may be missed."""
+        """Scan the open tasks, in place of the view. A task that begins or changes meanwhile may be missed."""
         async with self._searching, self._partition.reading() as state:
             rows = (UserTaskRow(job, state) for job in list_user_tasks(state))
             return await _find_matches(rows, request.search, TASK_FILTERS)
@@ -128,8 +128,10 @@ async def _in_slices(items: Iterable[_Item]) -> AsyncIterator[_Item]:
 
 
 async def _find_matches(rows: Iterable[Row], search: Search, fields: Mapping[str, Field]) -> Matches:
-    matches, candidates = compile_filter(search.filter, fields), Candidates(search)
-    found, size = Matches(0, []), 0
+    matches = compile_filter(search.filter, fields)
+    candidates = Candidates(search)
+    found = Matches(0, [])
+    size = 0
     async for row in _in_slices(rows):
         if matches(row):
             found.total += 1

@@ -52,7 +52,7 @@ class VariableChangeCalls:
         is_local = request.change.is_local
         try:
             *others, last = _Plan(engine.state, request.change, partition.read_ms()).list_writes()
-            begun = [partition.begin(engine.set_variables, *it, is_local=is_local) for it in others]
+            begun = [partition.begin(engine.set_variables, *write, is_local=is_local) for write in others]
         except CommandRejected:
             # The reason may be a change that is not on disk yet.
             await partition.wait_for_disk()
@@ -64,7 +64,7 @@ class VariableChangeCalls:
 
 
 class _Plan:
-    """Each variable is written once, also if several of the element instances see it."""
+    """The writes of one change. Each variable is written once, even if several element instances see it."""
 
     def __init__(self, state: State, change: VariableChange, now_ms: int) -> None:
         self._change = change
@@ -83,9 +83,12 @@ class _Plan:
         values = []
         for place, old in self._old.items():
             new = self._new[place]
-            old_text, new_text = (it[:length].decode(errors="ignore") or None for it in (old, new))
+            old_text = old[:length].decode(errors="ignore") or None
+            new_text = new[:length].decode(errors="ignore") or None
             values.append(ChangedValue(place[1], old_text, new_text, max(len(old), len(new)) > length))
-        return ChangePreview(self._version, values, STALE_CHANGE if self._is_stale else self._problem)
+        if self._is_stale:
+            return ChangePreview(self._version, values, STALE_CHANGE)
+        return ChangePreview(self._version, values, self._problem)
 
     def list_writes(self) -> list[tuple[int, bytes]]:
         if self._is_stale:
@@ -95,7 +98,9 @@ class _Plan:
         return [(key, read_variables(join(values).decode())) for key, values in self._writes.items()]
 
     def _add(self, instance: ElementInstance, now_ms: int) -> None:
-        scopes = [instance] if self._change.is_local else list(scopes_of(instance))
+        scopes = [instance]
+        if not self._change.is_local:
+            scopes = list(scopes_of(instance))
         stored = {scope.key: split(own_json(scope)) for scope in scopes}
         constants = {name: bytes(value) for name, value in split(self._change.variables).items()}
         for name, value in (constants | self._compute(instance, now_ms)).items():
@@ -111,7 +116,9 @@ class _Plan:
         """Return each expression's result, which is empty if it has none."""
         results = dict.fromkeys(self._change.expressions, b"")
         try:
-            variables = decode_json(visible_json(instance)) if results else {}
+            variables = {}
+            if results:
+                variables = decode_json(visible_json(instance))
             context = Context(variables, now_ms, steps=_MAX_STEPS, pattern_seconds=_PATTERN_SECONDS)
             for name, text in self._change.expressions.items():
                 results[name] = _evaluate(text, context)
@@ -133,4 +140,6 @@ def _evaluate(text: str, context: Context) -> bytes:
 def _has_null(value: object) -> bool:
     if isinstance(value, dict):
         return any(map(_has_null, value.values()))
-    return any(map(_has_null, value)) if isinstance(value, list) else value is None
+    if isinstance(value, list):
+        return any(map(_has_null, value))
+    return value is None

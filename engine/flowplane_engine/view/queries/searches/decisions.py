@@ -56,7 +56,7 @@ def _read_instance_key(value: Any) -> str:
 
 
 def _has_instance_key(keys: list[str], values: Bindings) -> str:
-    evaluations = values.add_all([int(it.partition("-")[0]) for it in keys])
+    evaluations = values.add_all([int(key.partition("-")[0]) for key in keys])
     return f"x.evaluation IN {evaluations} AND {_INSTANCE_KEY} IN {values.add_all(keys)}"
 
 

@@ -41,7 +41,7 @@ ELEMENTS: Final = Searchable(
         "elementInstanceKey": column("e.key", KEY),
         **in_model("e.step"),
         "elementName": of_step("coalesce(sd.name, sd.element_id)", "e.step"),
-        "type": replace(_TYPE, filter=lambda it, values: _HAS_TYPE(choose_words(it, ELEMENT_TYPES), values)),
+        "type": replace(_TYPE, filter=lambda words, values: _HAS_TYPE(choose_words(words, ELEMENT_TYPES), values)),
         "state": choice(ELEMENT_STATES),
         "startDate": column("e.started_at", TIME, is_required=True),
         "endDate": column("coalesce(e.completed_at, e.ended_at)", TIME),
@@ -70,6 +70,14 @@ _WITH_ELEMENT: Final = f"""EXISTS (
 _RUNS: Final = "likelihood(i.state = 'active', 0.1)"
 _RETRYING: Final = """i.key IN (
     SELECT j.instance FROM jobs j CROSS JOIN waits w ON w.key = j.key WHERE j.state = 'FAILED' AND j.retries > 0)"""
+
+
+def _imply_instance_state(element_state: object, _values: object) -> str:
+    """Only an active instance has active elements."""
+    if choose_words(element_state, ELEMENT_STATES) == ["ACTIVE"]:
+        return _RUNS
+    return "1"
+
 
 INSTANCES: Final = Searchable(
     "process instance",
@@ -117,7 +125,7 @@ INSTANCES: Final = Searchable(
     },
     joint_filters={_WITH_ELEMENT: tuple(_OF_ELEMENTS)},
     implied={
-        "elementInstanceState": lambda it, _: _RUNS if choose_words(it, ELEMENT_STATES) == ["ACTIVE"] else "1",
+        "elementInstanceState": _imply_instance_state,
         "hasElementInstanceIncident": whether(_RUNS, otherwise="1"),
     },
     # Each index has the state before the start, so a page takes only the first rows of each state.

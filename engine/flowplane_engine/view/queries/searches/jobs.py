@@ -58,12 +58,21 @@ def _has_key(keys: list[int], values: Bindings) -> str:
 def _has_state(condition: object, values: Bindings) -> str:
     """A search for open jobs does not read the history."""
     states = choose_words(condition, (*_OPEN_STATES, *_ENDED_STATES))
-    return f"x.state IN {values.add_all(states)}" + (" AND x.is_open" if set(states) <= set(_OPEN_STATES) else "")
+    sql = f"x.state IN {values.add_all(states)}"
+    if set(states) <= set(_OPEN_STATES):
+        sql += " AND x.is_open"
+    return sql
 
 
 def _skip_plain(words: Iterable[str], *plain: str) -> FieldFilter:
     """The plain jobs are nearly all of the history, and only have these values."""
-    return lambda condition, _: "NOT x.is_plain" if set(plain).isdisjoint(choose_words(condition, words)) else "1"
+
+    def imply(condition: object, _values: Bindings) -> str:
+        if set(plain).isdisjoint(choose_words(condition, words)):
+            return "NOT x.is_plain"
+        return "1"
+
+    return imply
 
 
 JOBS: Final = Searchable(

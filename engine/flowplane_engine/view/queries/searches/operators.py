@@ -26,7 +26,8 @@ class Bindings(dict[str, Any]):
 
     def add(self, value: Any) -> str:
         """Return the SQL for a value."""
-        self[name := f"p{len(self)}"] = value
+        name = f"p{len(self)}"
+        self[name] = value
         return f":{name}"
 
     def add_all(self, values: list[Any]) -> str:
@@ -59,12 +60,12 @@ TIME: Final = ValueKind(
 
 def all_of(conditions: Iterable[str]) -> str:
     """Join conditions with AND."""
-    return " AND ".join(f"({it})" for it in conditions) or "1"
+    return " AND ".join(f"({condition})" for condition in conditions) or "1"
 
 
 def any_of(conditions: Iterable[str]) -> str:
     """Join conditions with OR."""
-    return " OR ".join(f"({it})" for it in conditions) or "0"
+    return " OR ".join(f"({condition})" for condition in conditions) or "0"
 
 
 def compare(
@@ -79,37 +80,47 @@ def compare(
 
     Args:
         sql: the expression.
-        kind: that of its values.
+        kind: the kind of the expression's values.
         within: surrounds the test if the values are in another table: "key IN (SELECT owner FROM names WHERE {})".
-        share: of all rows, that a common value has. SQLite has no statistics, and would take it for a rare one.
+        share: the share of all rows that have a common value. SQLite has no statistics, and would assume few.
         equals: tests for a list of values in a way that can use an index.
     """
 
+    def write_equality(operands: list[Any], values: Bindings) -> str:
+        if equals:
+            return equals(operands, values)
+        return f"{sql} IN {values.add_all(operands)}"
+
     def write(test: FieldTest, values: Bindings) -> str:
         if test.operator == "IN":
-            text = equals(test.operand, values) if equals else f"{sql} IN {values.add_all(test.operand)}"
+            text = write_equality(test.operand, values)
             return f"likelihood({text}, {share})" if share else text
         if test.operator == "GLOB" and kind is TIME:
             raise ValueError("a date and time, not a pattern")
-        return f"{sql} {test.operator} {'' if test.operand is None else values.add(test.operand)}"
+        if test.operand is None:
+            return f"{sql} {test.operator}"
+        return f"{sql} {test.operator} {values.add(test.operand)}"
 
     def compile_tests(condition: Any, values: Bindings) -> str:
         tests = read_tests(condition, kind.read)
-        required = [write(it, values) for it in tests if not it.is_negated]
-        excluded = [f"({within.format(write(it, values))}) IS NOT TRUE" for it in tests if it.is_negated]
-        return all_of([within.format(all_of(required)), *excluded] if required else excluded)
+        required = [write(test, values) for test in tests if not test.is_negated]
+        excluded = [f"({within.format(write(test, values))}) IS NOT TRUE" for test in tests if test.is_negated]
+        if not required:
+            return all_of(excluded)
+        return all_of([within.format(all_of(required)), *excluded])
 
     return compile_tests
 
 
 def choose(cases: Mapping[str, str]) -> FieldFilter:
     """Return the filter of an enumeration, from each value's condition. That of a value which never occurs is ""."""
-    return lambda condition, _: any_of(filter(None, (cases[it] for it in choose_words(condition, cases))))
+    return lambda condition, _: any_of(filter(None, (cases[word] for word in choose_words(condition, cases))))
 
 
 def whether(sql: str, otherwise: str = "") -> FieldFilter:
     """Return a filter for true or false."""
-    return lambda condition, _: sql if read_boolean(condition) else otherwise or f"({sql}) IS NOT TRUE"
+    by_value = {True: sql, False: otherwise or f"({sql}) IS NOT TRUE"}
+    return lambda condition, _: by_value[read_boolean(condition)]
 
 
 def refuse(reason: str) -> FieldFilter:

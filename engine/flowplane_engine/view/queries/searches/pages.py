@@ -64,7 +64,7 @@ class _Order:
             terms.setdefault(sql, _Term(sql, descends and not resource.ties_ascend, is_required=True))
         self._key_places = [list(terms).index(sql) for sql in resource.key]
         self.columns = ", ".join(terms)
-        self._terms = [it._replace(descends=it.descends != is_backward) for it in terms.values()]
+        self._terms = [term._replace(descends=term.descends != is_backward) for term in terms.values()]
         self._is_backward = is_backward
         # A cursor begins with a checksum of its order, unless a node must be able to read the cursor too.
         self._signature: list[int] = []
@@ -74,7 +74,9 @@ class _Order:
 
     def write(self, *, is_part: bool = False) -> str:
         """Return what follows ORDER BY, for all rows or for one of `list_parts`."""
-        nulls = " NULLS FIRST" if self._is_backward else " NULLS LAST"
+        nulls = " NULLS LAST"
+        if self._is_backward:
+            nulls = " NULLS FIRST"
         clauses = []
         for number, term in enumerate(self._terms, 1):
             clause = f"{number} {'DESC' if term.descends else 'ASC'}"
@@ -131,7 +133,9 @@ class _Order:
 
 def read_query(request: ViewRequest) -> SearchQuery:
     """Return the body of a search. Raises `Refused`."""
-    return request.read_body(SearchQuery) if request.body.strip() else SearchQuery()
+    if request.body.strip():
+        return request.read_body(SearchQuery)
+    return SearchQuery()
 
 
 def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound: Any) -> dict[str, Any]:
@@ -142,12 +146,14 @@ def search(resource: Searchable, request: ViewRequest, scope: str = "1", **bound
     offset, limit, cursor, is_backward = read_page(query.page or PageOption())
     order = _Order(resource, query.sort or (), is_backward=is_backward)
     where = all_of([scope, resource.compile_filter(query.filter or {}, values)])
-    candidates = " UNION ALL ".join(
-        f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {part} AND {where} "
-        f"ORDER BY {order.write(is_part=True)} LIMIT {offset + limit})"
-        for part in order.list_parts(cursor, values)
-        for source in resource.sources
-    )
+    selections = []
+    for part in order.list_parts(cursor, values):
+        selections += [
+            f"SELECT * FROM (SELECT {order.columns} FROM {source} WHERE {part} AND {where} "
+            f"ORDER BY {order.write(is_part=True)} LIMIT {offset + limit})"
+            for source in resource.sources
+        ]
+    candidates = " UNION ALL ".join(selections)
     rows = database.execute(f"{candidates} ORDER BY {order.write()} LIMIT {limit} OFFSET {offset}", values).fetchall()
     if is_backward:
         rows.reverse()
@@ -169,7 +175,8 @@ def get(resource: Searchable, request: ViewRequest) -> dict[str, Any]:
     """Return the result whose key is in the request's path. Raises `Refused`."""
     values = Bindings()
     where = resource.compile_filter({next(iter(resource.members)): request.name}, values)
-    if (row := request.database.execute(f"{_select_members(resource, where)} LIMIT 1", values).fetchone()) is None:
+    row = request.database.execute(f"{_select_members(resource, where)} LIMIT 1", values).fetchone()
+    if row is None:
         raise not_found(f"No {resource.noun} has the key {request.name[:100]}, or its history is no longer kept.")
     return resource.describe(row)
 
@@ -179,7 +186,7 @@ def _select(resource: Searchable, columns: str, where: str) -> str:
 
 
 def _select_members(resource: Searchable, where: str) -> str:
-    return _select(resource, ", ".join(it.sql for it in resource.members.values()), where)
+    return _select(resource, ", ".join(member.sql for member in resource.members.values()), where)
 
 
 def _read_items(
@@ -188,8 +195,10 @@ def _read_items(
     query = _select_members(resource, all_of(f"{sql} = :k{place}" for place, sql in enumerate(resource.key)))
     size = 0
     for key in keys:
-        row = database.execute(query, {**bound, **{f"k{place}": it for place, it in enumerate(key)}}).fetchone()
+        key_values = {f"k{place}": value for place, value in enumerate(key)}
+        row = database.execute(query, {**bound, **key_values}).fetchone()
         item = msgspec.json.encode(resource.describe(row))
-        if (size := size + len(item)) > _MAX_PAGE_BYTES:
+        size += len(item)
+        if size > _MAX_PAGE_BYTES:
             raise Refused(f"The page would have more than {_MAX_PAGE_BYTES >> 20} MB. Ask for fewer items with limit.")
         yield msgspec.Raw(item)

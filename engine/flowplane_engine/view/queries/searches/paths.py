@@ -38,18 +38,21 @@ GROUP BY 1 ORDER BY min(e.step)"""
 
 def list_flows(request: ViewRequest) -> dict[str, Any]:
     """Return each sequence flow that an instance has taken, once."""
-    instance, taken = get(INSTANCES, request), []
+    instance = get(INSTANCES, request)
+    taken = []
     for incoming, mask, gateway_flow in request.database.execute(_FLOWS, (request.key,)):
         taken += [flow for bit, flow in enumerate(json.loads(incoming)) if mask >> bit & 1] or [gateway_flow]
     common = {name: instance[name] for name in (*_OF_INSTANCE, "tenantId")}
     flows = dict.fromkeys(filter(None, taken))
-    return {"items": [{"sequenceFlowId": f"{request.key}_{it}", "elementId": it, **common} for it in flows]}
+    return {"items": [{"sequenceFlowId": f"{request.key}_{flow}", "elementId": flow, **common} for flow in flows]}
 
 
 def list_callers(request: ViewRequest) -> list[Any]:
     """Return the instances from the root down to this one, or none if nothing has called it."""
     is_called = get(INSTANCES, request)["parentElementInstanceKey"]
-    return read_rows(request.database, _CALLERS, (request.key,)) if is_called else []
+    if is_called:
+        return read_rows(request.database, _CALLERS, (request.key,))
+    return []
 
 
 def count_in_instance(request: ViewRequest) -> dict[str, Any]:
@@ -59,7 +62,7 @@ def count_in_instance(request: ViewRequest) -> dict[str, Any]:
 
 
 def count_in_definition(request: ViewRequest) -> dict[str, Any]:
-    """Return the same for a definition's instances that match a filter."""
+    """Return the counts at each element for a definition's instances that match a filter."""
     get(DEFINITIONS, request)
     values = Bindings(definition=request.key)
     where = INSTANCES.compile_filter(read_query(request).filter or {}, values)

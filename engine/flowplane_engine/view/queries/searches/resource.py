@@ -45,7 +45,9 @@ def column(sql: str, kind: ValueKind = TEXT, *, is_required: bool = False, **opt
 def lookup(sql: str, kind: ValueKind, tables: str, inner: str, outer: str, *, share: float = 0) -> ResultMember:
     """Return a member from the row of other tables whose `inner` is this row's `outer`. Its filter begins there."""
     within = f"{outer} IN (SELECT {inner} FROM {tables} WHERE {{}})"
-    test = compare(sql, kind, within=f"likelihood({within}, {share})" if share else within)
+    if share:
+        within = f"likelihood({within}, {share})"
+    test = compare(sql, kind, within=within)
     return ResultMember(f"(SELECT {sql} FROM {tables} WHERE {inner} = {outer})", kind.write, test)
 
 
@@ -83,9 +85,9 @@ class Searchable:
         noun: for errors, as in "process instance".
         sources: each is what follows FROM. Several have the same alias and columns, and no row in common.
         key: expressions that are never null, and find one row by an index. They break ties in every order.
-        members: those of a result, by their names. The first is the key that a get asks for.
-        filters: those that are no members.
-        joint_filters: those that must hold for the same row of another table, by the SQL around them, which has `{}`.
+        members: the members of a result, by their names. The first is the key that a get asks for.
+        filters: the filters that are not members.
+        joint_filters: filters that must hold for the same row of another table. Each key is SQL with `{}` for them.
         implied: what follows from a filter, and lets an index find its candidates.
         where: holds for every row.
         order: the members that a search without a `sort` ascends by, before the key.
@@ -112,12 +114,15 @@ class Searchable:
     @cached_property
     def all_filters(self) -> dict[str, FieldFilter]:
         """The filters by their names."""
-        return {**{name: it.filter for name, it in self.members.items() if it.filter}, **self.filters}
+        return {**{name: member.filter for name, member in self.members.items() if member.filter}, **self.filters}
 
     def describe(self, row: Sequence[Any]) -> dict[str, Any]:
         """Return a result, from the values of all members."""
-        pairs = zip(self.members.items(), row, strict=True)
-        return {name: None if value is None else member.write(value) for (name, member), value in pairs}
+        result = dict.fromkeys(self.members)
+        for (name, member), value in zip(self.members.items(), row, strict=True):
+            if value is not None:
+                result[name] = member.write(value)
+        return result
 
     def compile_filter(self, conditions: Mapping[str, Any], values: Bindings) -> str:
         """Return the SQL of a client's filter, including `where`. Raises `Refused`."""
@@ -136,5 +141,5 @@ class Searchable:
         for within, names in self.joint_filters.items():
             if joint := [tests.pop(name) for name in names if name in tests]:
                 tests[within] = within.format(all_of(joint))
-        implied = (self.implied[name](it, values) for name, it in conditions.items() if name in self.implied)
+        implied = (self.implied[name](given, values) for name, given in conditions.items() if name in self.implied)
         return all_of([*tests.values(), *implied])

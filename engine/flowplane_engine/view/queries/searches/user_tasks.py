@@ -96,34 +96,49 @@ def _search(request: ViewRequest) -> dict[str, Any]:
     tasks = replace(USER_TASKS, counts_all=states <= OPEN_STATES)
     if any(_read_names(conditions.get(name)) for name in _RARE):
         return search(tasks, request, "t.state IN (SELECT value FROM json_each(:states))", states=to_json(states))
-    named = ((kind, _read_names(conditions.get(kind))) for kind in _LIST_KINDS)
-    kind, names = next((it for it in named if 0 < len(it[1]) <= _MAX_LISTS), ("", [""]))
+    kind, names = _choose_lists(conditions)
     sizes = request.database.execute(_SIZES, (kind, to_json(names), to_json(states))).fetchall()
     if not sizes:
         return search(tasks, request, "0")
     # A task may have several candidates, and then only one list counts it.
-    is_whole = conditions.keys() <= {kind, "state"} and (len(names) == 1 or kind == "assignee")
+    total = None
+    if conditions.keys() <= {kind, "state"} and (len(names) == 1 or kind == "assignee"):
+        total = sum(count for *_, count in sizes)
     listed = replace(
         tasks,
         sources=tuple(_write_source(kind, names.index(name), state) for name, state, _ in sizes),
         key=("l.task",),
         members=_LISTED_MEMBERS,
-        total=sum(count for *_, count in sizes) if is_whole else None,
+        total=total,
     )
     return search(listed, request, **{f"name{place}": name for place, name in enumerate(names)})
+
+
+def _choose_lists(conditions: dict[str, Any]) -> tuple[str, list[str]]:
+    """Return the kind and the names of the task lists to read. The list of all tasks has "" for both."""
+    for kind in _LIST_KINDS:
+        names = _read_names(conditions.get(kind))
+        if 0 < len(names) <= _MAX_LISTS:
+            return kind, names
+    return "", [""]
 
 
 def _read_names(condition: Any) -> list[str]:
     """Return the values of a condition that only lists some."""
     tests = read_tests(condition, TEXT.read)
-    return list(tests[0].operand) if len(tests) == 1 and tests[0].operator == "IN" and not tests[0].is_negated else []
+    if len(tests) == 1 and tests[0].operator == "IN" and not tests[0].is_negated:
+        return list(tests[0].operand)
+    return []
 
 
 def _write_source(kind: str, place: int, state: str) -> str:
     """Return one list, without the tasks that an earlier name has."""
-    earlier = _IS_LISTED.format(kind).format(f"+o.name IN ({', '.join(f':name{it}' for it in range(place))})")
+    earlier = "0"
+    if place:
+        names = ", ".join(f":name{number}" for number in range(place))
+        earlier = _IS_LISTED.format(kind).format(f"+o.name IN ({names})")
     return f"""task_lists l CROSS JOIN user_tasks t ON t.key = l.task
-        AND l.kind = '{kind}' AND l.name = :name{place} AND l.state = '{state}' AND NOT {earlier if place else 0}"""
+        AND l.kind = '{kind}' AND l.name = :name{place} AND l.state = '{state}' AND NOT {earlier}"""
 
 
 def _search_variables(request: ViewRequest) -> dict[str, Any]:

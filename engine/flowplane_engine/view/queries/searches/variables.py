@@ -40,7 +40,8 @@ _START: Final = INDEXED_VALUE.replace("value", "v.value")
 
 # The log has no key for a variable. So it is made of the scope's partition, the low bits of the scope's key, and the
 # variable's place in the scope. None is ever removed from a scope, so every view comes to the same key.
-_PLACE_BITS, _SCOPE_BITS = 20, 38
+_PLACE_BITS = 20
+_SCOPE_BITS = 38
 _LOW: Final = 2**_SCOPE_BITS - 1
 _KEY: Final = f"""((((v.scope >> {PARTITION_SHIFT}) - 1 << {_SCOPE_BITS} | (v.scope & {_LOW})) << {_PLACE_BITS}) + (
     SELECT count(*) FROM variables o WHERE o.instance = v.instance AND o.scope = v.scope AND +o.rowid < v.rowid))"""
@@ -72,15 +73,21 @@ def _list_spellings(text: str) -> set[str]:
     """Clients write the same number as 12, 12.0 or 12.00."""
     with suppress(ValueError, ArithmeticError):
         spellings = repr(float(text)), *(f"{float(text):.{places}f}" for places in range(7))
-        return {text, *(it for it in spellings if Decimal(it) == Decimal(text))}
+        return {text, *(spelling for spelling in spellings if Decimal(spelling) == Decimal(text))}
     return {text}
 
 
 def _has_value(texts: list[str], values: Bindings) -> str:
     """Only short scalars are stored in one spelling, by which the index finds them."""
-    others = {it for it in texts if it[0] in "[{" or len(it) > PREVIEW_LENGTH // 2}
-    tests = [f"{_VALUE} IN {values.add_all(list(others))}"] if others else []
-    if scalars := [spelling for it in texts if it not in others for spelling in _list_spellings(it)]:
+    others = {text for text in texts if text[0] in "[{" or len(text) > PREVIEW_LENGTH // 2}
+    tests = []
+    if others:
+        tests.append(f"{_VALUE} IN {values.add_all(list(others))}")
+    scalars: list[str] = []
+    for text in texts:
+        if text not in others:
+            scalars += _list_spellings(text)
+    if scalars:
         listed = f"FROM json_each({values.add(msgspec.json.encode(scalars).decode())})"
         starts = f"likelihood({_START} IN (SELECT {INDEXED_VALUE} {listed}), 0.0001)"
         tests.append(f"{starts} AND v.value IN (SELECT value {listed})")
@@ -126,7 +133,7 @@ VARIABLES: Final = Searchable(
     },
 )
 _PREVIEW: Final = ResultMember(
-    "v.value", lambda it: compact_json(it)[:PREVIEW_LENGTH], _compare_value, order=_WHOLE.order
+    "v.value", lambda value: compact_json(value)[:PREVIEW_LENGTH], _compare_value, order=_WHOLE.order
 )
 _PREVIEWS: Final = replace(VARIABLES, members={**VARIABLES.members, "value": _PREVIEW, "isTruncated": _IS_PREVIEW})
 
