@@ -81,7 +81,7 @@ def assert_wrong_keys_are_explained(page, holder):
         use_key(page, text)
         expect(page.locator("#decoding-status")).to_contain_text(sentence)
     use_key(page, secrets.token_hex(32))
-    expect(holder).to_contain_text("Your key does not fit. This value needs the key “orders-1”")
+    expect(holder).to_contain_text("Your key cannot decrypt this value. The value needs the key “orders-1”")
 
 
 def decode_through_endpoint(ada, checker, holder, folder, refresh):
@@ -91,7 +91,7 @@ def decode_through_endpoint(ada, checker, holder, folder, refresh):
     page.get_by_label("Endpoint").fill(f"127.0.0.1:{port}")
     checker.check()
     page.get_by_role("button", name="Save endpoint").click()
-    expect(page.locator("#decoding-status")).to_contain_text("The endpoint does not answer")
+    expect(page.locator("#decoding-status")).to_contain_text("The decoding endpoint is not responding")
     with running_decoder(folder, port, ada.public_url):
         expect(holder).to_contain_text(SECRET)
     expect(page.locator("#decoding-status")).to_be_empty()

@@ -41,12 +41,14 @@
   const openEnvelope = async (envelope, keys) => {
     const { alg, enc, zip, kid } = readHeader(envelope[1]);
     if (!enc) return { text: envelope[0] };
-    if (alg !== "dir" || enc !== "A256GCM" || zip) return { problem: "A key opens only dir with A256GCM, uncompressed. This value needs an endpoint." };
+    if (alg !== "dir" || enc !== "A256GCM" || zip) {
+      return { problem: "The console decrypts only uncompressed values with the algorithm “dir” and the encryption “A256GCM”. Use a decoding endpoint for this value." };
+    }
     const needed = kid ? `the key “${kid}”` : "a key without an ID";
     if (!keys.length) return { problem: `This value is encrypted with ${needed}.` };
     return Promise.any(keys.map((key) => decrypt(envelope, key))).then(
       (text) => ({ text }),
-      () => ({ problem: `Your key does not fit. This value needs ${needed}, or is damaged.` }),
+      () => ({ problem: `Your key cannot decrypt this value. The value needs ${needed}, or is damaged.` }),
     );
   };
 
@@ -68,12 +70,12 @@
       redirect: "error",
       signal: AbortSignal.timeout(ENDPOINT_TIMEOUT_MILLISECONDS),
     }).catch(() => {
-      throw new Error(`The endpoint does not answer. Check that it runs, and allows the origin ${location.origin}.`);
+      throw new Error(`The decoding endpoint is not responding. Check that it is running, and that its CORS settings allow the origin ${location.origin}.`);
     });
-    if (!response.ok) throw new Error(`The endpoint answered with the status ${response.status}.`);
+    if (!response.ok) throw new Error(`The decoding endpoint responded with the HTTP status ${response.status}.`);
     const values = (await response.json().catch(() => null))?.values;
     const isValid = Array.isArray(values) && values.length === variables.length && values.every((it) => it === null || typeof it === "string");
-    if (!isValid) throw new Error("The endpoint’s answer needs “values”, with a text or null for each variable.");
+    if (!isValid) throw new Error("The decoding endpoint’s response must have the list “values”, with a string or null for each variable.");
     return values;
   };
 
@@ -133,14 +135,14 @@
   };
 
   const addKey = (typed) => {
-    if (!crypto.subtle) throw new Error("Browsers decrypt only on pages with https. Use an endpoint instead.");
+    if (!crypto.subtle) throw new Error("Your browser can decrypt values only if the console is served over HTTPS. Use a decoding endpoint instead.");
     let key;
     try {
       key = parseKey(typed);
     } catch {
-      throw new Error("This is not a key. Paste it as base64, base64url, hex or a JWK.");
+      throw new Error("This is not a key. Paste the key as base64, base64url, hex or a JSON Web Key (JWK).");
     }
-    if (key.length !== KEY_BYTES) throw new Error(`This key has ${key.length} bytes, but A256GCM needs ${KEY_BYTES}.`);
+    if (key.length !== KEY_BYTES) throw new Error(`This key has ${key.length} bytes, but an AES-256 key has ${KEY_BYTES} bytes. Check that you have pasted the right key, and all of it.`);
     return storeKeys([...readKeys(), key]);
   };
 

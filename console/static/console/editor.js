@@ -163,7 +163,7 @@
     byId("editor-warnings").lastElementChild.textContent = library.warnings?.map((it) => it.message).join("\n");
   } catch (error) {
     frame.hidden = true;
-    report(`The editor cannot open this file, but you can download it. It reports: ${error.message}`);
+    report(`The editor cannot open this file, but you can download it. The editor reports: ${error.message}`);
   }
   frame.ariaBusy = false;
 })();

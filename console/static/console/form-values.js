@@ -59,7 +59,7 @@ window.formValues = (() => {
     for (const field of components ?? []) {
       const name = field.components ? field.path : field.key;
       const path = [...above, ...(name ? name.split(".") : [])];
-      if (path.includes("__proto__")) throw new Error("a field’s key is __proto__");
+      if (path.includes("__proto__")) throw new Error("a field’s key contains the reserved name __proto__");
       if (field.components && !(field.type === "dynamiclist" && field.isRepeating)) yield* fieldsOf(field, path);
       else if (name) yield [field, path];
     }

@@ -52,13 +52,13 @@
     if (response.type === "opaqueredirect") throw new SignedOut("Your session has ended. Your entries are kept.");
     if (response.ok) return response;
     const { problem } = await response.json().catch(() => ({}));
-    throw new Refusal(problem ?? `Flowplane has refused this with the status ${response.status}. Your entries are kept.`);
+    throw new Refusal(problem ?? `The request has failed with the HTTP status ${response.status}. Your entries are kept.`);
   };
 
   // A sign-in in another tab has changed the token.
   const post = async (url, body) => {
     const { token, user } = await (await request(session)).json();
-    if (user !== host.dataset.user) throw new Refusal("Somebody else is signed in now. Reload the page.");
+    if (user !== host.dataset.user) throw new Refusal("This browser is now signed in to a different account. Reload the page.");
     body.set("csrfmiddlewaretoken", token);
     return (await request(url, { method: "POST", body })).json();
   };
@@ -92,7 +92,7 @@
       tell("show", { schema, variables, isReadOnly, draft: draft?.form });
     },
     shown() { host.dataset.shown = ""; },
-    failed: ({ reason }) => say(`This form has an error: ${reason}. Its author has to correct it.`),
+    failed: ({ reason }) => say(`This form has an error: ${reason}. Ask the form’s author to correct it.`),
     resized({ height }) { frame.height = Math.min(height, 100_000); },
     changed: (message) => isReadOnly || !draft || keep({ form: message.draft }),
     invalid: () => say(INVALID),
