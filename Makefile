@@ -89,10 +89,12 @@ terraform-provider: setup-provider #: Build the provider for Terraform and OpenT
 	cd terraform && CGO_ENABLED=0 ../$(BIN)/go build -trimpath -buildvcs=false -gcflags=all=-dwarf=false -o \
 		"$(PLUGINS)/flowplane.local/flowplane/flowplane/$(PROVIDER_VERSION)/$$(../$(BIN)/go env GOOS)_$$(../$(BIN)/go env GOARCH)/"
 
-contract: setup-development #: Export the routes that the engine declares below /view/v1 to the control plane
+contract: setup-development #: Export the routes that the engine declares, for the control plane and for the node
 	@mkdir -p build
 	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file > build/contract.json
 	@mv build/contract.json provisioning/workflows/contract.json
+	PYTHONPATH=engine $(BIN)/python -m flowplane_engine.contract_file --view-routes > build/view_routes.json
+	@mv build/view_routes.json engine/flowplane_engine/protocol/routes/
 
 shell: setup #: Open a Django shell in the demo's environment
 	@exec $(EMBEDDED) run --role owner -- $(BIN)/python manage.py shell

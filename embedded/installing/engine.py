@@ -30,6 +30,7 @@ from embedded.setup import CHECKOUT
 from embedded.wheels import install_wheels
 
 SOURCE = CHECKOUT / "engine"
+SOURCE_SUFFIXES = (".py", ".json", ".bpmn", ".dmn", ".form")
 PACKAGES = ("flowplane_engine", "flowplane_shared")
 # With the extra: all releases share its files, and a release cannot be changed once someone wants a comparison.
 LOCKS = [CHECKOUT / "requirements" / name for name in ("engine.txt", "log-server.txt", "conformance.txt")]
@@ -98,7 +99,7 @@ def _version_of(release: Path) -> tuple[int, ...] | None:
 def _source_files() -> list[Path]:
     files: list[Path] = []
     for package in PACKAGES:
-        files += (path for path in (SOURCE / package).rglob("*") if path.suffix in (".py", ".bpmn", ".dmn", ".form"))
+        files += (path for path in (SOURCE / package).rglob("*") if path.suffix in SOURCE_SUFFIXES)
     return [SOURCE / "pyproject.toml", *sorted(files)]
 
 

@@ -1,4 +1,7 @@
-"""Prints the contract of the routes below /view/v1 as JSON. `make contract` gives it to the control plane."""
+"""Prints the contract of the routes below /view/v1 as JSON. `make contract` gives it to the control plane.
+
+With `--view-routes`, it prints the view's routes for the node instead (`protocol.routes.exported`).
+"""
 
 from __future__ import annotations
 
@@ -11,9 +14,11 @@ from typing import TYPE_CHECKING, Any, get_args
 
 from flowplane_engine.node.routes import control_routes
 from flowplane_engine.protocol.routes.changes import FIRST_CHANGES
+from flowplane_engine.protocol.routes.declaration import Process
+from flowplane_engine.protocol.routes.exported import encode_routes
 from flowplane_engine.protocol.routes.schemas import Schemas
 from flowplane_engine.protocol.types import Freshness
-from flowplane_engine.view.routes import ROUTES
+from flowplane_engine.view.routes import ROUTES, VIEW_TABLE
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.routes.declaration import Route
@@ -22,25 +27,28 @@ if TYPE_CHECKING:
 
 def build_contract() -> Json:
     """Return the routes by their operations' ids, and the objects of their requests and responses."""
-    requests, responses = Schemas(of_responses=False), Schemas(of_responses=True)
+    requests = Schemas(of_responses=False)
+    responses = Schemas(of_responses=True)
     responses.add(Freshness)
-    routes: list[Route[Any]] = [*ROUTES, *control_routes.list_routes()]
+    routes: list[Route[Any]] = [*VIEW_TABLE.routes, *control_routes.list_routes()]
     described = {it.handler.__name__: _describe(it, requests, responses) for it in routes}
     assert len(described) == len(routes), "Two handlers have the same name."
     return {"routes": described, "requests": requests.objects, "responses": responses.objects}
 
 
 def _describe(route: Route[Any], requests: Schemas, responses: Schemas) -> Json:
+    assert route.scopes is not None
+    assert len(route.scopes) == 1, "The control plane requires all of a route's scopes, so it knows no alternatives."
     summary, _, description = str(inspect.getdoc(route.handler)).partition("\n\n")
     described = {
         "method": route.method,
         "path": route.path,
         "summary": summary.removesuffix("."),
         "description": " ".join(description.split()),
-        "scopes": [*route.scopes, *filter(None, [route.proxy_needs])],
+        "scopes": [*route.scopes, *filter(None, [route.needs, route.proxy_needs])],
         "since": route.since.release,
         "lack": route.since.lack,
-        "needs_view": route in ROUTES,
+        "needs_view": route.process is Process.VIEW,
         **_describe_responses(route, responses),
     }
     if route.max_body_bytes:
@@ -65,4 +73,7 @@ def _describe_responses(route: Route[Any], responses: Schemas) -> Json:
 
 
 if __name__ == "__main__":
-    sys.stdout.write(json.dumps(build_contract(), indent=1, ensure_ascii=False) + "\n")
+    if sys.argv[1:] == ["--view-routes"]:
+        sys.stdout.write(encode_routes(ROUTES))
+    else:
+        sys.stdout.write(json.dumps(build_contract(), indent=1, ensure_ascii=False) + "\n")

@@ -5,12 +5,18 @@ from pathlib import Path
 
 from flowplane_engine.contract_file import build_contract
 from flowplane_engine.protocol.messages import ClientRequest, Presence, encode
+from flowplane_engine.protocol.routes.exported import VIEW_ROUTES_FILE, encode_routes
+from flowplane_engine.view.routes import ROUTES
 from msgspec.msgpack import decode
 
 
 def test_the_exported_contract_is_current():
     exported = json.loads((Path(__file__).parents[2] / "provisioning/workflows/contract.json").read_bytes())
     assert exported == json.loads(json.dumps(build_contract())), "Run `make contract`."
+
+
+def test_the_node_has_the_current_routes_of_the_view():
+    assert VIEW_ROUTES_FILE.read_text() == encode_routes(ROUTES), "Run `make contract`."
 
 
 def test_messages_have_the_tags_that_nodes_of_earlier_releases_know():

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from importlib.metadata import distribution
 from pathlib import Path
 
-from flowplane_engine.node.rest.service import ROUTES
+from flowplane_engine.node.rest.service import load_table
 
 from tools.manual.markup import code, table
 
@@ -38,7 +38,7 @@ def _read_operations() -> dict[str, list[str]]:
 
 def describe_routes() -> Iterator[str]:
     """Yield the page."""
-    unlisted = {_shape(route): route for route in ROUTES}
+    unlisted = {_shape(route.name): route.name for route in load_table().routes}
     areas: dict[str, list[tuple[str, list[str], list[str]]]] = {_WORKFLOWS: []}
     for package, routes in _read_operations().items():
         left = [it for it in routes if _shape(it) not in unlisted]

@@ -1,6 +1,7 @@
 """The management interface: HTTP for the control plane, on an address that only it reaches.
 
 It responds with codes and numbers, and never with anything that a client of the engine has sent.
+It does not use `node.server`, whose errors quote the request, and which cannot listen on a socket file.
 """
 
 from __future__ import annotations
@@ -12,11 +13,14 @@ import stat
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import chdir, suppress
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, cast
 from urllib.parse import parse_qsl
 
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.declaration import Process, Route, Since
+from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.protocol.routes.table import RouteTable
 from flowplane_engine.support.exit_codes import CannotRun, Problem
 
 if TYPE_CHECKING:
@@ -38,7 +42,16 @@ def json_response(content: object, status: HTTPStatus = HTTPStatus.OK) -> HttpRe
 NOT_READY: Final = json_response({"error": "not_ready"}, HTTPStatus.SERVICE_UNAVAILABLE)
 
 Query = Mapping[str, str]
-Routes = Mapping[tuple[str, str], Callable[[Query], Awaitable[HttpResponse]]]
+Routes = list[Route[Query]]
+
+
+def declare_route(
+    method: str, path: str, handler: Callable[[Query], Awaitable[HttpResponse]], *, since: str
+) -> Route[Query]:
+    """Return a route of the management interface, which takes no token. `since` is the first release that has it."""
+    return Route(
+        dialect=Dialect.MANAGEMENT, method=method, path=path, process=Process.NODE, since=Since(since), handler=handler
+    )
 
 
 def refuse_parameter(name: str) -> Refused:
@@ -58,8 +71,7 @@ class ManagementServer:
     """Serves one request per connection."""
 
     def __init__(self, routes: Routes) -> None:
-        """Serve these methods and paths."""
-        self._routes = routes
+        self._table = RouteTable(Dialect.MANAGEMENT, routes)
         self._server: asyncio.Server | None = None
         self._socket_file: Path | None = None
 
@@ -114,16 +126,16 @@ class ManagementServer:
                 raise ValueError(version)
         except (asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError):
             return json_response({"error": "bad_request"}, HTTPStatus.BAD_REQUEST)
-        path, _, query = target.partition("?")
-        route = self._routes.get((method, path))
-        if route is not None:
+        path = Dialect.MANAGEMENT.read_path(target)
+        if found := self._table.find(method, path):
+            query = dict(parse_qsl(target.partition("?")[2]))
             try:
-                return await route(dict(parse_qsl(query)))
+                return cast("HttpResponse", await found.route.handler(query))
             except Refused as error:
                 if error.title != _BAD_REQUEST:
                     raise
                 return json_response({"error": "bad_request", "parameter": str(error)}, HTTPStatus.BAD_REQUEST)
-        if any(path == known for _, known in self._routes):
+        if self._table.list_methods(path):
             return json_response({"error": "method_not_allowed"}, HTTPStatus.METHOD_NOT_ALLOWED)
         return json_response({"error": "not_found"}, HTTPStatus.NOT_FOUND)
 

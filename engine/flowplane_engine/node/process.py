@@ -28,10 +28,12 @@ from flowplane_engine.node.partitions.event_log import EventLog
 from flowplane_engine.node.partitions.single import SingleNode
 from flowplane_engine.node.rest import RestService
 from flowplane_engine.node.rest.history_deletions import serve_history_deletions
+from flowplane_engine.node.routes.client_routes import list_client_routes
 from flowplane_engine.node.routes.control_routes import ControlRoutes
 from flowplane_engine.node.routes.inbound_routes import InboundRoutes
 from flowplane_engine.node.routes.view_routes import ViewRoutes
 from flowplane_engine.node.server import RpcServer
+from flowplane_engine.node.server.http import HttpService
 from flowplane_engine.node.view_host.backup_source import BackupSource
 from flowplane_engine.node.view_host.connector_support import warn_while_off
 from flowplane_engine.node.view_host.host import ViewHost
@@ -138,16 +140,19 @@ def connect_parts(
         find_archived_ends=archiver.find_archived_ends,
         otherwise=InboundRoutes(view.ask_webhook, rest.route).route,
     )
-    service = journal.watch(http.route, verifier.read_scopes) if verifier else http.route
+    service: HttpService = http.route
     calls = methods(handlers, node, authorize)
-    server = server_class(journal.watch_calls(calls, verifier.read_scopes) if verifier else calls, service)
+    if verifier:
+        service = journal.watch(service, verifier.read_scopes, list_client_routes())
+        calls = journal.watch_calls(calls, verifier.read_scopes)
+    server = server_class(calls, service)
     access = AccessRoutes(revocations, verifier, server, journal)
     sharing = AccessSharing(node, revocations, journal, access)
     fence = Fence(node, settings)
     writer.on_replaced = fence.ask_now
     seal = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
     status = NodeStatus(node, versions, archiver, view, seal, access)
-    management = ManagementServer({**status.routes, **backups.routes, **seal.routes, **access.routes, **node.routes})
+    management = ManagementServer([*status.routes, *backups.routes, *seal.routes, *access.routes, *node.routes])
     return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing)
 
 

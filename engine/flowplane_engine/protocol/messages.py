@@ -265,9 +265,14 @@ class ClientRequest(msgspec.Struct, tag="Question"):
         return self.method.removesuffix("-IF")
 
     @property
+    def path(self) -> str:
+        """The target as routes declare it, without its query."""
+        return self.target.partition("?")[0].strip("/")
+
+    @property
     def brings_events(self) -> bool:
         """Whether it delivers outside events."""
-        return f"{self.method} {self.target.partition('?')[0].strip('/')}" == EVENTS_ROUTE
+        return f"{self.method} {self.path}" == EVENTS_ROUTE
 
 
 class InboundRequest(msgspec.Struct, tag="InboundRequest"):

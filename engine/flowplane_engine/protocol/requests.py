@@ -7,12 +7,11 @@ import json
 import re
 from dataclasses import dataclass
 from enum import StrEnum
-from http import HTTPStatus
 from typing import Any, TypeVar
 
 import msgspec
 
-from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.types import Json
 
 _Input = TypeVar("_Input", bound=msgspec.Struct)
@@ -40,6 +39,13 @@ class Scope(StrEnum):
     WORK_USER_TASKS = "user_tasks:work"
     DEPLOY = "models:deploy"
     DELETE_MODELS = "models:delete"
+
+
+def require_any(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
+    """Raise `Refused` unless a token has one of the accepted scopes. None stands for a token without scopes."""
+    if granted is not None and granted.isdisjoint(accepted):
+        lack = f"lacks the scope {' or '.join(accepted)}" if accepted else "has scopes, and none covers this call"
+        raise Refused(f"The access token {lack}.", RpcStatus.PERMISSION_DENIED)
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,8 +77,7 @@ class Request:
 
     def require(self, scope: Scope) -> None:
         """Raise `Refused` unless the token has this scope."""
-        if not self.may(scope):
-            raise Refused(f"The access token lacks the scope {scope}.", HTTPStatus.FORBIDDEN, "PERMISSION_DENIED")
+        require_any(self.scopes, (scope,))
 
     def read_query(self, kind: type[_Input]) -> _Input:
         """Return the query parameters. An empty one counts as missing. Raises `Refused`."""

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from functools import partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Any, Final, Protocol
@@ -14,12 +13,13 @@ from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.server.http import HttpHead, HttpResponse, describe_refusal
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.routes.declaration import Process, Route, Router, Since
+from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.protocol.routes.table import RouteTable
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import to_datetime
 
 if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable
-
     from flowplane_engine.node.server.http import Responder
     from flowplane_engine.testing.node import TemporaryNode
 
@@ -38,43 +38,43 @@ class Purgeable(Protocol):
 
 
 class RoutesForTests:
-    """Serves them beside the current node's routes."""
+    """Serves the routes for tests beside the current node's routes."""
 
     def __init__(self, engine: Purgeable) -> None:
         self._engine = engine
-        self._routes: dict[str, Callable[[bytes], Awaitable[object]]] = {
-            "GET /actuator/clock": self._describe_clock,
-            "POST /actuator/clock/add": self._add,
-            "POST /actuator/clock/pin": partial(self._pin, "epochMilli"),
-            "DELETE /actuator/clock": self._reset,
-            "PUT /v2/clock": partial(self._pin, "timestamp"),
-            "POST /v2/clock/reset": self._reset,
-            "POST /actuator/cluster/purge": self._purge,
-            "GET /v2/topology": self._describe_topology,
-        }
+        route = Router[bytes](Since("1.7.0"), dialect=Dialect.TEST, process=Process.NODE)
+        route.add("GET", "/actuator/clock", self._describe_clock)
+        route.add("POST", "/actuator/clock/add", self._add)
+        route.add("POST", "/actuator/clock/pin", partial(self._pin, "epochMilli"))
+        route.add("DELETE", "/actuator/clock", self._reset)
+        route.add("PUT", "/v2/clock", self._pin_without_content)
+        route.add("POST", "/v2/clock/reset", self._reset_without_content)
+        route.add("POST", "/actuator/cluster/purge", self._purge)
+        route.add("GET", "/v2/topology", self._describe_topology)
+        self._table = RouteTable(Dialect.TEST, route.routes)
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `Refused`."""
-        path, _, query = head.target.partition("?")
-        path = re.sub("/+", "/", path).rstrip("/")
-        if (route := f"{head.method} {path}") not in self._routes:
+        path = Dialect.TEST.read_path(head.target)
+        found = self._table.find(head.method, path)
+        if found is None:
             if path.startswith(("/actuator", "/v2/clock")):
-                raise Refused(f"A test engine has {', '.join(self._routes)}.", HTTPStatus.NOT_FOUND)
+                names = ", ".join(route.name for route in self._table.routes)
+                raise Refused(f"A test engine has {names}.", HTTPStatus.NOT_FOUND)
             return self._engine.node.route(head)
         check_access(head, None)
-        if query not in ("", "dryRun=false"):
-            raise Refused("This route takes no query parameters.", HTTPStatus.BAD_REQUEST, title="INVALID_ARGUMENT")
-        return partial(self._respond, route, head)
+        if head.target.partition("?")[2] not in ("", "dryRun=false"):
+            raise Refused("This route takes no query parameters.")
+        return partial(self._respond, found.route, head)
 
-    async def _respond(self, route: str, head: HttpHead, body: bytes) -> HttpResponse:
+    async def _respond(self, route: Route[bytes], head: HttpHead, body: bytes) -> HttpResponse:
         try:
-            result = await self._routes[route](body)
+            result = await route.handler(body)
         except Exception as error:  # noqa: BLE001 - the client always gets a response
-            return describe_refusal(describe_error(error, route), head.target)
-        if "/v2/clock" in route:
-            return HttpResponse(HTTPStatus.NO_CONTENT)
-        status = HTTPStatus.ACCEPTED if route.endswith("/purge") else HTTPStatus.OK
-        return HttpResponse(status, msgspec.json.encode(result))
+            return describe_refusal(describe_error(error, route.name), head.target)
+        if isinstance(result, HttpResponse):
+            return result
+        return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
 
     async def _describe_clock(self, _: bytes = b"") -> object:
         now = self._engine.node.clock.read_ms()
@@ -89,6 +89,14 @@ class RoutesForTests:
 
     async def _reset(self, _: bytes) -> object:
         return await self._move(read_wall_ms(), is_pinned=False)
+
+    async def _pin_without_content(self, body: bytes) -> HttpResponse:
+        await self._pin("timestamp", body)
+        return HttpResponse(HTTPStatus.NO_CONTENT)
+
+    async def _reset_without_content(self, body: bytes) -> HttpResponse:
+        await self._reset(body)
+        return HttpResponse(HTTPStatus.NO_CONTENT)
 
     async def _move(self, time_ms: int, *, is_pinned: bool) -> object:
         # The engine stores 0 for "never".
@@ -106,7 +114,7 @@ class RoutesForTests:
 
     async def _purge(self, _: bytes) -> object:
         await self._engine.purge()
-        return {"changeId": self._engine.purges}
+        return HttpResponse(HTTPStatus.ACCEPTED, msgspec.json.encode({"changeId": self._engine.purges}))
 
     async def _describe_topology(self, _: bytes) -> object:
         response = await self._engine.node.parts.server.service(HttpHead("GET", "/v2/topology"))(b"")

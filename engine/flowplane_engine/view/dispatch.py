@@ -18,7 +18,6 @@ import msgspec
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, REST_TARGET, Response
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.routes.declaration import Route, match_path
 from flowplane_engine.protocol.types import Freshness
 from flowplane_engine.support.redaction import describe_failure
 from flowplane_engine.support.times import to_datetime
@@ -27,8 +26,7 @@ from flowplane_engine.view.events.file import LaterFormat
 from flowplane_engine.view.history.tables.database import is_damage
 from flowplane_engine.view.queries.gaps import with_gaps
 from flowplane_engine.view.queries.request import FeatureRequest, not_found
-from flowplane_engine.view.rest_routes import REST_ROUTES
-from flowplane_engine.view.routes import ROUTES
+from flowplane_engine.view.routes import REST_ROUTES, VIEW_TABLE
 
 if TYPE_CHECKING:
     from collections.abc import Coroutine, Generator, Iterator
@@ -50,7 +48,9 @@ _TOO_LARGE: Final = "The answer would be too large. Ask for fewer items with lim
 def respond(view: View, call: ClientRequest) -> Response:
     """Answer a client, at a route that never waits."""
     try:
-        return _respond_to_rest(view, call) if call.rest_route else _describe_result(view, _begin(view, call) or {})
+        if call.rest_route:
+            return _respond_to_rest(view, call)
+        return _describe_result(view, _begin(view, call) or {})
     except Exception as error:  # noqa: BLE001 - the client always gets an answer
         return _describe_error(error)
 
@@ -84,15 +84,19 @@ async def respond_later(view: View, call: ClientRequest) -> Response:
 
 def sends_commands(call: ClientRequest) -> bool:
     """Return whether a request's handler waits for the node."""
-    route = None if call.rest_route else match_path(ROUTES, call.target.partition("?")[0])[0].get(call.http_method)
-    return route is not None and inspect.iscoroutinefunction(route.handler)
+    if call.rest_route:
+        return False
+    found = VIEW_TABLE.find(call.http_method, call.path)
+    return found is not None and inspect.iscoroutinefunction(found.route.handler)
 
 
 def _begin(view: View, call: ClientRequest) -> Any:
-    route, name = _find_route(call.http_method, call.target.partition("?")[0])
-    request = _read_request(view, call, name, checks_etag=route.checks_etag)
+    found = VIEW_TABLE.find(call.http_method, call.path)
+    if found is None:
+        raise _refuse_route(call)
+    request = _read_request(view, call, found.name, checks_etag=found.route.checks_etag)
     with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
-        return route.run(request)
+        return found.route.run(request)
 
 
 async def count_events(view: View, appended: Appended) -> Counted:
@@ -103,7 +107,7 @@ async def count_events(view: View, appended: Appended) -> Counted:
 def _respond_to_rest(view: View, call: ClientRequest) -> Response:
     name = unquote(call.target.partition("?")[0].removeprefix(REST_TARGET))
     with _limiting_time(view.database):
-        result = REST_ROUTES[call.rest_route](_read_request(view, call, name, checks_etag=False))
+        result = REST_ROUTES[call.rest_route].handler(_read_request(view, call, name, checks_etag=False))
     if result is None:
         return Response(HTTPStatus.NO_CONTENT)
     if len(body := msgspec.json.encode(result)) <= _MAX_BYTES:
@@ -155,15 +159,15 @@ def _describe_error(error: Exception) -> Response:
     return Response(HTTPStatus.INTERNAL_SERVER_ERROR, detail=detail, title="INTERNAL")
 
 
-def _find_route(method: str, path: str) -> tuple[Route[FeatureRequest[View]], str]:
-    by_method, name = match_path(ROUTES, path)
-    if method in by_method:
-        return by_method[method], name
-    if by_method:
-        allowed = [*by_method, *(["POST"] if f"POST {path.strip('/')}" == EVENTS_ROUTE else [])]
-        raise Refused(f"This path takes {', '.join(allowed)}.", HTTPStatus.METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED")
-    names = sorted({route.path.split("/")[0] for route in ROUTES})
-    raise not_found(f"The view has no {path[:200]!r}. It has: {', '.join(names)}.")
+def _refuse_route(call: ClientRequest) -> Refused:
+    if allowed := VIEW_TABLE.list_methods(call.path):
+        # The node takes events itself.
+        if f"POST {call.path}" == EVENTS_ROUTE:
+            allowed.append("POST")
+        return Refused(f"This path takes {', '.join(allowed)}.", HTTPStatus.METHOD_NOT_ALLOWED, "METHOD_NOT_ALLOWED")
+    path = call.target.partition("?")[0]
+    names = sorted({route.path.split("/")[0] for route in VIEW_TABLE.routes})
+    return not_found(f"The view has no {path[:200]!r}. It has: {', '.join(names)}.")
 
 
 @contextmanager

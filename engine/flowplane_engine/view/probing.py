@@ -7,9 +7,8 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
-from flowplane_engine.protocol.routes.declaration import match_path
 from flowplane_engine.view.outbound.probes import run_probe
-from flowplane_engine.view.routes import ROUTES
+from flowplane_engine.view.routes import VIEW_TABLE
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.messages import ClientRequest, Response
@@ -20,7 +19,9 @@ async def add_probe(view: View, call: ClientRequest, response: Response, seconds
     """Return the response within these seconds. A paused setting connects to nothing."""
     if call.rest_route or response.status != HTTPStatus.OK:
         return response
-    probe = match_path(ROUTES, call.target.partition("?")[0])[0][call.http_method].probe
+    found = VIEW_TABLE.find(call.http_method, call.path)
+    assert found is not None
+    probe = found.route.probe
     if probe is None or (setting := msgspec.json.decode(response.body))["is_paused"]:
         return response
     result = await run_probe(probe(view, setting["id"]), seconds)

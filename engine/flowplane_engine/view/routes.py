@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.protocol.routes.table import RouteTable
 from flowplane_engine.view.actions.erasure import routes as erasure
 from flowplane_engine.view.actions.manual import events as sent_events
 from flowplane_engine.view.actions.manual import starts
 from flowplane_engine.view.actions.manual import steps as waiting_steps
 from flowplane_engine.view.actions.manual.sample import routes as sample
+from flowplane_engine.view.actions.repairs import batches
 from flowplane_engine.view.actions.repairs import routes as repairs
 from flowplane_engine.view.alerts import routes as alerts
 from flowplane_engine.view.connectors import routes as http_connectors
@@ -22,6 +25,7 @@ from flowplane_engine.view.queries import (
     diagram,
     instance,
     instances,
+    interventions,
     overview,
     processes,
     resources,
@@ -33,6 +37,16 @@ from flowplane_engine.view.queries import (
 )
 from flowplane_engine.view.queries.decisions import results as decision_results
 from flowplane_engine.view.queries.decisions import versions as decision_versions
+from flowplane_engine.view.queries.searches import decisions as decision_searches
+from flowplane_engine.view.queries.searches import definitions as definition_searches
+from flowplane_engine.view.queries.searches import incidents as incident_searches
+from flowplane_engine.view.queries.searches import instances as instance_searches
+from flowplane_engine.view.queries.searches import jobs as job_searches
+from flowplane_engine.view.queries.searches import paths as path_searches
+from flowplane_engine.view.queries.searches import subscriptions as subscription_searches
+from flowplane_engine.view.queries.searches import user_tasks as user_task_searches
+from flowplane_engine.view.queries.searches import variables as variable_searches
+from flowplane_engine.view.queries.searches import wait_states as wait_state_searches
 from flowplane_engine.view.queries.step_details import routes as story
 from flowplane_engine.view.sender_keys import routes as senders
 from flowplane_engine.view.sources import routes as sources
@@ -75,5 +89,21 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     drafts.route,
     http_connectors.route,
     erasure.route,
+    erasure.rest_route,
+    batches.route,
+    interventions.route,
+    instance_searches.route,
+    wait_state_searches.route,
+    path_searches.route,
+    incident_searches.route,
+    definition_searches.route,
+    job_searches.route,
+    subscription_searches.route,
+    variable_searches.route,
+    user_task_searches.route,
+    decision_searches.route,
 ]
 ROUTES: Final = [route for router in _ROUTERS for route in router.routes]
+VIEW_TABLE: Final = RouteTable(Dialect.VIEW, ROUTES)
+# The node has matched a request below /v2 already, and sends the name of its route.
+REST_ROUTES: Final = {route.name: route for route in ROUTES if route.dialect is Dialect.REST}

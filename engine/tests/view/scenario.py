@@ -10,7 +10,6 @@ from urllib.parse import urlencode
 import msgspec
 from flowplane_engine.protocol.losses import LossCause
 from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, ViewSettings
-from flowplane_engine.protocol.routes.declaration import match_path
 from flowplane_engine.storage.records import StoredBatch
 from flowplane_engine.view.app import View
 from flowplane_engine.view.dispatch import respond, respond_later, sends_commands
@@ -20,7 +19,7 @@ from flowplane_engine.view.history.projection import Projection
 from flowplane_engine.view.history.tables.database import connect, open_database
 from flowplane_engine.view.outbound import probes
 from flowplane_engine.view.probing import add_probe
-from flowplane_engine.view.routes import ROUTES
+from flowplane_engine.view.routes import VIEW_TABLE
 from tests.core.scenario import NOON, Scenario
 
 NO_FOLDER = ViewSettings("no/folder")
@@ -88,7 +87,7 @@ class ViewScenario(Scenario):
         call.set_precondition(if_match)
         response = asyncio.run(respond_later(self.view, call)) if sends_commands(call) else respond(self.view, call)
         if response.status == 200 and scopes is None:
-            check_type(match_path(ROUTES, path)[0][method], json.loads(response.body))
+            check_type(VIEW_TABLE.find(method, path.strip("/")).route, json.loads(response.body))
         return response
 
     def save(self, path, method="POST", seconds=60, **body):
@@ -97,7 +96,7 @@ class ViewScenario(Scenario):
         assert response.status == 200, response.detail
         with patch.object(probes, "PROBE_SECONDS", 60):
             saved = json.loads(asyncio.run(add_probe(self.view, call, response, seconds)).body)
-        check_type(match_path(ROUTES, path)[0][method], saved)
+        check_type(VIEW_TABLE.find(method, path.strip("/")).route, saved)
         return saved
 
     def ask(self, path, **parameters):

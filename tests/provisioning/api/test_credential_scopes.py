@@ -8,8 +8,9 @@ from uuid import uuid4
 import pytest
 from django.db.models.functions import Now
 from django.utils import timezone
+from flowplane_engine.node.routes.control_routes import list_routes
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import CREDENTIAL_NEEDS
+from flowplane_engine.view.routes import VIEW_TABLE
 from joserfc import jws
 
 from provisioning.backends.engine.client import NodeResponse
@@ -164,7 +165,8 @@ def test_an_earlier_release_takes_no_scopes(owner, developer, pipeline, cluster)
 
 def test_the_engine_demands_of_a_credential_what_flowplane_demands_of_a_member():
     needs = {name: rule.needs.replace("clusters:delete", "data:erase") for name, rule in RULES.items() if rule.needs}
-    assert needs == CREDENTIAL_NEEDS
+    routes = [*VIEW_TABLE.routes, *list_routes()]
+    assert needs == {route.handler.__name__: route.credential_needs for route in routes if route.credential_needs}
     assert set(Scope) - {"credential", "tasks:work"} == CLUSTER_SCOPES.keys()
 
 

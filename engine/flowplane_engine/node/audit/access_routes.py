@@ -7,7 +7,7 @@ import re
 from contextlib import contextmanager
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.node.management_server import json_response, read_number, refuse_parameter
+from flowplane_engine.node.management_server import declare_route, json_response, read_number, refuse_parameter
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -37,12 +37,12 @@ class AccessRoutes:
 
     @property
     def routes(self) -> Routes:
-        """The handlers, by method and path."""
-        return {
-            ("POST", "/revocations"): self._revoke,
-            ("GET", "/changes"): self._list_changes,
-            ("POST", "/changes/delete"): self._delete_changes,
-        }
+        """The routes of the management interface that this class serves."""
+        return [
+            declare_route("POST", "/revocations", self._revoke, since="1.7.0"),
+            declare_route("GET", "/changes", self._list_changes, since="1.7.0"),
+            declare_route("POST", "/changes/delete", self._delete_changes, since="1.7.0"),
+        ]
 
     def describe(self) -> dict[str, int]:
         """Return their part of the node's status."""

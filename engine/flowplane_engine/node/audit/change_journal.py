@@ -18,15 +18,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.node.audit.audited_routes import find_operation, is_dry_run
+from flowplane_engine.node.audit.audited_requests import AuditedRoutes, is_dry_run
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, path_of
-from flowplane_engine.node.gateway.scopes import require_any
 from flowplane_engine.node.rest.history_deletions import HALF_DONE
 from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.server import Method
 from flowplane_engine.node.server.http import FileResponder, describe_refusal
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Request, Scope
+from flowplane_engine.protocol.routes.declaration import Declaration
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.files import sync, write_durably
 
@@ -85,24 +86,30 @@ class ChangeJournal:
             except (OSError, msgspec.MsgspecError, UnicodeError):
                 logger.error("unaudited_change_unreadable")
 
-    def watch(self, service: HttpService, read_scopes: Callable[[str], frozenset[str]]) -> HttpService:
+    def watch(
+        self, service: HttpService, read_scopes: Callable[[str], frozenset[str]], routes: Iterable[Declaration]
+    ) -> HttpService:
         """Return a service that journals the changes of another. `read_scopes` gets the authorization header."""
+        audited = AuditedRoutes(routes)
 
-        def route(head: HttpHead) -> Responder:
-            responder, path = service(head), head.target.partition("?")[0]
-            operation = None if head.method == "GET" else find_operation(head.method, path)
-            if operation is None:
+        def admit(head: HttpHead) -> Responder:
+            responder = service(head)
+            route = audited.find(head.method, head.target)
+            if route is None:
                 return responder
             caller = Request("", {}, b"", check_access(head, read_scopes))
             if not (client_id := _find_client(caller)):
                 return responder
-            # The view needs one of these. A client without them must not fill the journal while no view answers.
-            if not caller.may(Scope.ERASE) and not path.startswith("/v2/resources/"):
-                require_any(caller.scopes, (Scope.WRITE,))
-            respond = partial(self._respond, responder, client_id, operation, path)
-            return replace(responder, respond=respond) if isinstance(responder, FileResponder) else respond
+            # Below /view/v1, a route's scopes are checked later, and include one of these two.
+            # A client without them must not fill the journal while no view answers.
+            if route.dialect is Dialect.VIEW and not caller.may(Scope.ERASE):
+                caller.require(Scope.WRITE)
+            respond = partial(self._respond, responder, client_id, route, head.target.partition("?")[0])
+            if isinstance(responder, FileResponder):
+                return replace(responder, respond=respond)
+            return respond
 
-        return route
+        return admit
 
     def watch_calls(
         self, methods: dict[str, Method], read_scopes: Callable[[str], frozenset[str]]
@@ -157,9 +164,10 @@ class ChangeJournal:
                     (self._folder / f"{entry_id}.json").unlink()
 
     async def _respond(
-        self, responder: Responder, client_id: str, operation: str, path: str, body: bytes
+        self, responder: Responder, client_id: str, route: Declaration, path: str, body: bytes
     ) -> HttpResponse:
-        if is_dry_run(operation, path, body):
+        operation = route.audit_name
+        if operation is None or is_dry_run(route, body):
             return await responder(body)
         try:
             async with self._noting(client_id, operation) as entry:

@@ -9,7 +9,13 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.node.backup.outcome import run_transfer
 from flowplane_engine.node.backup.restoring import fetch, is_available_locally
-from flowplane_engine.node.management_server import NOT_READY, json_response, read_number, refuse_parameter
+from flowplane_engine.node.management_server import (
+    NOT_READY,
+    declare_route,
+    json_response,
+    read_number,
+    refuse_parameter,
+)
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.storage.backup_location import Source
 from flowplane_engine.storage.versions import Origin
@@ -76,14 +82,14 @@ class BackupRoutes:
 
     @property
     def routes(self) -> Routes:
-        """The handlers, by method and path."""
-        return {
-            ("POST", "/backup"): self._start_backup,
-            ("GET", "/backup"): self._get_backup,
-            ("POST", "/restore"): self._start_fetch,
-            ("GET", "/restore"): self._get_fetch,
-            ("POST", "/previous/delete"): self._delete_previous,
-        }
+        """The routes of the management interface that this class serves."""
+        return [
+            declare_route("POST", "/backup", self._start_backup, since="1.0.0"),
+            declare_route("GET", "/backup", self._get_backup, since="1.0.0"),
+            declare_route("POST", "/restore", self._start_fetch, since="1.0.0"),
+            declare_route("GET", "/restore", self._get_fetch, since="1.0.0"),
+            declare_route("POST", "/previous/delete", self._delete_previous, since="1.0.0"),
+        ]
 
     def cancel(self) -> None:
         """Cancel the tasks in progress."""

@@ -28,6 +28,7 @@ from flowplane_engine.node.cluster.salvage import salvage_logs
 from flowplane_engine.node.cluster.snapshot_copies import SNAPSHOT_TOPIC, SnapshotCopies
 from flowplane_engine.node.cluster.succession import Succession
 from flowplane_engine.node.errors import NotLeader
+from flowplane_engine.node.management_server import declare_route
 from flowplane_engine.node.partitions.capacity import Shortage
 from flowplane_engine.node.partitions.node import Member, Node
 from flowplane_engine.node.server.http import HttpResponse
@@ -166,7 +167,10 @@ class ClusterNode(Node):
     @property
     def routes(self) -> Routes:
         """See `Node`."""
-        return {("POST", "/salvage"): self._salvage, ("POST", "/continue"): self._data.decide_to_continue}
+        return [
+            declare_route("POST", "/salvage", self._salvage, since="1.1.0"),
+            declare_route("POST", "/continue", self._data.decide_to_continue, since="1.8.0"),
+        ]
 
     def describe_loss(self) -> dict[str, object] | None:
         """See `Node`."""

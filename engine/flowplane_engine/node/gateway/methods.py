@@ -12,12 +12,12 @@ from flowplane_engine.node.gateway.leaders import Leaders
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, HEALTH_SERVICE, gateway, health, path_of
 from flowplane_engine.node.gateway.routed_jobs import RoutedJobCalls
 from flowplane_engine.node.gateway.routing import Router
-from flowplane_engine.node.gateway.scopes import CALL_SCOPES, Authorize, require_any
+from flowplane_engine.node.gateway.scopes import CALL_SCOPES, Authorize
 from flowplane_engine.node.gateway.statuses import with_statuses, with_statuses_in_stream
 from flowplane_engine.node.gateway.warnings import take_warning_metadata
 from flowplane_engine.node.server import Method
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import Scope, require_any
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable

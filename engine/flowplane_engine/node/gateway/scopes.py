@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Final, TypeAlias
 
-from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
 
 # Gets an authorization header, and returns its scopes, or None if it allows everything. Raises `Refused`.
@@ -46,10 +45,3 @@ def _index_by_call() -> dict[str, tuple[Scope, ...]]:
 
 
 CALL_SCOPES: Final = _index_by_call()
-
-
-def require_any(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
-    """Raise `Refused` unless a token has one of the accepted scopes. None stands for a token without scopes."""
-    if granted is not None and granted.isdisjoint(accepted):
-        lack = f"lacks the scope {' or '.join(accepted)}" if accepted else "has scopes, and none covers this call"
-        raise Refused(f"The access token {lack}.", RpcStatus.PERMISSION_DENIED)

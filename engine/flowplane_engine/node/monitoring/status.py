@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine import __version__
 from flowplane_engine.node.errors import Unavailable
-from flowplane_engine.node.management_server import NOT_READY, json_response
+from flowplane_engine.node.management_server import NOT_READY, declare_route, json_response
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.storage.log.program import describe_program
@@ -49,15 +49,15 @@ class NodeStatus:
 
     @property
     def routes(self) -> Routes:
-        """The handlers, by method and path."""
-        return {
-            ("GET", "/healthz"): self._get_alive,
-            ("GET", "/readyz"): self._get_ready,
-            ("GET", "/status"): self._get_status,
-            ("GET", "/usage"): self._get_usage,
-            ("GET", "/metrics"): self._get_metrics,
-            ("POST", "/snapshot"): self._take_snapshot,
-        }
+        """The routes of the management interface that this class serves."""
+        return [
+            declare_route("GET", "/healthz", self._get_alive, since="1.0.0"),
+            declare_route("GET", "/readyz", self._get_ready, since="1.0.0"),
+            declare_route("GET", "/status", self._get_status, since="1.0.0"),
+            declare_route("GET", "/usage", self._get_usage, since="1.0.0"),
+            declare_route("GET", "/metrics", self._get_metrics, since="1.0.0"),
+            declare_route("POST", "/snapshot", self._take_snapshot, since="1.0.0"),
+        ]
 
     async def _get_alive(self, _: Query) -> HttpResponse:
         return json_response({"alive": True})

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT
-from flowplane_engine.node.management_server import NOT_READY, json_response, read_number
+from flowplane_engine.node.management_server import NOT_READY, declare_route, json_response, read_number
 from flowplane_engine.support.exit_codes import CannotRun
 
 if TYPE_CHECKING:
@@ -48,8 +48,11 @@ class FreezeKeeper:
 
     @property
     def routes(self) -> Routes:
-        """The handlers, by method and path."""
-        return {("POST", "/seal"): self._set, ("POST", "/unseal"): self._lift}
+        """The routes of the management interface that this class serves."""
+        return [
+            declare_route("POST", "/seal", self._set, since="1.7.0"),
+            declare_route("POST", "/unseal", self._lift, since="1.7.0"),
+        ]
 
     def describe(self) -> dict[str, Any]:
         """Return the freeze's part of the node's status."""

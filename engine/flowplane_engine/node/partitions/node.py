@@ -228,7 +228,7 @@ class Node(ABC):
     @property
     def routes(self) -> Routes:
         """The management routes that only this kind of node has."""
-        return {}
+        return []
 
     @property
     def state(self) -> str:

@@ -24,14 +24,16 @@ from flowplane_engine.node.gateway.statuses import NODE_ERRORS
 from flowplane_engine.node.rest.attachment_forms import ANY_TYPE, UploadedFile, read_files
 from flowplane_engine.node.rest.bodies import Body
 from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.rest.request import WithParameters
+from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.server.http import HttpResponse
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS
 from flowplane_engine.support.times import DAY, HOUR, to_datetime
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.handlers import Handlers
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
 
 MAX_ATTACHMENT_BYTES: Final = 10 * MEGABYTE
 MAX_UPLOAD_BYTES: Final = 2 * MAX_ATTACHMENT_BYTES + MEGABYTE
@@ -52,12 +54,23 @@ _INERT: Final = (
     ("cache-control", "no-store"),
     ("referrer-policy", "no-referrer"),
 )
+_WRITERS: Final = (Scope.WORK_JOBS, Scope.WRITE_INSTANCES, Scope.WORK_USER_TASKS)
+
+route = make_router(FIRST_ATTACHMENTS)
 
 
 class _LinkBody(Body):
     time_to_live: Annotated[int, msgspec.Meta(ge=1, le=30 * DAY)] = HOUR
 
 
+@route(
+    "POST",
+    "/documents",
+    scopes=_WRITERS,
+    parameters=("storeId", "documentId"),
+    is_transfer=True,
+    max_body_bytes=MAX_UPLOAD_BYTES,
+)
 async def _upload(request: RestRequest) -> HttpResponse:
     file, *others = read_files(request, "file", "metadata")
     if others:
@@ -71,6 +84,14 @@ async def _upload(request: RestRequest) -> HttpResponse:
     return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode(await _store(request, file, given)))
 
 
+@route(
+    "POST",
+    "/documents/batch",
+    scopes=_WRITERS,
+    parameters=("storeId",),
+    is_transfer=True,
+    max_body_bytes=MAX_UPLOAD_BYTES,
+)
 async def _upload_batch(request: RestRequest) -> HttpResponse:
     created, failed = [], []
     for file in read_files(request, "files", "metadataList"):
@@ -151,6 +172,13 @@ async def _find(request: RestRequest) -> own.AttachmentFound:
     return found
 
 
+@route(
+    "GET",
+    "/documents/{name}",
+    scopes=(Scope.WORK_JOBS, Scope.WRITE_INSTANCES, Scope.READ_INSTANCES, Scope.WORK_USER_TASKS),
+    parameters=("storeId", "contentHash"),
+    is_transfer=True,
+)
 async def _download(request: RestRequest) -> HttpResponse:
     return await _read(request, (await _find(request)).attachment)
 
@@ -168,11 +196,15 @@ async def _read(request: RestRequest, it: Attachment) -> HttpResponse:
     return HttpResponse(HTTPStatus.OK, content.getvalue(), media_type, (disposition, *_INERT))
 
 
+@route("DELETE", "/documents/{name}", scopes=_WRITERS, parameters=("storeId",))
 async def _delete(request: RestRequest) -> None:
     if not (await request.call("DeleteAttachments", own.AttachmentRemoval([request.names[0]]))).count:
         raise no_attachment(request.names[0])
 
 
+@route("POST", "/documents/{name}/links", scopes=_WRITERS, parameters=("storeId", "contentHash"))
+# The REST client of @camunda8/sdk uses this path.
+@route("POST", "/documents/{name}/link", scopes=_WRITERS, parameters=("storeId", "contentHash"))
 async def _create_link(request: RestRequest) -> HttpResponse:
     """Links are signed and not stored, so their number needs no limit."""
     duration, found = request.read(_LinkBody).time_to_live, await _find(request)
@@ -183,24 +215,9 @@ async def _create_link(request: RestRequest) -> HttpResponse:
     return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode({"url": url, "expiresAt": to_datetime(expires_at)}))
 
 
+@route("GET", LINK_PATH + "{name}", is_public=True, is_transfer=True)
 async def _follow_link(request: RestRequest) -> HttpResponse:
     if (parts := _LINK.fullmatch(request.names[0])) is None:
         raise invalid_link()
     link = own.AttachmentLink(int(parts[1]), int(parts[2]), parts[3], request.audiences)
     return await _read(request, (await request.call("FollowAttachmentLink", link)).attachment)
-
-
-# These hold whole files in memory.
-TRANSFERS: Final[RestRoutes] = {
-    "POST /documents": WithParameters(_upload, ("storeId", "documentId")),
-    "POST /documents/batch": WithParameters(_upload_batch, ("storeId",)),
-    "GET /documents/{name}": WithParameters(_download, ("storeId", "contentHash")),
-    f"GET {LINK_PATH}{{name}}": _follow_link,
-}
-ROUTES: Final[RestRoutes] = {
-    **TRANSFERS,
-    "DELETE /documents/{name}": WithParameters(_delete, ("storeId",)),
-    "POST /documents/{name}/links": WithParameters(_create_link, ("storeId", "contentHash")),
-    # The REST client of @camunda8/sdk uses this path.
-    "POST /documents/{name}/link": WithParameters(_create_link, ("storeId", "contentHash")),
-}

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.gateway.calls.cluster import ClusterCalls
 from flowplane_engine.node.gateway.protocol import gateway
+from flowplane_engine.node.rest.request import make_router
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
+
+route = make_router(FIRST_REST)
 
 
+@route("GET", "/topology", scopes=(Scope.CREDENTIAL,))
 async def _describe_topology(request: RestRequest) -> dict[str, Any]:
     topology = await ClusterCalls(request.topology).describe_topology(gateway.TopologyRequest())
     return {
@@ -45,9 +51,7 @@ def _describe_node(node: gateway.BrokerInfo) -> dict[str, Any]:
     }
 
 
+@route("GET", "/status", is_public=True)
 async def _check_health(request: RestRequest) -> None:
     if not request.topology.is_ready:
         raise Unavailable("The node is not ready.")
-
-
-ROUTES: Final[RestRoutes] = {"GET /topology": _describe_topology, "GET /status": _check_health}

@@ -1,18 +1,18 @@
-"""Evaluates decisions, and reads their definitions and past evaluations."""
+"""Evaluates decisions, and reads their XML."""
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any
 
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
 from flowplane_engine.node.rest.deployments import look_up
-from flowplane_engine.node.rest.reads import search_view
-from flowplane_engine.node.rest.request import RestRequest
+from flowplane_engine.node.rest.request import RestRequest, make_router
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST, FIRST_SEARCHES
 
-if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRoutes
+route = make_router(FIRST_REST)
 
 
 class _DecisionBody(BodyWithVariables):
@@ -20,6 +20,7 @@ class _DecisionBody(BodyWithVariables):
     decision_definition_key: Int64 = 0
 
 
+@route("POST", "/decision-definitions/evaluation", scopes=(Scope.WRITE_INSTANCES,))
 async def _evaluate(request: RestRequest) -> dict[str, Any]:
     body = request.read(_DecisionBody)
     evaluation = gateway.EvaluateDecisionRequest(
@@ -74,14 +75,17 @@ def _describe_rule(rule: gateway.MatchedDecisionRule) -> dict[str, Any]:
     return {**identity, "evaluatedOutputs": outputs}
 
 
-ROUTES: Final[RestRoutes] = {
-    "POST /decision-definitions/evaluation": _evaluate,
-    "POST /decision-definitions/search": search_view,
-    "GET /decision-definitions/{key}": RestRequest.ask_view,
-    "GET /decision-definitions/{key}/xml": look_up("GetDecisionXml", "text/xml"),
-    "POST /decision-requirements/search": search_view,
-    "GET /decision-requirements/{key}": RestRequest.ask_view,
-    "GET /decision-requirements/{key}/xml": look_up("GetDecisionFileXml", "text/xml"),
-    "POST /decision-instances/search": search_view,
-    "GET /decision-instances/{name}": RestRequest.ask_view,
-}
+route.add(
+    "GET",
+    "/decision-definitions/{key}/xml",
+    look_up("GetDecisionXml", "text/xml"),
+    scopes=(Scope.READ_INSTANCES,),
+    since=FIRST_SEARCHES,
+)
+route.add(
+    "GET",
+    "/decision-requirements/{key}/xml",
+    look_up("GetDecisionFileXml", "text/xml"),
+    scopes=(Scope.READ_INSTANCES,),
+    since=FIRST_SEARCHES,
+)

@@ -9,22 +9,26 @@ from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argu
 from flowplane_engine.node.gateway.calls.deletions import read_deletion_batch
 from flowplane_engine.node.gateway.own_protocol import Found, Lookup
 from flowplane_engine.node.gateway.protocol import gateway
-from flowplane_engine.node.gateway.scopes import require_any
 from flowplane_engine.node.gateway.warnings import take_warnings
 from flowplane_engine.node.rest.bodies import Body
+from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.node.server.http import HttpResponse
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import Scope, require_any
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 from flowplane_engine.support.form_data import read_parts
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestHandler, RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestHandler, RestRequest
 
 _HOW_TO_SEND: Final = "Send each file as multipart/form-data named resources, as `curl -F resources=@order.bpmn` does."
 _NO_MODELS: Final = dict.fromkeys(
     ("processDefinition", "decisionDefinition", "decisionRequirements", "form", "resource")
 )
 
+route = make_router(FIRST_REST)
 
+
+@route("POST", "/deployments", scopes=(Scope.DEPLOY,))
 async def _deploy(request: RestRequest) -> dict[str, Any]:
     deployment = gateway.DeployResourceRequest()
     for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND, invalid_argument):
@@ -106,6 +110,7 @@ class _DeletionBody(Body):
     delete_history: bool = False
 
 
+@route("POST", "/resources/{key}/deletion", scopes=(Scope.DELETE_MODELS,), audit_name="delete_resource")
 async def _delete(request: RestRequest) -> dict[str, Any]:
     deletion = gateway.DeleteResourceRequest(resourceKey=request.key)
     if deletes_history := request.read(_DeletionBody).delete_history:
@@ -115,10 +120,16 @@ async def _delete(request: RestRequest) -> dict[str, Any]:
     return {"resourceKey": str(request.key), "batchOperation": read_deletion_batch(response)}
 
 
-ROUTES: Final[RestRoutes] = {
-    "POST /deployments": _deploy,
-    "POST /resources/{key}/deletion": _delete,
-    "GET /process-definitions/{key}/xml": look_up("GetProcessXml", "text/xml"),
-    "GET /process-definitions/{key}/form": look_up("GetStartForm"),
-    "GET /forms/{key}": look_up("GetForm"),
-}
+route.add(
+    "GET",
+    "/process-definitions/{key}/xml",
+    look_up("GetProcessXml", "text/xml"),
+    scopes=(Scope.READ_INSTANCES, Scope.DEPLOY),
+)
+route.add(
+    "GET",
+    "/process-definitions/{key}/form",
+    look_up("GetStartForm"),
+    scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS, Scope.DEPLOY),
+)
+route.add("GET", "/forms/{key}", look_up("GetForm"), scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS, Scope.DEPLOY))

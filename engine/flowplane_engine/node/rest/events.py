@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT
 from flowplane_engine.node.gateway.own_protocol import (
@@ -14,10 +14,15 @@ from flowplane_engine.node.gateway.own_protocol import (
 )
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import NO_KEY, BodyWithVariables, Int64
+from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
+
+route = make_router(FIRST_REST, scopes=(Scope.PUBLISH,))
 
 
 class _MessageBody(BodyWithVariables):
@@ -38,6 +43,7 @@ class _ConditionsBody(BodyWithVariables):
     process_definition_key: Int64 = 0
 
 
+@route("POST", "/messages/publication")
 async def _publish(request: RestRequest) -> dict[str, Any]:
     body = request.read(_PublicationBody)
     message = gateway.PublishMessageRequest(
@@ -50,6 +56,7 @@ async def _publish(request: RestRequest) -> dict[str, Any]:
     return {"messageKey": str((await request.call("PublishMessage", message)).key), "tenantId": DEFAULT_TENANT}
 
 
+@route("POST", "/messages/correlation")
 async def _correlate(request: RestRequest) -> dict[str, Any]:
     """Give a message to an instance of each process that waits for it now, and name the first of them.
 
@@ -77,12 +84,14 @@ async def _correlate(request: RestRequest) -> dict[str, Any]:
     }
 
 
+@route("POST", "/signals/broadcast")
 async def _broadcast(request: RestRequest) -> dict[str, Any]:
     body = request.read(_SignalBody)
     signal = gateway.BroadcastSignalRequest(signalName=body.signal_name, variables=body.text)
     return {"signalKey": str((await request.call("BroadcastSignal", signal)).key), "tenantId": DEFAULT_TENANT}
 
 
+@route("POST", "/conditionals/evaluation")
 async def _evaluate_conditions(request: RestRequest) -> dict[str, Any]:
     body = request.read(_ConditionsBody)
     evaluation = ConditionEvaluation(max(body.process_definition_key, 0), body.document)
@@ -91,11 +100,3 @@ async def _evaluate_conditions(request: RestRequest) -> dict[str, Any]:
         {"processDefinitionKey": str(process), "processInstanceKey": str(key)} for process, key in started.keys
     ]
     return {"conditionalEvaluationKey": NO_KEY, "processInstances": instances, "tenantId": DEFAULT_TENANT}
-
-
-ROUTES: Final[RestRoutes] = {
-    "POST /messages/publication": _publish,
-    "POST /messages/correlation": _correlate,
-    "POST /signals/broadcast": _broadcast,
-    "POST /conditionals/evaluation": _evaluate_conditions,
-}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -10,9 +10,14 @@ from flowplane_engine.languages.feel.parser import MAX_LENGTH
 from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.gateway.own_protocol import ExpressionEvaluation
 from flowplane_engine.node.rest.bodies import BodyWithVariables, Int64
+from flowplane_engine.node.rest.request import make_router
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Since
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
+
+route = make_router(Since("1.7.0"), scopes=(Scope.READ_INSTANCES,))
 
 
 class _ExpressionBody(BodyWithVariables):
@@ -20,6 +25,8 @@ class _ExpressionBody(BodyWithVariables):
     scope_key: Int64 = 0
 
 
+# An expression can read an instance's variables, so it needs the scope for reading them.
+@route("POST", "/expression/evaluation")
 async def _evaluate(request: RestRequest) -> msgspec.Raw:
     body = request.read(_ExpressionBody)
     if not body.expression.strip() or len(body.expression) > MAX_LENGTH:
@@ -27,6 +34,3 @@ async def _evaluate(request: RestRequest) -> msgspec.Raw:
     # Clients send -1 for no key.
     evaluation = ExpressionEvaluation(max(body.scope_key, 0), body.expression, body.document)
     return msgspec.Raw((await request.call("EvaluateExpression", evaluation)).content)
-
-
-ROUTES: Final[RestRoutes] = {"POST /expression/evaluation": _evaluate}

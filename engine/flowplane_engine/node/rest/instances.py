@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final, Literal
+from typing import TYPE_CHECKING, Any, Literal
 
 import msgspec
 
@@ -11,10 +11,15 @@ from flowplane_engine.node.gateway.labels import add_ends, add_labels, read_labe
 from flowplane_engine.node.gateway.own_protocol import AdHocActivation
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_document
+from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
+
+route = make_router(FIRST_REST, scopes=(Scope.WRITE_INSTANCES,))
 
 
 class _StartInstruction(Part):
@@ -53,6 +58,7 @@ class _AdHocBody(Body):
     cancel_remaining_instances: bool = False
 
 
+@route("POST", "/process-instances")
 async def _create(request: RestRequest) -> dict[str, Any]:
     body = request.read(_CreationBody)
     if not body.process_definition_id and body.process_definition_key < 1:
@@ -88,32 +94,27 @@ async def _create(request: RestRequest) -> dict[str, Any]:
     }
 
 
+@route("POST", "/process-instances/{key}/cancellation")
 async def _cancel(request: RestRequest) -> None:
     request.read(Body)
     await request.call("CancelProcessInstance", gateway.CancelProcessInstanceRequest(processInstanceKey=request.key))
 
 
+@route("PUT", "/element-instances/{key}/variables")
 async def _set_variables(request: RestRequest) -> None:
     body = request.read(_VariablesBody)
     change = gateway.SetVariablesRequest(elementInstanceKey=request.key, variables=body.text, local=body.local)
     await request.call("SetVariables", change)
 
 
+@route("POST", "/incidents/{key}/resolution")
 async def _resolve_incident(request: RestRequest) -> None:
     request.read(Body)
     await request.call("ResolveIncident", gateway.ResolveIncidentRequest(incidentKey=request.key))
 
 
+@route("POST", "/element-instances/ad-hoc-activities/{key}/activation")
 async def _activate_ad_hoc_elements(request: RestRequest) -> None:
     body = request.read(_AdHocBody)
     elements = [(element.element_id, to_document(element.variables)) for element in body.elements]
     await request.call("ActivateAdHocElements", AdHocActivation(request.key, elements, body.cancel_remaining_instances))
-
-
-ROUTES: Final[RestRoutes] = {
-    "POST /process-instances": _create,
-    "POST /process-instances/{key}/cancellation": _cancel,
-    "PUT /element-instances/{key}/variables": _set_variables,
-    "POST /element-instances/ad-hoc-activities/{key}/activation": _activate_ad_hoc_elements,
-    "POST /incidents/{key}/resolution": _resolve_incident,
-}

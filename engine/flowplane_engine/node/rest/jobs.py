@@ -12,10 +12,13 @@ from flowplane_engine.node.gateway.job_fields import describe_kind, write_correc
 from flowplane_engine.node.gateway.labels import read_labels
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part
+from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
 
 # Clients require these members, which describe what this engine does not have.
 _CONSTANT_MEMBERS: Final = {
@@ -24,6 +27,8 @@ _CONSTANT_MEMBERS: Final = {
     "priority": 0,
     "jobLeaseToken": None,
 }
+
+route = make_router(FIRST_REST, scopes=(Scope.WORK_JOBS,))
 
 
 class _PollBody(Body):
@@ -100,6 +105,7 @@ class _JobChangeBody(Body):
     changeset: _JobChanges
 
 
+@route("POST", "/jobs/activation")
 async def _activate(request: RestRequest) -> dict[str, Any]:
     body = request.read(_PollBody)
     poll = gateway.ActivateJobsRequest(
@@ -139,6 +145,7 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
     }
 
 
+@route("POST", "/jobs/{key}/completion")
 async def _complete(request: RestRequest) -> None:
     body = request.read(_JobResultBody)
     completion = gateway.CompleteJobRequest(jobKey=request.key, variables=body.text)
@@ -151,6 +158,7 @@ async def _complete(request: RestRequest) -> None:
     await request.call("CompleteJob", completion)
 
 
+@route("POST", "/jobs/{key}/failure")
 async def _fail(request: RestRequest) -> None:
     body = request.read(_FailureBody)
     failure = gateway.FailJobRequest(
@@ -163,6 +171,7 @@ async def _fail(request: RestRequest) -> None:
     await request.call("FailJob", failure)
 
 
+@route("POST", "/jobs/{key}/error")
 async def _throw_error(request: RestRequest) -> None:
     body = request.read(_ErrorBody)
     error = gateway.ThrowErrorRequest(
@@ -171,6 +180,7 @@ async def _throw_error(request: RestRequest) -> None:
     await request.call("ThrowError", error)
 
 
+@route("PATCH", "/jobs/{key}")
 async def _change(request: RestRequest) -> None:
     changes = request.read(_JobChangeBody).changeset
     if changes.retries is None and changes.timeout is None:
@@ -186,12 +196,3 @@ async def _change(request: RestRequest) -> None:
         await request.call(
             "UpdateJobRetries", gateway.UpdateJobRetriesRequest(jobKey=request.key, retries=changes.retries)
         )
-
-
-ROUTES: Final[RestRoutes] = {
-    "POST /jobs/activation": _activate,
-    "POST /jobs/{key}/completion": _complete,
-    "POST /jobs/{key}/failure": _fail,
-    "POST /jobs/{key}/error": _throw_error,
-    "PATCH /jobs/{key}": _change,
-}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final, Literal
+from typing import TYPE_CHECKING, Literal
 
 import msgspec
 
@@ -11,9 +11,14 @@ from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.gateway.own_protocol import InstanceModification
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.bodies import Body, Int64, Part, to_document
+from flowplane_engine.node.rest.request import make_router
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
+
+route = make_router(FIRST_REST, scopes=(Scope.WRITE_INSTANCES,))
 
 
 class _VariableInstruction(Part):
@@ -68,6 +73,7 @@ class _MigrationBody(Body):
     mapping_instructions: list[_MappingInstruction] = []
 
 
+@route("POST", "/process-instances/{key}/modification")
 async def _modify(request: RestRequest) -> None:
     body = request.read(_ModificationBody)
     modification = Modification(
@@ -102,6 +108,7 @@ def _choose_name(element_id: str | None, key: int | None) -> int | str:
     return names[0]
 
 
+@route("POST", "/process-instances/{key}/migration")
 async def _migrate(request: RestRequest) -> None:
     body = request.read(_MigrationBody)
     migration = gateway.MigrateProcessInstanceRequest(processInstanceKey=request.key)
@@ -111,9 +118,3 @@ async def _migrate(request: RestRequest) -> None:
             sourceElementId=mapping.source_element_id, targetElementId=mapping.target_element_id
         )
     await request.call("MigrateProcessInstance", migration)
-
-
-ROUTES: Final[RestRoutes] = {
-    "POST /process-instances/{key}/modification": _modify,
-    "POST /process-instances/{key}/migration": _migrate,
-}

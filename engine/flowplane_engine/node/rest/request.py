@@ -14,6 +14,8 @@ from flowplane_engine.node.rest.bodies import Body, read_body
 from flowplane_engine.node.server.http import HttpHead, HttpResponse
 from flowplane_engine.protocol.messages import NO_VIEW, REST_TARGET, ClientRequest, Response
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.routes.declaration import Process, Router, Since
+from flowplane_engine.protocol.routes.dialects import Dialect
 
 if TYPE_CHECKING:
     from flowplane_engine.node.gateway.calls.cluster import Topology
@@ -32,7 +34,7 @@ class RestRequest:
 
     Attributes:
         keys, names: the path's `{key}` and `{name}` segments.
-        parameters: those of the query (`WithParameters`).
+        parameters: those of the query, which the route has declared.
         scopes: the token's, which have admitted it to the route. None allows everything.
         audiences: those that the node accepts, the current one first.
     """
@@ -69,7 +71,7 @@ class RestRequest:
         return self.handlers[name](message)
 
     async def ask_view(self, *, changes: bool = False) -> HttpResponse:
-        """Return what this route's handler in `view.rest_routes` says, once the view has all acknowledged commands.
+        """Return what this route's handler in the view says, once the view has all acknowledged commands.
 
         A request that `changes` something is never repeated, and is replicated before its response.
         Raises `Refused`.
@@ -85,7 +87,7 @@ class RestRequest:
 
 
 async def read_view_response(response: Response) -> HttpResponse:
-    """Return what a handler in `view.rest_routes` has said. Raises `Refused`."""
+    """Return what a handler in the view has said. Raises `Refused`."""
     if response.detail.startswith(f"The view has no '{REST_TARGET}"):
         raise Refused(_EARLIER_VIEW, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE")
     if response.detail:
@@ -96,17 +98,8 @@ async def read_view_response(response: Response) -> HttpResponse:
 
 # A handler returns a response, or what is to be sent as JSON, or None for no content. It may raise `Refused`.
 RestHandler: TypeAlias = Callable[[RestRequest], Awaitable[Any]]
-# By method and path below /v2, as in "POST /jobs/{key}/failure".
-RestRoutes: TypeAlias = dict[str, RestHandler]
 
 
-@dataclass(frozen=True, slots=True)
-class WithParameters:
-    """A handler that takes these query parameters. Others are refused."""
-
-    handler: RestHandler
-    names: tuple[str, ...]
-
-    def __call__(self, request: RestRequest) -> Awaitable[Any]:
-        """Run the handler."""
-        return self.handler(request)
+def make_router(since: Since, **options: Any) -> Router[RestRequest]:
+    """Return a router for routes below /v2 that the node serves."""
+    return Router(since, dialect=Dialect.REST, process=Process.NODE, **options)

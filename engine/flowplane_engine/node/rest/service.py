@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import asyncio
 import re
-from functools import partial
+from functools import cache, partial
 from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, TypeVar
 from urllib.parse import parse_qsl
 
 import msgspec
 
-from flowplane_engine.node.gateway.scopes import Authorize, require_any
+from flowplane_engine.node.gateway.scopes import Authorize
 from flowplane_engine.node.rest import (
     attachments,
-    batches,
     cluster,
     decisions,
     deployments,
@@ -23,50 +22,56 @@ from flowplane_engine.node.rest import (
     instances,
     jobs,
     modifications,
-    reads,
     user_task_reads,
     user_tasks,
+    variables,
 )
+from flowplane_engine.node.rest.forwarding import list_forwarded_routes
 from flowplane_engine.node.rest.problems import describe_error
-from flowplane_engine.node.rest.request import RestRequest, WithParameters
-from flowplane_engine.node.rest.router import FoundRoute, RestRouter
-from flowplane_engine.node.rest.scopes import FILTERING_ROUTES, ROUTE_SCOPES
+from flowplane_engine.node.rest.request import RestRequest
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Route
+from flowplane_engine.protocol.routes.dialects import REST_PREFIX, Dialect
+from flowplane_engine.protocol.routes.table import KEY_PATTERN, Match, RouteTable
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
     from flowplane_engine.node.gateway.calls.cluster import Topology
     from flowplane_engine.node.gateway.handlers import Handlers
-    from flowplane_engine.node.rest.request import AskView, RestHandler, RestRoutes
+    from flowplane_engine.node.rest.request import AskView
     from flowplane_engine.node.server.http import HttpHead, Responder
 
 _T = TypeVar("_T")
 
-ROUTES: Final[RestRoutes] = {
-    **attachments.ROUTES,
-    **cluster.ROUTES,
-    **deployments.ROUTES,
-    **instances.ROUTES,
-    **reads.ROUTES,
-    **modifications.ROUTES,
-    **jobs.ROUTES,
-    **events.ROUTES,
-    **decisions.ROUTES,
-    **expressions.ROUTES,
-    **batches.ROUTES,
-    **user_task_reads.ROUTES,
-    **user_tasks.ROUTES,
-}
-_PREFIX: Final = "/v2"
-# Probes have no token.
-_PROBE: Final = "/status"
+_ROUTERS: Final = (
+    attachments.route,
+    cluster.route,
+    deployments.route,
+    instances.route,
+    variables.route,
+    modifications.route,
+    jobs.route,
+    events.route,
+    decisions.route,
+    expressions.route,
+    user_task_reads.route,
+    user_tasks.route,
+)
 _WHAT_IS_SERVED: Final = 'The manual\'s page "Engine REST routes" lists the operations that it has, and those it lacks.'
 # Release 1.6.0 has accepted these on every route.
 _COMMON_PARAMETERS: Final = ("", "truncateValues")
+
+
+@cache
+def load_table() -> RouteTable[Route[RestRequest]]:
+    """Return all routes below /v2, whether the node serves them or the view."""
+    routes: list[Route[RestRequest]] = []
+    for router in _ROUTERS:
+        routes += router.routes
+    return RouteTable(Dialect.REST, [*routes, *list_forwarded_routes()])
 
 
 class RestService:
@@ -90,31 +95,40 @@ class RestService:
         self._transfers = asyncio.Semaphore(attachments.TRANSFERS_AT_ONCE)
         self._is_test = is_test
         self._audiences = audiences
-        self._router = RestRouter(ROUTES)
+        self._table = load_table()
+        # The token is checked before the route is looked up, so that a stranger learns nothing about other paths.
+        public_paths = [re.sub(r"\{.*", ".*", route.path) for route in self._table.routes if route.is_public]
+        self._public_paths = re.compile("|".join(public_paths))
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `Refused`."""
-        path, _, query = head.target.partition("?")
-        # A client's address may end in a slash.
-        path = re.sub("/+", "/", path).rstrip("/")
-        if not path.startswith(f"{_PREFIX}/"):
-            raise Refused(f"This address speaks gRPC, and REST below {_PREFIX}/.", HTTPStatus.NOT_FOUND)
-        path = path.removeprefix(_PREFIX)
-        is_open = path == _PROBE or path.startswith(attachments.LINK_PATH)
-        scopes = None if is_open else check_access(head, self._authorize)
-        if (found := self._router.find("GET" if head.method == "HEAD" else head.method, path)) is None:
-            # A 404 would tell the client that the thing that it asks for does not exist.
-            detail = f"This engine has no {head.method} {_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
-            raise Refused(detail, RpcStatus.UNIMPLEMENTED)
-        require_any(scopes, ROUTE_SCOPES.get(found.route, ()))
-        if found.route in FILTERING_ROUTES:
-            require_any(scopes, (Scope.READ_INSTANCES,))
-        parameters = _read_parameters(query, ROUTES[found.route]) if query else {}
-        respond = partial(self._respond, found, parameters, head, scopes)
-        if found.route not in attachments.TRANSFERS:
+        path = Dialect.REST.read_path(head.target)
+        if not path:
+            raise Refused(f"This address speaks gRPC, and REST below {REST_PREFIX}/.", HTTPStatus.NOT_FOUND)
+        scopes = None
+        if not self._public_paths.fullmatch(path):
+            scopes = check_access(head, self._authorize)
+        found = self._table.find("GET" if head.method == "HEAD" else head.method, path)
+        if found is None:
+            raise self._refuse_route(head.method, path)
+        route = found.route
+        keys = tuple(map(_read_key, found.keys))
+        route.check_scopes(scopes)
+        parameters = {}
+        if query := head.target.partition("?")[2]:
+            parameters = _read_parameters(query, route.parameters)
+        respond = partial(self._respond, found, keys, parameters, head, scopes)
+        if not route.is_transfer:
             return respond
-        # Anybody can send a GET for a link, so it must not take the room for files with a body.
-        return FileResponder(partial(self._transfer, respond), attachments.MAX_UPLOAD_BYTES * (head.method == "POST"))
+        # A download takes no body at all. Anybody can ask for a link, and must not use up the memory for files.
+        return FileResponder(partial(self._transfer, respond), route.max_body_bytes)
+
+    def _refuse_route(self, method: str, path: str) -> Refused:
+        if allowed := ", ".join(self._table.list_methods(path)):
+            return Refused(f"This path takes {allowed}.", HTTPStatus.METHOD_NOT_ALLOWED, headers=(("allow", allowed),))
+        # A 404 would tell the client that the thing that it asks for does not exist.
+        detail = f"This engine has no {method} {REST_PREFIX}{path[:200]}. {_WHAT_IS_SERVED}"
+        return Refused(detail, RpcStatus.UNIMPLEMENTED)
 
     async def _transfer(self, respond: Responder, content: bytes) -> HttpResponse:
         async with self._transfers:
@@ -122,7 +136,8 @@ class RestService:
 
     async def _respond(
         self,
-        found: FoundRoute,
+        found: Match[Route[RestRequest]],
+        keys: tuple[int, ...],
         parameters: dict[str, str],
         head: HttpHead,
         scopes: frozenset[str] | None,
@@ -133,7 +148,9 @@ class RestService:
         route = found.route
         try:
             request = RestRequest(
-                *found,
+                route.name,
+                keys,
+                found.names,
                 parameters,
                 head,
                 content,
@@ -144,14 +161,14 @@ class RestService:
                 scopes,
                 self._audiences,
             )
-            result = await ROUTES[route](request)
+            result = await route.handler(request)
             if result is None:
                 return HttpResponse(HTTPStatus.NO_CONTENT)
-            return (
-                result if isinstance(result, HttpResponse) else HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
-            )
+            if isinstance(result, HttpResponse):
+                return result
+            return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result))
         except Exception as error:  # noqa: BLE001 - the client always gets a response
-            return describe_refusal(describe_error(error, route), head.target)
+            return describe_refusal(describe_error(error, route.name), head.target)
 
 
 def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | None:
@@ -164,11 +181,16 @@ def check_access(head: HttpHead, authorize: Callable[[str], _T] | None) -> _T | 
     return None
 
 
-def _read_parameters(query: str, handler: RestHandler) -> dict[str, str]:
+def _read_key(text: str) -> int:
+    if not KEY_PATTERN.fullmatch(text) or abs(int(text)) >= 2**63:
+        raise Refused(f"{text[:100]!r} is not a key, which is a number of 64 bits.")
+    return int(text)
+
+
+def _read_parameters(query: str, declared: tuple[str, ...]) -> dict[str, str]:
     parameters: dict[str, str] = {}
-    own = handler.names if isinstance(handler, WithParameters) else ()
     for name, value in parse_qsl(query, keep_blank_values=True):
-        if name not in (*_COMMON_PARAMETERS, *own):
+        if name not in (*_COMMON_PARAMETERS, *declared):
             raise Refused(f"There is no query parameter {name[:100]!r}.", RpcStatus.INVALID_ARGUMENT)
         if parameters.setdefault(name, value) != value:
             raise Refused(f"The query parameter {name!r} has several values.", RpcStatus.INVALID_ARGUMENT)

@@ -20,20 +20,25 @@ from flowplane_engine.node.gateway.calls.user_task_rows import (
 from flowplane_engine.node.gateway.own_protocol import PartitionSearch, VariableSearch
 from flowplane_engine.node.gateway.statuses import to_rpc_error
 from flowplane_engine.node.rest.deployments import look_up
-from flowplane_engine.node.rest.reads import search_view
-from flowplane_engine.node.rest.request import RestRequest
+from flowplane_engine.node.rest.forwarding import search_view
+from flowplane_engine.node.rest.request import RestRequest, make_router
 from flowplane_engine.node.rest.searches import describe_page, read_search
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 from flowplane_engine.protocol.searches.task_states import ENDED_STATES, OPEN_STATES, choose_states
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestHandler, RestRoutes
+    from flowplane_engine.node.rest.request import RestHandler
     from flowplane_engine.node.server.http import HttpResponse
 
 # A view that is down, rebuilding or behind keeps a task list waiting this long.
 _VIEW_SECONDS: Final = 2.0
 
+route = make_router(FIRST_REST, scopes=(Scope.READ_INSTANCES, Scope.WORK_USER_TASKS))
 
+
+@route("POST", "/user-tasks/search")
 async def _search(request: RestRequest) -> HttpResponse | dict[str, Any]:
     search = read_search(request, TASK_FILTERS, TASK_COLUMNS)
     try:
@@ -77,10 +82,7 @@ async def _get_ended_form(request: RestRequest) -> Any:
     return await look_up("GetForm")(replace(request, keys=(form_key,))) if form_key else None
 
 
-ROUTES: Final[RestRoutes] = {
-    "POST /user-tasks/search": _search,
-    "GET /user-tasks/{key}": _by_state(look_up("GetUserTask"), RestRequest.ask_view),
-    "GET /user-tasks/{key}/form": _by_state(look_up("GetUserTaskForm"), _get_ended_form),
-    "POST /user-tasks/{key}/variables/search": _by_state(_search_open_variables, search_view),
-    "POST /user-tasks/{key}/effective-variables/search": _by_state(_search_open_variables, search_view),
-}
+route.add("GET", "/user-tasks/{key}", _by_state(look_up("GetUserTask"), RestRequest.ask_view))
+route.add("GET", "/user-tasks/{key}/form", _by_state(look_up("GetUserTaskForm"), _get_ended_form))
+route.add("POST", "/user-tasks/{key}/variables/search", _by_state(_search_open_variables, search_view))
+route.add("POST", "/user-tasks/{key}/effective-variables/search", _by_state(_search_open_variables, search_view))

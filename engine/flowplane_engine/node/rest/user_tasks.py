@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -10,9 +10,14 @@ from flowplane_engine.languages.bpmn.assignments import write_attributes
 from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.gateway.own_protocol import UserTaskChange, VariablesFor
 from flowplane_engine.node.rest.bodies import Body, BodyWithVariables, Int32, Part
+from flowplane_engine.node.rest.request import make_router
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
 
 if TYPE_CHECKING:
-    from flowplane_engine.node.rest.request import RestRequest, RestRoutes
+    from flowplane_engine.node.rest.request import RestRequest
+
+route = make_router(FIRST_REST, scopes=(Scope.WORK_USER_TASKS,))
 
 
 # An `action` is a word for task listeners.
@@ -43,6 +48,7 @@ class _TaskChangeBody(Body):
     action: str = ""
 
 
+@route("POST", "/user-tasks/{key}/assignment")
 async def _assign(request: RestRequest) -> None:
     body = request.read(_AssignmentBody)
     if not body.assignee.strip():
@@ -51,10 +57,14 @@ async def _assign(request: RestRequest) -> None:
     await request.call("ChangeUserTask", change)
 
 
+@route("DELETE", "/user-tasks/{key}/assignee")
 async def _unassign(request: RestRequest) -> None:
     await request.call("ChangeUserTask", UserTaskChange(request.key, {"assignee": ""}))
 
 
+@route("PATCH", "/user-tasks/{key}")
+# The REST client of @camunda8/sdk uses this path.
+@route("PATCH", "/user-tasks/{key}/update")
 async def _change(request: RestRequest) -> None:
     body = request.read(_TaskChangeBody)
     if body.changeset.assignee is not None:
@@ -63,16 +73,7 @@ async def _change(request: RestRequest) -> None:
     await request.call("ChangeUserTask", UserTaskChange(request.key, changes, action=body.action))
 
 
+@route("POST", "/user-tasks/{key}/completion")
 async def _complete(request: RestRequest) -> None:
     body = request.read(_TaskResultBody)
     await request.call("CompleteUserTask", VariablesFor(request.key, body.document, body.action))
-
-
-ROUTES: Final[RestRoutes] = {
-    "POST /user-tasks/{key}/assignment": _assign,
-    "DELETE /user-tasks/{key}/assignee": _unassign,
-    "PATCH /user-tasks/{key}": _change,
-    # The REST client of @camunda8/sdk uses this path.
-    "PATCH /user-tasks/{key}/update": _change,
-    "POST /user-tasks/{key}/completion": _complete,
-}

@@ -24,7 +24,9 @@ from flowplane_engine.node.server.http import FileResponder, HttpResponse, descr
 from flowplane_engine.protocol.cancellations import CancellationReport
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Route, Router, Since, match_path
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Process, Route, Router, Since
+from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.protocol.routes.table import RouteTable
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -35,14 +37,13 @@ if TYPE_CHECKING:
     from flowplane_engine.node.server.http import HttpHead, Responder
     from flowplane_engine.node.view_host.resource_use import ResourceMeter
 
-PREFIX: Final = "/view/v1/"
 NO_STORE: Final = (("cache-control", "no-store"),)
 _CANCELLATION: Final = "processes/{process_id}/cancellation"
 _KEYS: Final = "[0-9]{1,18}(-[0-9]{1,18})*"
 
 
 route = Router[GatewayRequest](
-    Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages")
+    Since("1.7.0", "has no adjustable limits, and cannot pause a process or delete messages"), process=Process.NODE
 )
 
 
@@ -62,17 +63,21 @@ class ControlRoutes:
         runs_connectors: Callable[[], bool],
         view: AskView | None,
     ) -> None:
+        self._table = RouteTable(Dialect.VIEW, list_routes())
         self._reporter = CancellationReporter(view)
         self._parts = handlers, node, resources, runs_connectors
 
     def find(self, head: HttpHead, scopes: frozenset[str] | None) -> Responder | None:
         """Accept a request if its path is one of these. Raises `Refused`."""
-        path, _, query = head.target.removeprefix(PREFIX).partition("?")
-        by_method, name = match_path(list_routes(), path)
-        if not by_method:
+        path = Dialect.VIEW.read_path(head.target)
+        match = self._table.find("GET" if head.method == "HEAD" else head.method, path)
+        if match is None:
+            if allowed := self._table.list_methods(path):
+                raise Refused(f"This path takes {', '.join(allowed)}.", HTTPStatus.METHOD_NOT_ALLOWED)
             return None
-        if (found := by_method.get("GET" if head.method == "HEAD" else head.method)) is None:
-            raise Refused(f"This path takes {', '.join(by_method)}.", HTTPStatus.METHOD_NOT_ALLOWED)
+        found = match.route
+        name = match.name
+        query = head.target.partition("?")[2]
 
         async def respond(body: bytes) -> HttpResponse:
             request = GatewayRequest(name, parse_qs(query, keep_blank_values=True), body, scopes, *self._parts)
@@ -116,7 +121,7 @@ async def get_engine_limits(request: GatewayRequest) -> schemas.LimitsWithUse:
     return {**limits, "shortages": list(resources.list_shortages()), "use": resources.measure()}
 
 
-@route("PATCH", "limits")
+@route("PATCH", "limits", credential_needs=Scope.ERASE)
 async def set_engine_limits(request: GatewayRequest, body: schemas.EngineLimits) -> schemas.Limits:
     """Change the engine's limits.
 
@@ -161,13 +166,13 @@ async def _pause(request: GatewayRequest, *, is_paused: bool) -> schemas.Pause:
     return {"process_id": request.name, "is_paused": is_paused}
 
 
-@route("POST", _CANCELLATION)
+@route("POST", _CANCELLATION, has_dry_run=True)
 async def cancel_process_instances(request: GatewayRequest, body: schemas.Removal) -> schemas.Removed:
     """Cancel all instances of a process."""
     return await _remove("CancelInstances", request, body, request.name, None)
 
 
-@route("POST", "messages/deletion")
+@route("POST", "messages/deletion", has_dry_run=True)
 async def delete_messages(request: GatewayRequest, body: schemas.MessageDeletion) -> schemas.Removed:
     """Delete buffered messages by their name."""
     correlation_key = None if body.correlation_key is UNSET else body.correlation_key

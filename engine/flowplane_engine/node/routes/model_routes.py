@@ -24,7 +24,7 @@ from flowplane_engine.previews.instances import MigrationCheck
 from flowplane_engine.previews.preview import Previewer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Process, Router
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
@@ -39,10 +39,17 @@ _READER: Final = ThreadPoolExecutor(1, "preview")
 # The settings of all connectors have this, in UTF-16 between zero bytes.
 _CONNECTOR: Final = b"io.camunda:"
 
-route = Router[GatewayRequest](FIRST_RESOURCES)
+route = Router[GatewayRequest](FIRST_RESOURCES, process=Process.NODE)
 
 
-@route("POST", "deployments", needs=Scope.READ, max_body_bytes=schemas.MAX_BYTES * 3 // 2)
+@route(
+    "POST",
+    "deployments",
+    needs=Scope.READ,
+    max_body_bytes=schemas.MAX_BYTES * 3 // 2,
+    credential_needs=Scope.WRITE_MODELS,
+    has_dry_run=True,
+)
 async def deploy_models(
     request: GatewayRequest, body: schemas.NewDeployment
 ) -> schemas.Deployment | schemas.DeploymentPreview:
@@ -109,7 +116,7 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
     }
 
 
-@route("DELETE", "resources/{resource_key}")
+@route("DELETE", "resources/{resource_key}", credential_needs=Scope.WRITE_MODELS)
 async def delete_resource(request: GatewayRequest) -> schemas.DeletedResource:
     """Delete a deployed version.
 

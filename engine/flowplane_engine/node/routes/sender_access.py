@@ -14,13 +14,13 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final
 from urllib.parse import parse_qsl, urlencode
 
-from flowplane_engine.node.gateway.scopes import require_any
 from flowplane_engine.node.rest.service import check_access
-from flowplane_engine.node.routes.control_routes import NO_STORE, PREFIX
+from flowplane_engine.node.routes.control_routes import NO_STORE
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.limits import MEGABYTE, ByteBudget, Limits
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.requests import Scope, require_any
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.sender_keys import KEY_PREFIX, KeyDigests, digest_key
 
 if TYPE_CHECKING:
@@ -62,7 +62,7 @@ class SenderAccess:
 
     def find(self, head: HttpHead) -> Responder | None:
         """Accept a handshake, or events with a sender key. Raises `Refused`."""
-        if head.target.partition("?")[0].removeprefix(PREFIX).strip("/") != "events":
+        if Dialect.VIEW.read_path(head.target) != "events":
             return None
         key, head = _take_key(head)
         respond: Responder

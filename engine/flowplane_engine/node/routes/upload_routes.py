@@ -14,14 +14,14 @@ from flowplane_engine.node.rest.attachments import MAX_ATTACHMENT_BYTES, store_f
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_ATTACHMENTS, Process, Router
 from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.task_forms import TaskContent, upload_prefix
 from flowplane_engine.protocol.types import Input, Opaque, about
 
 _MAX_BODY_BYTES: Final = MAX_ATTACHMENT_BYTES * 3 // 2
 
-route = Router[GatewayRequest](FIRST_ATTACHMENTS)
+route = Router[GatewayRequest](FIRST_ATTACHMENTS, process=Process.NODE)
 
 
 class DocumentUpload(Input, kw_only=True):
@@ -38,7 +38,7 @@ class StoredDocument(TypedDict):
     reference: Annotated[Opaque, about("A file picker's value is a list of these.")]
 
 
-@route("POST", "documents/upload", proxy_status=HTTPStatus.CREATED, max_body_bytes=_MAX_BODY_BYTES)
+@route("POST", "documents/upload", proxy_status=HTTPStatus.CREATED, max_body_bytes=_MAX_BODY_BYTES, audit_name=None)
 async def upload_document(request: GatewayRequest, body: DocumentUpload) -> StoredDocument:
     """Upload a document, such as for a start form."""
     return await _store(request, body, AttachmentMetadata())
@@ -47,9 +47,10 @@ async def upload_document(request: GatewayRequest, body: DocumentUpload) -> Stor
 @route(
     "POST",
     "tasks/{task_key}/documents",
-    scope=Scope.WORK_TASKS,
+    scopes=(Scope.WORK_TASKS,),
     proxy_status=HTTPStatus.CREATED,
     max_body_bytes=_MAX_BODY_BYTES,
+    audit_name=None,
 )
 async def upload_task_document(request: GatewayRequest, body: DocumentUpload) -> StoredDocument:
     """Upload a file for a task's file picker."""

@@ -8,14 +8,16 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.node.gateway.scopes import require_any
 from flowplane_engine.node.rest.service import check_access
-from flowplane_engine.node.routes.control_routes import NO_STORE, PREFIX, ControlRoutes
+from flowplane_engine.node.routes.control_routes import NO_STORE, ControlRoutes
 from flowplane_engine.node.routes.sender_access import SenderAccess
 from flowplane_engine.node.server.http import HttpResponse, describe_refusal
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Process, Router, Since
+from flowplane_engine.protocol.routes.dialects import VIEW_PREFIX, Dialect
+from flowplane_engine.protocol.routes.table import RouteTable
 
 if TYPE_CHECKING:
     from collections.abc import Awaitable, Callable
@@ -52,19 +54,22 @@ class ViewRoutes:
         self._find_archived_ends = find_archived_ends
         self._otherwise = otherwise
         self._senders = SenderAccess(view.read_sender_keys, read_scopes, self._respond)
+        # The control plane reads these for itself, so they are not in the contract from which it derives its API.
+        route = Router[bytes](process=Process.NODE, scopes=None, credential_needs=Scope.READ)
+        route.add("GET", "nodes", self._list_nodes, since=Since("1.5.0"))
+        route.add("GET", "archive", self._describe_archive, since=Since("1.7.0"))
+        self._table = RouteTable(Dialect.VIEW, route.routes)
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `Refused`."""
-        if not head.target.startswith(PREFIX):
+        if not head.target.startswith(VIEW_PREFIX):
             return self._otherwise(head)
         if for_sender := self._senders.find(head):
             return for_sender
         scopes = check_access(head, self._read_scopes)
-        own = {f"{PREFIX}nodes": self._list_nodes, f"{PREFIX}archive": self._describe_archive}
-        if head.method == "GET" and head.target in own:
-            if scopes and Scope.CREDENTIAL in scopes:
-                require_any(scopes, (Scope.READ,))
-            return own[head.target]
+        if found := self._table.find(head.method, head.target.removeprefix(VIEW_PREFIX)):
+            found.route.check_scopes(scopes)
+            return found.route.handler
         return self._controls.find(head, scopes) or partial(self._respond, head, scopes)
 
     async def _list_nodes(self, _body: bytes) -> HttpResponse:
@@ -83,7 +88,7 @@ class ViewRoutes:
 
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method
-        call = ClientRequest(method, head.target.removeprefix(PREFIX), body, scopes)
+        call = ClientRequest(method, head.target.removeprefix(VIEW_PREFIX), body, scopes)
         call.content_type, call.event_headers = head.content_type, head.event_headers
         call.idempotency_key = head.idempotency_key
         call.set_precondition(head.if_match)

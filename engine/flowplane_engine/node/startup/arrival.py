@@ -11,7 +11,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING
 
 from flowplane_engine import __version__
-from flowplane_engine.node.management_server import NOT_READY, ManagementServer, json_response
+from flowplane_engine.node.management_server import NOT_READY, ManagementServer, declare_route, json_response
 from flowplane_engine.storage.log.program import describe_program
 from flowplane_engine.support.tasks import cancel_all
 
@@ -56,7 +56,8 @@ def arriving(settings: Settings) -> Iterator[Callable[[], None]]:
         logger.info("awaiting_backup")
         responses["GET", "/status"] = json_response(status | {"reason": "awaiting_backup"})
 
-    server = ManagementServer({route: partial(respond, route) for route in responses})
+    routes = [declare_route(*route, partial(respond, route), since="1.7.0") for route in responses]
+    server = ManagementServer(routes)
     # The server runs in a thread, because reading a large backup blocks the restore's loop for longer than a probe
     # waits.
     with closing(asyncio.new_event_loop()) as loop:

@@ -1,1 +1,1 @@
-"""How a route is declared, and how its requests and responses are described."""
+"""How a route is declared and found, and how its requests and responses are described."""

@@ -1,98 +1,152 @@
-"""Declares the routes below /view/v1. `make contract` exports them, and the control plane derives its API from that.
+"""How a route is declared, in every dialect and in both processes. A route's facts are stated nowhere else.
 
-A handler's name is the operation's id, and its docstring the summary and description. Its annotations are the types of
-`query`, `body` and the response.
+`make contract` exports the routes below /view/v1, and the control plane derives its API from that. There, a handler's
+name is the operation's id, and its docstring is the summary and description. Its annotations are the types of `query`,
+`body` and the response.
 """
 
 from __future__ import annotations
 
-import re
-from dataclasses import dataclass
+from collections.abc import Awaitable, Callable
+from enum import StrEnum
 from functools import cached_property
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Concatenate, Final, Generic, NamedTuple, TypeVar, get_type_hints
-from urllib.parse import unquote
+from typing import Any, Concatenate, Final, Generic, NamedTuple, TypeVar, get_type_hints
 
-from flowplane_engine.protocol.requests import Request, Scope
+import msgspec
+
+from flowplane_engine.protocol.requests import Request, Scope, require_any
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Input
 
-if TYPE_CHECKING:
-    from collections.abc import Awaitable, Callable, Iterable
-
-_Request_contra = TypeVar("_Request_contra", bound=Request, contravariant=True)
+_Request_contra = TypeVar("_Request_contra", contravariant=True)
+_Request = TypeVar("_Request", bound=Request)
+_Handler = TypeVar("_Handler", bound=Callable[..., Any])
 
 
 class Since(NamedTuple):
-    """The first release with some routes. `lack` ends the sentence "Engine release 1.0.0 …" for the earlier ones."""
+    """The first release that has some routes.
+
+    Attributes:
+        lack: ends the sentence "Engine release 1.0.0 …", with which the control plane refuses an earlier release.
+    """
 
     release: str
-    lack: str
+    lack: str = ""
 
 
+FIRST_REST: Final = Since("1.3.0")
+FIRST_SEARCHES: Final = Since("1.7.0")
 FIRST_VIEW: Final = Since("1.4.0", "has no history")
 FIRST_RESOURCES: Final = Since("1.7.0", "cannot deploy, list or download models from here")
 FIRST_ATTACHMENTS: Final = Since("1.7.0", "stores no documents")
 FIRST_TASKS: Final = Since("1.7.0", "has no task lists for members")
 
-# What a cluster's credential needs besides a route's scopes. For its own requests, Flowplane checks the permission.
-CREDENTIAL_NEEDS: Final = {
-    **dict.fromkeys(("create_webhook", "try_decision", "store_monitor_model", "delete_monitor_model"), Scope.READ),
-    **dict.fromkeys(("create_monitor", "change_monitor", "delete_monitor"), Scope.READ),
-    **dict.fromkeys(("store_draft", "rename_draft", "delete_draft"), Scope.WRITE_MODELS),
-    **dict.fromkeys(("deploy_models", "delete_resource", "add_sample", "remove_sample"), Scope.WRITE_MODELS),
-    **dict.fromkeys(("set_engine_limits", "change_retention", "start_erasure", "delete_erasure"), Scope.ERASE),
-}
+
+class Process(StrEnum):
+    """The process in which a route's handler runs."""
+
+    NODE = "node"
+    VIEW = "view"
 
 
-@dataclass(frozen=True)
-class Route(Generic[_Request_contra]):
-    """One method at one path, which has at most one variable part, as in "instances/{instance_key}".
+class Forwarding(msgspec.Struct, frozen=True, omit_defaults=True):
+    """How a node passes a request below /v2 on to the view.
 
     Attributes:
-        scope: one instead of that for reading or for writing.
-        needs: a scope besides that for reading or for writing.
-        own_body: the type of a body that the handler reads itself, or several by the member `kind`.
-        checks_etag: the handler honours `If-Match`.
-        proxy_needs: a scope that only Flowplane's API and a cluster's credential need.
-        proxy_status: of a success there. The engine responds with 200.
+        required, optional: the members of the body. The node refuses any other member.
+        is_change: the request is never repeated, and its effect is replicated before the response.
+    """
+
+    required: tuple[str, ...] = ()
+    optional: tuple[str, ...] = ()
+    is_change: bool = False
+
+
+SEARCH: Final = Forwarding(optional=("filter", "sort", "page"))
+CHANGE: Final = Forwarding(is_change=True)
+
+
+class Declaration(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """The facts of one method at one path. They are plain data, so a node also knows those of the view's routes.
+
+    Attributes:
+        path: below the dialect's prefix, with variable segments in braces, as in "instances/{instance_key}".
+        scopes: a token with scopes needs one of these. None admits every valid token.
+        needs: a scope that a token needs in addition.
+        credential_needs: a further scope that only a cluster's credential needs. For its own requests, Flowplane
+            checks the member's permission instead.
+        proxy_needs: a further scope that only Flowplane's API and a cluster's credential need.
+        is_public: a request below /v2 needs no token.
+        audit_name: the operation under which the node journals a credential's request for the audit trail.
+        has_dry_run: a body with `dry_run` changes nothing, so it is not journaled.
+        parameters: the query parameters of a route below /v2. Others are refused.
+        forwarding: for a route below /v2 that has a body and that the view serves.
+        is_transfer: a route below /v2 holds a whole file in memory, so only a few such requests run at once.
         max_body_bytes: a higher limit than usual for Flowplane's API, and for a route that a node answers.
+    """
+
+    dialect: Dialect
+    method: str
+    path: str
+    process: Process
+    since: Since
+    scopes: tuple[Scope, ...] | None = ()
+    needs: Scope | None = None
+    credential_needs: Scope | None = None
+    proxy_needs: Scope | None = None
+    is_public: bool = False
+    audit_name: str | None = None
+    has_dry_run: bool = False
+    parameters: tuple[str, ...] = ()
+    forwarding: Forwarding | None = None
+    is_transfer: bool = False
+    max_body_bytes: int = 0
+
+    def check_scopes(self, granted: frozenset[str] | None) -> None:
+        """Raise `Refused` unless a token may use this route. None stands for a token without scopes."""
+        if granted is None:
+            return
+        if self.scopes is not None:
+            require_any(granted, self.scopes)
+        if self.needs:
+            require_any(granted, (self.needs,))
+        for further in (self.credential_needs, self.proxy_needs):
+            if further and Scope.CREDENTIAL in granted:
+                require_any(granted, (further,))
+
+
+class Route(Declaration, Generic[_Request_contra], frozen=True, kw_only=True, dict=True):
+    """A declaration with its handler, and with what only the handler's process needs to know.
+
+    Attributes:
+        is_internal: no client reaches this handler of the view. A node calls it, usually from a route of that name.
+        own_body: the type of a body that the handler reads itself, or several types by the member `kind`.
+        checks_etag: the handler honours `If-Match`.
+        proxy_status: the status of a success in Flowplane's API. The engine responds with 200.
         probe: takes the view and the id of the setting that the handler has saved, and tries its server.
     """
 
-    method: str
-    path: str
     handler: Callable[Concatenate[_Request_contra, ...], Any]
-    since: Since
-    scope: Scope | None = None
-    needs: Scope | None = None
+    is_internal: bool = False
     own_body: object = None
     checks_etag: bool = False
-    proxy_needs: Scope | None = None
     proxy_status: HTTPStatus = HTTPStatus.OK
-    max_body_bytes: int = 0
     probe: Callable[[Any, str], Awaitable[str]] | None = None
+
+    @cached_property
+    def name(self) -> str:
+        """The method and the path, as in "POST /jobs/{key}/failure". Logs and messages to the view use it."""
+        return f"{self.method} {self.path}"
 
     @cached_property
     def types(self) -> dict[str, Any]:
         """The handler's annotations."""
         return get_type_hints(self.handler, include_extras=True)
 
-    @cached_property
-    def pattern(self) -> re.Pattern[str]:
-        """What a request's path must match."""
-        return re.compile(re.sub(r"\{\w+\}", "([^/]*)", self.path))
-
-    @property
-    def scopes(self) -> list[Scope]:
-        """All that a token needs."""
-        return [self.scope or (Scope.READ if self.method == "GET" else Scope.WRITE), *filter(None, [self.needs])]
-
-    def run(self, request: _Request_contra) -> Any:
-        """Check a request, and return the handler's result. Raises `Refused`."""
-        for scope in self.scopes:
-            request.require(scope)
-        if request.may(Scope.CREDENTIAL) and (further := CREDENTIAL_NEEDS.get(self.handler.__name__, self.proxy_needs)):
-            request.require(further)
+    def run(self: Route[_Request], request: _Request) -> Any:
+        """Check a request below /view/v1, and return the handler's result. Raises `Refused`."""
+        self.check_scopes(request.scopes)
         given = {"query": request.read_query(self.types.get("query", Input))}
         if self.method != "GET" and self.own_body is None:
             given["body"] = request.read_body(self.types.get("body", Input))
@@ -100,27 +154,42 @@ class Route(Generic[_Request_contra]):
 
 
 class Router(Generic[_Request_contra]):
-    """The routes of one module."""
+    """Collects the routes of one module. Its options are the attributes of `Route`, and apply to all those routes.
 
-    def __init__(self, since: Since = FIRST_VIEW) -> None:
+    By default, a GET below /view/v1 needs the scope for reading. Any other method there needs the scope for writing,
+    and is audited under its handler's name. A client's ordinary work, such as starting an instance, is too frequent
+    for the node's journal, so such a route passes `audit_name=None`.
+    """
+
+    def __init__(
+        self,
+        since: Since = FIRST_VIEW,
+        *,
+        dialect: Dialect = Dialect.VIEW,
+        process: Process = Process.VIEW,
+        **options: Any,
+    ) -> None:
         self.routes: tuple[Route[_Request_contra], ...] = ()
-        self._since = since
+        self._options = {"since": since, "dialect": dialect, "process": process, **options}
 
-    def __call__(
-        self, method: str, path: str, *, since: Since | None = None, **options: Any
-    ) -> Callable[[Callable[..., Any]], None]:
-        """Return a decorator that adds a handler. The options are those of `Route`."""
+    def __call__(self, method: str, path: str, **options: Any) -> Callable[[_Handler], _Handler]:
+        """Return a decorator that declares a route."""
 
-        def add(handler: Callable[..., Any]) -> None:
-            self.routes += (Route(method, path, handler, since or self._since, **options),)
+        def declare(handler: _Handler) -> _Handler:
+            self.add(method, path, handler, **options)
+            return handler
 
-        return add
+        return declare
 
-
-def match_path(routes: Iterable[Route[_Request_contra]], path: str) -> tuple[dict[str, Route[_Request_contra]], str]:
-    """Return the routes at a path by their methods, and the path's variable part."""
-    by_method, name = {}, ""
-    for route in routes:
-        if found := route.pattern.fullmatch(path.strip("/")):
-            by_method[route.method], name = route, unquote("".join(found.groups()))
-    return by_method, name
+    def add(
+        self, method: str, path: str, handler: Callable[Concatenate[_Request_contra, ...], Any], **options: Any
+    ) -> None:
+        """Declare a route."""
+        options = self._options | options
+        if options["dialect"] is Dialect.VIEW:
+            if method == "GET":
+                options.setdefault("scopes", (Scope.READ,))
+            else:
+                options.setdefault("scopes", (Scope.WRITE,))
+                options.setdefault("audit_name", handler.__name__)
+        self.routes += (Route(method=method, path=path, handler=handler, **options),)

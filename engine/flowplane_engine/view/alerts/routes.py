@@ -166,7 +166,7 @@ def list_webhooks(request: _Request) -> schemas.Webhooks:
     return {"items": items, "total": len(items)}
 
 
-@route("POST", "webhooks", proxy_status=HTTPStatus.CREATED, probe=_probe)
+@route("POST", "webhooks", proxy_status=HTTPStatus.CREATED, probe=_probe, credential_needs=Scope.READ)
 def create_webhook(request: _Request, body: schemas.NewWebhook) -> schemas.CreatedWebhook:
     """Create a webhook.
 

@@ -46,7 +46,13 @@ def get_draft(request: _Request) -> schemas.DraftFile:
     return {**draft.describe(request.name), "content_base64": b64encode(draft.content).decode()}
 
 
-@route("PUT", "drafts/{draft_id}", checks_etag=True, max_body_bytes=schemas.MAX_DRAFT_BYTES * 3 // 2)
+@route(
+    "PUT",
+    "drafts/{draft_id}",
+    checks_etag=True,
+    max_body_bytes=schemas.MAX_DRAFT_BYTES * 3 // 2,
+    credential_needs=Scope.WRITE_MODELS,
+)
 def store_draft(request: _Request, body: schemas.DraftUpload) -> schemas.ModelDraft:
     """Create or replace a draft.
 
@@ -70,7 +76,7 @@ def store_draft(request: _Request, body: schemas.DraftUpload) -> schemas.ModelDr
     return _store(request, draft)
 
 
-@route("PATCH", "drafts/{draft_id}", checks_etag=True)
+@route("PATCH", "drafts/{draft_id}", checks_etag=True, credential_needs=Scope.WRITE_MODELS)
 def rename_draft(request: _Request, body: schemas.DraftName) -> schemas.ModelDraft:
     """Rename a draft."""
     draft = _find(request)
@@ -78,7 +84,7 @@ def rename_draft(request: _Request, body: schemas.DraftName) -> schemas.ModelDra
     return _store(request, msgspec.structs.replace(draft, name=body.name))
 
 
-@route("DELETE", "drafts/{draft_id}", checks_etag=True)
+@route("DELETE", "drafts/{draft_id}", checks_etag=True, credential_needs=Scope.WRITE_MODELS)
 def delete_draft(request: _Request) -> None:
     """Delete a draft."""
     request.check_etag(_find(request).describe(request.name)["etag"])

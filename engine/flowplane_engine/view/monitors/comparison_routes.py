@@ -7,6 +7,7 @@ import codecs
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import (
     FIRST_CHANGES,
     make_etag,
@@ -48,7 +49,9 @@ def get_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
     return {"model": _describe(comparison.model), "etag": make_etag(comparison.model)}
 
 
-@route("PUT", "monitors/{monitor_id}/model", own_body=schemas.MonitorModel, checks_etag=True)
+@route(
+    "PUT", "monitors/{monitor_id}/model", own_body=schemas.MonitorModel, checks_etag=True, credential_needs=Scope.READ
+)
 def store_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
     """Store or replace a monitor's model.
 
@@ -87,7 +90,7 @@ def _read_file(request: MonitorRequest) -> tuple[bytes, str | None]:
         raise Refused("The body is not valid: `content_base64` is not base64.") from None
 
 
-@route("DELETE", "monitors/{monitor_id}/model", checks_etag=True)
+@route("DELETE", "monitors/{monitor_id}/model", checks_etag=True, credential_needs=Scope.READ)
 def delete_monitor_model(request: MonitorRequest) -> None:
     """Remove a monitor's model."""
     monitor = find_tracker(request).monitor

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Protocol, TypeAlias
 import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import (
     make_etag,
 )
@@ -68,7 +69,7 @@ def get_monitor(request: MonitorRequest) -> schemas.Monitor:
     return _describe(request)
 
 
-@route("POST", "monitors", proxy_status=HTTPStatus.CREATED)
+@route("POST", "monitors", proxy_status=HTTPStatus.CREATED, credential_needs=Scope.READ)
 def create_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> schemas.Monitor:
     """Create a monitor.
 
@@ -84,7 +85,7 @@ def create_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> 
     return _store(request, monitor)
 
 
-@route("PUT", "monitors/{monitor_id}", checks_etag=True)
+@route("PUT", "monitors/{monitor_id}", checks_etag=True, credential_needs=Scope.READ)
 def change_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> schemas.Monitor:
     """Replace a monitor's definition.
 
@@ -113,7 +114,7 @@ def _store(request: MonitorRequest, monitor: Monitor) -> schemas.Monitor:
     return _describe(request, monitor.id)
 
 
-@route("DELETE", "monitors/{monitor_id}", checks_etag=True)
+@route("DELETE", "monitors/{monitor_id}", checks_etag=True, credential_needs=Scope.READ)
 def delete_monitor(request: MonitorRequest) -> None:
     """Delete a monitor.
 

@@ -78,7 +78,7 @@ def list_documents(request: ViewRequest, query: UploadedDocumentQuery) -> Page[U
     return listing.read(request.database, query, _ITEM)
 
 
-@route("GET", "documents/content", scope=Scope.WRITE, needs=Scope.READ_VARIABLES)
+@route("GET", "documents/content", scopes=(Scope.WRITE,), needs=Scope.READ_VARIABLES)
 async def get_document_content(request: ViewRequest, query: DocumentPartQuery) -> DocumentPart:
     """Read a document."""
     await request.view.node.catch_up()

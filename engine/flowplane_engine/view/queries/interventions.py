@@ -4,15 +4,17 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.protocol.cancellations import CancellationReport
+from flowplane_engine.protocol.cancellations import REPORT_ROUTE, CancellationReport
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.times import MINUTE, SECOND
 from flowplane_engine.view.history.tables.database import transaction
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.queries.request import ViewRequest
 
 if TYPE_CHECKING:
     import sqlite3
 
-    from flowplane_engine.view.queries.request import ViewRequest
     from flowplane_engine.view.queries.schemas import Intervention
 
 # A row without an instance says who has started a repair. One without an element concerns the whole instance.
@@ -49,6 +51,8 @@ INSERT INTO interventions SELECT NULL, key, NULL, 'cancel', ?, ended_at, NULL FR
 WHERE +process_id = ? AND state = 'canceled' AND caller IS NULL AND ended_at BETWEEN ? AND ? AND NOT EXISTS (
     SELECT 1 FROM interventions WHERE instance = key AND kind = 'cancel' AND NOT {_IS_UNDONE}) LIMIT 100000"""
 
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True)
+
 
 def record_intervention(request: ViewRequest, kind: str, instance: int, element: int | None = None) -> None:
     """Note what the caller has done, after the engine has accepted it. `element` is an element instance."""
@@ -78,6 +82,7 @@ def record_repaired(database: sqlite3.Connection, repair: int, instance: int, el
                 _add(database, instance, element, kind, actor, time, repair)
 
 
+@route(*REPORT_ROUTE.split())
 def record_cancellation(request: ViewRequest) -> None:
     """Note who has cancelled all of a process's instances. The history has their ends already."""
     database, it = request.database, request.read_body(CancellationReport)

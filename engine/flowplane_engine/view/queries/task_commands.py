@@ -67,7 +67,7 @@ async def read_open_task(request: ViewRequest) -> TaskContent:
     return msgspec.msgpack.decode(content, type=TaskContent)
 
 
-@route("POST", "tasks/{task_key}/claim", scope=Scope.WORK_TASKS)
+@route("POST", "tasks/{task_key}/claim", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def claim_task(request: ViewRequest) -> ChangedTask:
     """Claim an unassigned task.
 
@@ -78,13 +78,13 @@ async def claim_task(request: ViewRequest) -> ChangedTask:
     return await _send(request, TaskWork(caller, TaskAction.CLAIM))
 
 
-@route("POST", "tasks/{task_key}/release", scope=Scope.WORK_TASKS)
+@route("POST", "tasks/{task_key}/release", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def release_task(request: ViewRequest, body: TaskRelease) -> ChangedTask:
     """Give a task back to its candidates."""
     return await _change(request, {"assignee": ""}, body.expected_assignee)
 
 
-@route("POST", "tasks/{task_key}/assignment", scope=Scope.WORK_TASKS)
+@route("POST", "tasks/{task_key}/assignment", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def assign_task(request: ViewRequest, body: TaskAssignment) -> ChangedTask:
     """Hand a task over."""
     if not body.assignee.strip():
@@ -92,7 +92,7 @@ async def assign_task(request: ViewRequest, body: TaskAssignment) -> ChangedTask
     return await _change(request, {"assignee": body.assignee.strip()}, body.expected_assignee)
 
 
-@route("PATCH", "tasks/{task_key}", scope=Scope.WORK_TASKS)
+@route("PATCH", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
     """Change a task's due date or priority."""
     changes = {} if body.priority is UNSET else {"priority": str(body.priority)}
@@ -106,7 +106,7 @@ async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
     return await _change(request, changes)
 
 
-@route("POST", "tasks/{task_key}/completion", scope=Scope.WORK_TASKS)
+@route("POST", "tasks/{task_key}/completion", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTask:
     """Complete a task.
 

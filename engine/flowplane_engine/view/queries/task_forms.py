@@ -51,7 +51,7 @@ class TaskForm(TypedDict):
     documents: list[TaskDocument]
 
 
-@route("GET", "tasks/{task_key}/form", scope=Scope.WORK_TASKS)
+@route("GET", "tasks/{task_key}/form", scopes=(Scope.WORK_TASKS,))
 async def get_task_form(request: ViewRequest) -> TaskForm:
     """Read a task's form and variables.
 
@@ -60,7 +60,7 @@ async def get_task_form(request: ViewRequest) -> TaskForm:
     return await _read(request)
 
 
-@route("GET", "tasks/{task_key}/document", scope=Scope.WORK_TASKS)
+@route("GET", "tasks/{task_key}/document", scopes=(Scope.WORK_TASKS,))
 async def get_task_document(request: ViewRequest, query: DocumentPartQuery) -> DocumentPart:
     """Read one of a task's files."""
     shown = [it["id"] for it in (await _read(request))["documents"]]

@@ -81,7 +81,7 @@ def find_task(request: ViewRequest) -> Task:
     raise not_found("You have no such task. It may have been handed over, or its history deleted.")
 
 
-@route("GET", "tasks", scope=Scope.WORK_TASKS)
+@route("GET", "tasks", scopes=(Scope.WORK_TASKS,))
 def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     """List user tasks.
 
@@ -93,7 +93,7 @@ def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     return page
 
 
-@route("GET", "tasks/{task_key}", scope=Scope.WORK_TASKS)
+@route("GET", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,))
 def get_task(request: ViewRequest) -> Task:
     """Read a user task."""
     return find_task(request)

@@ -7,23 +7,28 @@ from http import HTTPStatus
 
 import grpc
 import pytest
-from flowplane_engine.node.audit import audited_routes, change_journal
+from flowplane_engine.node.audit import change_journal
+from flowplane_engine.node.audit.audited_requests import AuditedRoutes, is_dry_run
 from flowplane_engine.node.gateway.access.authentication import TokenVerifier
 from flowplane_engine.node.gateway.access.revocations import MAX_REVOCATIONS, Revocations
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, gateway, path_of
 from flowplane_engine.node.gateway.scopes import CALL_SCOPES
-from flowplane_engine.node.rest.scopes import ROUTE_SCOPES
-from flowplane_engine.node.rest.service import ROUTES
+from flowplane_engine.node.rest.request import make_router
+from flowplane_engine.node.rest.service import load_table
 from flowplane_engine.node.routes import control_routes
+from flowplane_engine.node.routes.client_routes import list_client_routes
 from flowplane_engine.node.server.http import HttpHead, HttpResponse
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Request, Scope
-from flowplane_engine.view.routes import ROUTES as VIEW_ROUTES
+from flowplane_engine.protocol.routes.declaration import FIRST_REST
+from flowplane_engine.view.routes import VIEW_TABLE
 from tests.node.gateway.harness import Harness
 from tests.node.gateway.tokens import AUDIENCE, Issuer, make_key
 from tests.node.rest.client import Rest
 
-ALL_VIEW_ROUTES = [*VIEW_ROUTES, *control_routes.list_routes()]
+AUDITED = AuditedRoutes(list_client_routes())
+ROUTE_SCOPES = {route.name: route.scopes for route in load_table().routes if not route.is_public}
+ALL_VIEW_ROUTES = [*VIEW_TABLE.routes, *control_routes.list_routes()]
 WORKER = {"jobs:work", "instances:read", "instances:write", "messages:publish", "user_tasks:work", "models:deploy"}
 CLIENT = "fpc_" + "a" * 20
 
@@ -63,8 +68,8 @@ def test_every_grpc_call_needs_its_scope(guarded, issuer):
     assert not is_denied(deletion, ["models:delete", "data:erase"], with_history)
 
 
-def test_every_rest_route_needs_its_scope(guarded, issuer, monkeypatch):
-    assert ROUTE_SCOPES.keys() == ROUTES.keys() - {"GET /status"}
+def test_every_rest_route_needs_its_scope(guarded, issuer):
+    assert {route.path for route in load_table().routes if route.is_public} == {"/status", "/document-links/{name}"}
     with Rest(guarded.port) as rest:
 
         def is_denied(route, scopes, body=None):
@@ -73,15 +78,20 @@ def test_every_rest_route_needs_its_scope(guarded, issuer, monkeypatch):
             assert response.status_code != 401
             return response.status_code == 403
 
-        for route in ROUTE_SCOPES.keys() - {"GET /topology", "GET /document-links/{name}"}:
+        for route in ROUTE_SCOPES.keys() - {"GET /topology"}:
             assert is_denied(route, set(Scope) - set(ROUTE_SCOPES[route])), route
             is_bulk = re.search(r"deletion$|POST /process-instances/(?!search)[a-z-]+$|POST /batch-operations/{", route)
             assert is_denied(route, WORKER) == bool(is_bulk), route
             assert not is_denied(route, Scope), route
         assert is_denied("POST /resources/1/deletion", ["models:delete"], {"deleteHistory": True})
         assert is_denied("POST /process-instances/cancellation", ["workflows:write"])
-        monkeypatch.delitem(ROUTE_SCOPES, "GET /topology")
-        assert is_denied("GET /topology", Scope)
+
+
+def test_a_rest_route_that_declares_no_scopes_admits_no_token_with_scopes():
+    route = make_router(FIRST_REST)
+    route.add("GET", "/forgotten", print)
+    with pytest.raises(Refused, match="none covers this call"):
+        route.routes[0].check_scopes(frozenset(Scope))
 
 
 def test_a_worker_reaches_no_route_of_the_view():
@@ -98,12 +108,24 @@ def test_every_write_is_audited_unless_it_is_the_ordinary_work_of_a_client():
         name, path = route.handler.__name__, re.sub(r"{\w+}", "1", route.path)
         is_work = re.fullmatch("(tasks|waits|decisions)/.*|instances|messages|signals|documents/upload", path)
         for method, target in ((route.method, path), (f"{route.method}-IF", f"/{path}//")):
-            assert audited_routes.find_operation(method, f"/view/v1/{target}") == (None if is_work else name)
+            found = AUDITED.find(method, f"/view/v1/{target}")
+            assert (found and found.audit_name) == (None if is_work else name)
         has_dry_run = "dry_run" in getattr(route.types.get("body"), "__struct_fields__", ())
-        assert audited_routes.is_dry_run(name, "/view/v1/", b'{"dry_run": true}') == has_dry_run
-    assert audited_routes.find_operation("POST", "/v2/process-instances/cancellation") == "start_repair"
-    assert audited_routes.find_operation("POST", "/v2/process-instances/1/deletion") == "start_erasure"
-    assert audited_routes.find_operation("POST", "/view/v1/processes//pause") == "pause_process"
+        assert is_dry_run(route, b'{"dry_run": true}') == has_dry_run
+
+
+@pytest.mark.parametrize(
+    ("path", "name"),
+    [
+        ("/v2/process-instances/cancellation", "start_repair"),
+        ("/v2/process-instances/1/deletion", "start_erasure"),
+        ("/v2//process-instances/1/deletion", "start_erasure"),
+        ("//v2/resources/1/deletion/", "delete_resource"),
+        ("/view/v1/processes//pause", "pause_process"),
+    ],
+)
+def test_a_change_is_audited_in_each_spelling_that_reaches_its_handler(path, name):
+    assert AUDITED.find("POST", path).audit_name == name
 
 
 def test_the_journal_has_a_change_before_it_begins_and_is_bounded(tmp_path, monkeypatch):
@@ -115,7 +137,7 @@ def test_the_journal_has_a_change_before_it_begins_and_is_bounded(tmp_path, monk
         return HttpResponse(HTTPStatus(int(status)), b'{"id": "%s"}' % hook.encode())
 
     def send(path, status, scopes=f"credential workflows:write actor:{CLIENT}"):
-        route = journal.watch(lambda _: respond, lambda header: frozenset(header.split()))
+        route = journal.watch(lambda _: respond, lambda header: frozenset(header.split()), list_client_routes())
         return asyncio.run(route(HttpHead("POST", f"/view/v1/{path}", scopes))(b"%d" % status)).status
 
     send("sources", 400)

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 from flowplane_engine.node.partitions.capacity import Shortage
-from flowplane_engine.node.rest.service import ROUTES
+from flowplane_engine.node.rest.service import load_table
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
@@ -15,6 +15,8 @@ from tests.node.process import ONE_TASK, ROOT
 from tests.node.rest.client import Rest, assert_refused, result_of
 
 START = b'{"processDefinitionId": "process"}'
+
+ROUTES = {route.name for route in load_table().routes}
 
 
 @pytest.fixture(autouse=True)
@@ -124,7 +126,7 @@ def test_only_the_status_and_links_need_no_token():
             raise Refused("It needs a token.", RpcStatus.UNAUTHENTICATED)
 
     with Harness(authorize) as harness, Rest(harness.port) as rest:
-        closed = ROUTES.keys() - {"GET /status", "GET /document-links/{name}"}
+        closed = ROUTES - {"GET /status", "GET /document-links/{name}"}
         for method, path in (route.format(key=1, name="a").split(" /") for route in closed):
             assert_refused(response := rest.send(method, path), 401, "needs a token")
             assert response.headers["www-authenticate"] == "Bearer"

@@ -14,7 +14,8 @@ from flowplane_engine.protocol.erasures import Erasure, make_digest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.changes import make_change, make_etag, merge
-from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, Router, Since
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import MINUTE, SECOND, to_datetime
 from flowplane_engine.view.actions.erasure import schemas
@@ -66,6 +67,7 @@ class _View(ReadSide, Protocol):
 
 _Request: TypeAlias = FeatureRequest[_View]
 route = Router[_Request](Since("1.7.0", "has a fixed retention, and cannot erase data"))
+rest_route = Router[_Request](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.ERASE,))
 
 
 @route("GET", "retention")
@@ -74,7 +76,7 @@ def get_retention(request: _Request) -> schemas.Retention:
     return _describe_periods(request.view.retention.periods)
 
 
-@route("PATCH", "retention", own_body=_CHANGE, checks_etag=True)
+@route("PATCH", "retention", own_body=_CHANGE, checks_etag=True, credential_needs=Scope.ERASE)
 def change_retention(request: _Request) -> schemas.Retention:
     """Change how long history and events are kept.
 
@@ -91,7 +93,14 @@ def _describe_periods(periods: Periods) -> schemas.Retention:
     return msgspec.convert({**msgspec.structs.asdict(periods), "etag": make_etag(periods)}, schemas.Retention)
 
 
-@route("POST", "erasures", needs=Scope.READ_VARIABLES, proxy_status=HTTPStatus.ACCEPTED)
+@route(
+    "POST",
+    "erasures",
+    needs=Scope.READ_VARIABLES,
+    proxy_status=HTTPStatus.ACCEPTED,
+    credential_needs=Scope.ERASE,
+    has_dry_run=True,
+)
 def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.ErasureReport | schemas.ErasurePreview:
     """Erase instances, documents, or everything with a business key.
 
@@ -227,7 +236,7 @@ def get_erasure(request: _Request) -> schemas.ErasureReport:
     return _describe(request, _find(request))
 
 
-@route("DELETE", "erasures/{erasure_id}")
+@route("DELETE", "erasures/{erasure_id}", credential_needs=Scope.ERASE)
 def delete_erasure(request: _Request) -> None:
     """Delete an erasure's report.
 
@@ -239,6 +248,7 @@ def delete_erasure(request: _Request) -> None:
         request.view.erasures.entries.delete(erasure.id)
 
 
+@rest_route("POST", "/process-instances/{key}/deletion", audit_name="start_erasure", forwarding=CHANGE)
 def _delete_instance(request: _Request) -> None:
     if get(INSTANCES, request)["state"] == "ACTIVE":
         detail = f"The process instance {request.key} is active. Cancel it before you delete it."
@@ -246,6 +256,7 @@ def _delete_instance(request: _Request) -> None:
     _delete(request)
 
 
+@rest_route("POST", "/decision-instances/{key}/deletion", audit_name="start_erasure", forwarding=CHANGE)
 def _delete_evaluation(request: _Request) -> None:
     query = "SELECT 1 FROM decision_instances WHERE evaluation = ? LIMIT 1"
     if not request.database.execute(query, (int(request.name),)).fetchone():
@@ -258,9 +269,3 @@ def _delete(request: _Request) -> None:
         if not request.view.erasures.delete([request.key], request.view.settings.own_sources):
             detail = "Too many deletions wait for the logs to be cleaned. If this lasts, read the reports of erasures."
             raise Refused(f"{detail} Nothing was changed.", HTTPStatus.SERVICE_UNAVAILABLE, "RESOURCE_EXHAUSTED")
-
-
-REST_ROUTES: Final = {
-    "POST /process-instances/{key}/deletion": _delete_instance,
-    "POST /decision-instances/{key}/deletion": _delete_evaluation,
-}

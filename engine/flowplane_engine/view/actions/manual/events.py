@@ -58,7 +58,7 @@ def get_awaited_events(request: ManualRequest, query: schemas.AwaitedQuery) -> s
     }
 
 
-@route("POST", "messages")
+@route("POST", "messages", audit_name=None)
 @once
 async def publish_message(request: ManualRequest, body: schemas.MessageToPublish) -> schemas.ReachedInstances:
     """Publish a message."""
@@ -88,7 +88,7 @@ async def find_receivers(request: ManualRequest, correlation_key: str, key: int)
     return None
 
 
-@route("POST", "signals")
+@route("POST", "signals", audit_name=None)
 @once
 async def broadcast_signal(request: ManualRequest, body: schemas.SignalToBroadcast) -> schemas.ReachedInstances:
     """Broadcast a signal."""

@@ -53,7 +53,7 @@ def _describe(request: ManualRequest, start: Element) -> schemas.StartEvent:
     return {"kind": kind, "element_id": start.id, "element_name": label, "name": name or written}
 
 
-@route("POST", "instances", proxy_status=HTTPStatus.CREATED)
+@route("POST", "instances", proxy_status=HTTPStatus.CREATED, audit_name=None)
 @once
 async def start_instance(request: ManualRequest, body: schemas.InstanceStart) -> schemas.AffectedInstance:
     """Start an instance.

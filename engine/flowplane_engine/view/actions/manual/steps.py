@@ -71,7 +71,7 @@ async def get_waiting_step(request: ManualRequest) -> schemas.WaitingStepDetail:
     return {**step, "variable_names": names, "error_codes": list_error_codes(process)}
 
 
-@route("POST", "waits/{wait_key}/completion")
+@route("POST", "waits/{wait_key}/completion", audit_name=None)
 @once
 async def complete_job(request: ManualRequest, body: schemas.StepResult) -> schemas.AffectedInstance:
     """Complete a job.
@@ -83,7 +83,7 @@ async def complete_job(request: ManualRequest, body: schemas.StepResult) -> sche
     return _record(request, "complete_job", step)
 
 
-@route("POST", "waits/{wait_key}/failure")
+@route("POST", "waits/{wait_key}/failure", audit_name=None)
 @once
 async def fail_job(request: ManualRequest, body: schemas.StepFailure) -> schemas.AffectedInstance:
     """Fail a job, also one that no worker has."""
@@ -92,7 +92,7 @@ async def fail_job(request: ManualRequest, body: schemas.StepFailure) -> schemas
     return _record(request, "fail_job", step)
 
 
-@route("POST", "waits/{wait_key}/error")
+@route("POST", "waits/{wait_key}/error", audit_name=None)
 @once
 async def throw_job_error(request: ManualRequest, body: schemas.StepError) -> schemas.AffectedInstance:
     """Throw a BPMN error from a job."""
@@ -101,7 +101,7 @@ async def throw_job_error(request: ManualRequest, body: schemas.StepError) -> sc
     return _record(request, "throw_error", step)
 
 
-@route("POST", "waits/{wait_key}/trigger")
+@route("POST", "waits/{wait_key}/trigger", audit_name=None)
 @once
 async def trigger_event(request: ManualRequest, body: schemas.StepResult) -> schemas.AffectedInstance:
     """Fire a timer now, or send the awaited message or signal.

@@ -10,11 +10,14 @@ from typing import TYPE_CHECKING, Annotated, Any, Final
 import msgspec
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import CHANGE, FIRST_SEARCHES, SEARCH, Forwarding, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.types import Key
 from flowplane_engine.view.actions.repairs.actions import Cancel, Delete, DeleteEvaluation, Migrate, Modify, Move, Retry
 from flowplane_engine.view.actions.repairs.batch_filters import select_keys
 from flowplane_engine.view.actions.repairs.batch_searches import BATCH_ITEMS, BATCHES
-from flowplane_engine.view.actions.repairs.routes import add_repair
+from flowplane_engine.view.actions.repairs.routes import RepairRequest, add_repair
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.view.queries.searches.decisions import DECISION_INSTANCES
@@ -22,10 +25,7 @@ from flowplane_engine.view.queries.searches.instances import INSTANCES
 from flowplane_engine.view.queries.searches.pages import get, search
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
     from flowplane_engine.view.actions.repairs.actions import StoredAction
-    from flowplane_engine.view.actions.repairs.routes import RepairRequest
     from flowplane_engine.view.queries.searches.resource import Searchable
 
 _RUNS: Final = "i.state = 'active'"
@@ -37,6 +37,10 @@ _DEPLOYED: Final = """
 SELECT 1 FROM definitions LEFT JOIN definition_details USING (key) WHERE key = :key AND deleted_at IS NULL
 UNION ALL SELECT 1 FROM decision_files WHERE key = :key"""
 _Id = Annotated[str, msgspec.Meta(min_length=1, max_length=1000)]
+# A filter can test variables, so each route with a filter also needs the scope for searches.
+_BY_FILTER: Final = Forwarding(required=("filter",), is_change=True)
+
+route = Router[RepairRequest](FIRST_SEARCHES, dialect=Dialect.REST)
 
 
 class _Selection(msgspec.Struct):
@@ -70,6 +74,14 @@ def _add(request: RepairRequest, action: StoredAction, keys: list[int]) -> objec
     return {name: batch[name] for name in ("batchOperationKey", "batchOperationType")}
 
 
+@route(
+    "POST",
+    "/process-instances/migration",
+    scopes=(Scope.WRITE,),
+    needs=Scope.READ_INSTANCES,
+    audit_name="start_repair",
+    forwarding=Forwarding(required=("filter", "migrationPlan"), is_change=True),
+)
 def _migrate(request: RepairRequest) -> object:
     plan = request.read_body(_Migration).migration_plan
     key = plan.target_process_definition_key
@@ -78,6 +90,14 @@ def _migrate(request: RepairRequest) -> object:
     return _start(Migrate(definition_key=key, elements=_read_pairs(plan.mapping_instructions or [])), _RUNS, request)
 
 
+@route(
+    "POST",
+    "/process-instances/modification",
+    scopes=(Scope.WRITE,),
+    needs=Scope.READ_INSTANCES,
+    audit_name="start_repair",
+    forwarding=Forwarding(required=("filter", "moveInstructions"), is_change=True),
+)
 def _modify(request: RepairRequest) -> object:
     pairs = _read_pairs(request.read_body(_Modification).move_instructions)
     return _start(
@@ -91,6 +111,7 @@ def _read_pairs(pairs: list[_ElementPair]) -> dict[str, str]:
     return targets
 
 
+@route("POST", "/process-instances/{key}/incident-resolution", scopes=(Scope.WRITE_INSTANCES,), forwarding=CHANGE)
 def _resolve_incidents_of(request: RepairRequest) -> object:
     """These are the incidents that a search in the instance shows, so also those of the instances that it calls."""
     get(INSTANCES, request)
@@ -98,6 +119,7 @@ def _resolve_incidents_of(request: RepairRequest) -> object:
     return _add(request, Retry(), [key for (key,) in request.database.execute(query, (request.key,))])
 
 
+@route("POST", "/resources/{key}/deletion", is_internal=True)
 def _delete_history(request: RepairRequest) -> object:
     """Start to delete what a deleted resource has left, if anything. For a deployed one, only check the amount."""
     database, key = request.database, request.key
@@ -116,21 +138,71 @@ def _find_unfinished(request: RepairRequest) -> int:
     return int(batch["batchOperationKey"])
 
 
-ROUTES: Final[dict[str, Callable[[RepairRequest], object]]] = {
-    "POST /process-instances/cancellation": partial(_start, Cancel(), f"{_RUNS} AND i.caller IS NULL"),
-    "POST /process-instances/migration": _migrate,
-    "POST /process-instances/modification": _modify,
-    "POST /process-instances/incident-resolution": partial(_start, Retry(), _SHOWS_INCIDENT),
-    "POST /process-instances/{key}/incident-resolution": _resolve_incidents_of,
-    "POST /process-instances/deletion": partial(_start, Delete(), f"NOT {_RUNS}"),
-    "POST /decision-instances/deletion": partial(_start, DeleteEvaluation(), "1", resource=DECISION_INSTANCES),
-    "POST /resources/{key}/deletion": _delete_history,
-    "POST /batch-operations/search": partial(search, BATCHES),
-    "GET /batch-operations/{name}": partial(get, BATCHES),
-    "POST /batch-operation-items/search": partial(search, BATCH_ITEMS),
-    "POST /batch-operations/{name}/cancellation": lambda it: it.view.repairs.stop(_find_unfinished(it)),
-    "POST /batch-operations/{name}/suspension": lambda it: it.view.repairs.suspend(_find_unfinished(it)),
-    "POST /batch-operations/{name}/resumption": lambda it: it.view.repairs.suspend(
-        _find_unfinished(it), is_suspended=False
-    ),
-}
+@route(
+    "POST", "/batch-operations/{name}/cancellation", scopes=(Scope.WRITE,), audit_name="stop_repair", forwarding=CHANGE
+)
+def _cancel(request: RepairRequest) -> None:
+    request.view.repairs.stop(_find_unfinished(request))
+
+
+@route("POST", "/batch-operations/{name}/suspension", scopes=(Scope.WRITE,), forwarding=CHANGE)
+def _suspend(request: RepairRequest) -> None:
+    request.view.repairs.suspend(_find_unfinished(request))
+
+
+@route("POST", "/batch-operations/{name}/resumption", scopes=(Scope.WRITE,), forwarding=CHANGE)
+def _resume(request: RepairRequest) -> None:
+    request.view.repairs.suspend(_find_unfinished(request), is_suspended=False)
+
+
+route.add(
+    "POST",
+    "/process-instances/cancellation",
+    partial(_start, Cancel(), f"{_RUNS} AND i.caller IS NULL"),
+    scopes=(Scope.WRITE,),
+    needs=Scope.READ_INSTANCES,
+    audit_name="start_repair",
+    forwarding=_BY_FILTER,
+)
+route.add(
+    "POST",
+    "/process-instances/incident-resolution",
+    partial(_start, Retry(), _SHOWS_INCIDENT),
+    scopes=(Scope.WRITE,),
+    needs=Scope.READ_INSTANCES,
+    audit_name="start_repair",
+    forwarding=_BY_FILTER,
+)
+route.add(
+    "POST",
+    "/process-instances/deletion",
+    partial(_start, Delete(), f"NOT {_RUNS}"),
+    scopes=(Scope.ERASE,),
+    needs=Scope.READ_INSTANCES,
+    audit_name="start_erasure",
+    forwarding=_BY_FILTER,
+)
+route.add(
+    "POST",
+    "/decision-instances/deletion",
+    partial(_start, DeleteEvaluation(), "1", resource=DECISION_INSTANCES),
+    scopes=(Scope.ERASE,),
+    needs=Scope.READ_INSTANCES,
+    audit_name="start_erasure",
+    forwarding=_BY_FILTER,
+)
+route.add(
+    "POST",
+    "/batch-operations/search",
+    partial(search, BATCHES),
+    scopes=(Scope.READ_INSTANCES, Scope.WRITE),
+    forwarding=SEARCH,
+)
+route.add("GET", "/batch-operations/{name}", partial(get, BATCHES), scopes=(Scope.READ_INSTANCES, Scope.WRITE))
+route.add(
+    "POST",
+    "/batch-operation-items/search",
+    partial(search, BATCH_ITEMS),
+    scopes=(Scope.READ_INSTANCES, Scope.WRITE),
+    forwarding=SEARCH,
+)

@@ -70,7 +70,7 @@ RepairRequest: TypeAlias = FeatureRequest[_View]
 route = Router[RepairRequest]()
 
 
-@route("POST", "repairs", proxy_status=HTTPStatus.ACCEPTED)
+@route("POST", "repairs", proxy_status=HTTPStatus.ACCEPTED, has_dry_run=True)
 async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schemas.Repair | schemas.DryRun:
     """Repair one or many instances.
 

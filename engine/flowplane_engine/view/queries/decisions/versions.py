@@ -11,6 +11,7 @@ from flowplane_engine.languages.dmn.outline import list_knowledge, list_variable
 from flowplane_engine.languages.dmn.reader import restore_file
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page
 from flowplane_engine.view.history.tables.rows import read_rows
@@ -53,7 +54,7 @@ async def get_decision(request: ViewRequest) -> schemas.DecisionDetail:
     return {**version, "parts": parts, "variables": list_variables(decisions)}
 
 
-@route("POST", "decisions/{decision_key}/try")
+@route("POST", "decisions/{decision_key}/try", credential_needs=Scope.READ, audit_name=None)
 async def try_decision(request: ViewRequest, body: schemas.DecisionInputs) -> schemas.DecisionOutcome:
     """Try a decision.
 

@@ -9,15 +9,16 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, ValueKind, compare, whether
 from flowplane_engine.view.queries.searches.pages import get, search
 from flowplane_engine.view.queries.searches.places import business_id_of, in_element, in_instance
 from flowplane_engine.view.queries.searches.resource import TENANT, ResultMember, Searchable, choice, column
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from flowplane_engine.view.queries.request import ViewRequest
     from flowplane_engine.view.queries.searches.operators import Bindings
 
 _OF_FILE: Final = {
@@ -117,11 +118,10 @@ _DETAILS: Final = {
 }
 _WITH_DETAILS: Final = replace(DECISION_INSTANCES, members={**DECISION_INSTANCES.members, **_DETAILS})
 
-ROUTES: Final[dict[str, Callable[[ViewRequest], object]]] = {
-    "POST /decision-definitions/search": partial(search, _DECISIONS),
-    "GET /decision-definitions/{key}": partial(get, _DECISIONS),
-    "POST /decision-requirements/search": partial(search, _FILES),
-    "GET /decision-requirements/{key}": partial(get, _FILES),
-    "POST /decision-instances/search": partial(search, DECISION_INSTANCES),
-    "GET /decision-instances/{name}": partial(get, _WITH_DETAILS),
-}
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route.add("POST", "/decision-definitions/search", partial(search, _DECISIONS), forwarding=SEARCH)
+route.add("GET", "/decision-definitions/{key}", partial(get, _DECISIONS))
+route.add("POST", "/decision-requirements/search", partial(search, _FILES), forwarding=SEARCH)
+route.add("GET", "/decision-requirements/{key}", partial(get, _FILES))
+route.add("POST", "/decision-instances/search", partial(search, DECISION_INSTANCES), forwarding=SEARCH)
+route.add("GET", "/decision-instances/{name}", partial(get, _WITH_DETAILS))

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Final
+from functools import partial
+from typing import Any, Final
 
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, whether
-from flowplane_engine.view.queries.searches.pages import read_query, search
+from flowplane_engine.view.queries.searches.pages import get, read_query, search
 from flowplane_engine.view.queries.searches.resource import TENANT, Searchable, choice, column, flag
-
-if TYPE_CHECKING:
-    from flowplane_engine.view.queries.request import ViewRequest
 
 IS_LATEST: Final = """d.key = (SELECT o.key FROM definitions o CROSS JOIN definition_details od ON od.key = o.key
     WHERE o.process_id = d.process_id AND od.deleted_at IS NULL ORDER BY o.version DESC LIMIT 1)"""
@@ -40,8 +42,14 @@ DEFINITIONS: Final = Searchable(
     filters={"isLatestVersion": whether(IS_LATEST, otherwise="1")},
 )
 
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
 
+
+@route("POST", "/process-definitions/search", forwarding=SEARCH)
 def search_definitions(request: ViewRequest) -> dict[str, Any]:
     """Return a page. Clients that know no `state` must not be offered a deleted definition."""
     has_state = (read_query(request).filter or {}).get("state")
     return search(DEFINITIONS, request, "1" if has_state else "dd.deleted_at IS NULL")
+
+
+route.add("GET", "/process-definitions/{key}", partial(get, DEFINITIONS))

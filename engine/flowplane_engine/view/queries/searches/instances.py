@@ -3,12 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.view.history.calls import INCIDENT_MARKS, WITH_CALLED
 from flowplane_engine.view.history.details import ELEMENT_TYPES
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME, compare, refuse, whether
+from flowplane_engine.view.queries.searches.pages import get, search
 from flowplane_engine.view.queries.searches.places import (
     business_id_of,
     in_instance,
@@ -132,3 +138,9 @@ INSTANCES: Final = Searchable(
     where="likelihood(i.state IN ('active', 'completed', 'canceled'), 0.2)",
     order=("startDate",),
 )
+
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route.add("POST", "/process-instances/search", partial(search, INSTANCES), forwarding=SEARCH)
+route.add("GET", "/process-instances/{key}", partial(get, INSTANCES))
+route.add("POST", "/element-instances/search", partial(search, ELEMENTS), forwarding=SEARCH)
+route.add("GET", "/element-instances/{key}", partial(get, ELEMENTS))

@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.view.history.jobs import MAX_DISTANCE
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME
+from flowplane_engine.view.queries.searches.pages import search
 from flowplane_engine.view.queries.searches.places import business_id_of, in_instance, in_model
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag, json_value, word
 
@@ -109,3 +115,6 @@ JOBS: Final = Searchable(
         "listenerEventType": _skip_plain(_LISTENER_EVENTS, "UNSPECIFIED"),
     },
 )
+
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route.add("POST", "/jobs/search", partial(search, JOBS), forwarding=SEARCH)

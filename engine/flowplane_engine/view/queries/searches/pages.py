@@ -35,7 +35,7 @@ _MAX_PAGE_BYTES: Final = 16 * 1024 * 1024
 
 
 class SearchQuery(msgspec.Struct):
-    """The body of a search. The node has refused other members (`node.rest.reads`)."""
+    """The body of a search. The node has refused other members (`node.rest.forwarding`)."""
 
     filter: dict[str, Any] | None = None
     sort: list[SortOption] | None = None

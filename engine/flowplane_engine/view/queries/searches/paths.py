@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 import json
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Forwarding, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.definitions import DEFINITIONS
 from flowplane_engine.view.queries.searches.instances import ELEMENT_STATES, ELEMENTS, INSTANCES
 from flowplane_engine.view.queries.searches.operators import Bindings
 from flowplane_engine.view.queries.searches.pages import get, read_query
-
-if TYPE_CHECKING:
-    from flowplane_engine.view.queries.request import ViewRequest
 
 _FLOWS: Final = """
 SELECT s.incoming_flows, e.flows, sd.gateway_flow FROM elements e CROSS JOIN steps s ON s.id = e.step
@@ -35,7 +36,10 @@ FROM elements e CROSS JOIN step_details sd ON sd.id = e.step
 WHERE e.instance IN ({{}}) AND {ELEMENTS.where} AND (sd.type != 'MULTI_INSTANCE_BODY' OR {_IS_BLOCKED})
 GROUP BY 1 ORDER BY min(e.step)"""
 
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
 
+
+@route("GET", "/process-instances/{key}/sequence-flows")
 def list_flows(request: ViewRequest) -> dict[str, Any]:
     """Return each sequence flow that an instance has taken, once."""
     instance = get(INSTANCES, request)
@@ -47,6 +51,7 @@ def list_flows(request: ViewRequest) -> dict[str, Any]:
     return {"items": [{"sequenceFlowId": f"{request.key}_{flow}", "elementId": flow, **common} for flow in flows]}
 
 
+@route("GET", "/process-instances/{key}/call-hierarchy")
 def list_callers(request: ViewRequest) -> list[Any]:
     """Return the instances from the root down to this one, or none if nothing has called it."""
     is_called = get(INSTANCES, request)["parentElementInstanceKey"]
@@ -55,12 +60,14 @@ def list_callers(request: ViewRequest) -> list[Any]:
     return []
 
 
+@route("GET", "/process-instances/{key}/statistics/element-instances")
 def count_in_instance(request: ViewRequest) -> dict[str, Any]:
     """Return the counts at each element that an instance has reached."""
     get(INSTANCES, request)
     return {"items": read_rows(request.database, _COUNTS.format("?"), (request.key,))}
 
 
+@route("POST", "/process-definitions/{key}/statistics/element-instances", forwarding=Forwarding(optional=("filter",)))
 def count_in_definition(request: ViewRequest) -> dict[str, Any]:
     """Return the counts at each element for a definition's instances that match a filter."""
     get(DEFINITIONS, request)

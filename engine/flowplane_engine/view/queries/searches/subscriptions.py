@@ -2,12 +2,18 @@
 
 from __future__ import annotations
 
+from functools import partial
 from typing import Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.view.history.subscriptions import START_KEY
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.definitions import IS_LATEST
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME
+from flowplane_engine.view.queries.searches.pages import search
 from flowplane_engine.view.queries.searches.places import business_id_of, in_element, in_instance, in_model, of_step
 from flowplane_engine.view.queries.searches.resource import Searchable, choice, column, json_value, word
 
@@ -71,3 +77,7 @@ CORRELATIONS: Final = Searchable(
         **_COMMON,
     },
 )
+
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, scopes=(Scope.READ_INSTANCES,))
+route.add("POST", "/message-subscriptions/search", partial(search, SUBSCRIPTIONS), forwarding=SEARCH)
+route.add("POST", "/correlated-message-subscriptions/search", partial(search, CORRELATIONS), forwarding=SEARCH)

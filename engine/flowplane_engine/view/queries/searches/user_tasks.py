@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any, Final
+from typing import Any, Final
 
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.conditions import read_date, read_tests
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES, choose_states
 from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.scopes import name_scopes
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TEXT, ValueKind, compare
 from flowplane_engine.view.queries.searches.pages import get, read_query, search
@@ -22,11 +25,6 @@ from flowplane_engine.view.queries.searches.places import (
 )
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, json_value
 from flowplane_engine.view.queries.searches.variables import VARIABLES, by_variables
-
-if TYPE_CHECKING:
-    from collections.abc import Callable
-
-    from flowplane_engine.view.queries.request import ViewRequest
 
 _DATE: Final = ValueKind(read_date, str)
 _LIST_KINDS: Final = ("assignee", "candidateUser", "candidateGroup")
@@ -88,7 +86,10 @@ _LISTED_MEMBERS: Final = {
     "creationDate": column("l.created", _DATE, is_required=True),
 }
 
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST, is_internal=True)
 
+
+@route("POST", "/user-tasks/search")
 def _search(request: ViewRequest) -> dict[str, Any]:
     """The node has checked the filter."""
     conditions = USER_TASKS.drop_unset(read_query(request).filter or {})
@@ -141,6 +142,8 @@ def _write_source(kind: str, place: int, state: str) -> str:
         AND l.kind = '{kind}' AND l.name = :name{place} AND l.state = '{state}' AND NOT {earlier}"""
 
 
+@route("POST", "/user-tasks/{key}/variables/search")
+@route("POST", "/user-tasks/{key}/effective-variables/search")
 def _search_variables(request: ViewRequest) -> dict[str, Any]:
     """For a task that has ended, these are the last values in its scopes."""
     task = get(USER_TASKS, request)
@@ -149,10 +152,9 @@ def _search_variables(request: ViewRequest) -> dict[str, Any]:
     return search(replace(VARIABLES, order=("name",)), request, _VISIBLE, scopes=scopes, instance=instance)
 
 
-ROUTES: Final[dict[str, Callable[[ViewRequest], object]]] = {
-    "POST /user-tasks/search": _search,
-    "GET /user-tasks/{key}": partial(get, USER_TASKS),
-    "GET /user-tasks/{key}/form": lambda request: int(get(USER_TASKS, request)["formKey"] or 0),
-    "POST /user-tasks/{key}/variables/search": _search_variables,
-    "POST /user-tasks/{key}/effective-variables/search": _search_variables,
-}
+@route("GET", "/user-tasks/{key}/form")
+def _get_form_key(request: ViewRequest) -> int:
+    return int(get(USER_TASKS, request)["formKey"] or 0)
+
+
+route.add("GET", "/user-tasks/{key}", partial(get, USER_TASKS))

@@ -5,12 +5,16 @@ from __future__ import annotations
 from contextlib import suppress
 from dataclasses import replace
 from decimal import Decimal
+from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
+from flowplane_engine.protocol.routes.dialects import Dialect
 from flowplane_engine.protocol.searches.conditions import (
     JSON_OPERAND,
     list_variable_conditions,
@@ -19,12 +23,13 @@ from flowplane_engine.protocol.searches.conditions import (
 )
 from flowplane_engine.view.history.tables.database import INDEXED_VALUE
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, compact_json
+from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, any_of, compare
+from flowplane_engine.view.queries.searches.pages import get, search
 from flowplane_engine.view.queries.searches.places import in_element, in_instance
 from flowplane_engine.view.queries.searches.resource import ResultMember, Searchable, column, flag
 
 if TYPE_CHECKING:
-    from flowplane_engine.view.queries.request import ViewRequest
     from flowplane_engine.view.queries.searches.operators import Bindings, FieldFilter
 
 # What a search shows of a value, unless it asks for all.
@@ -144,3 +149,14 @@ def choose_variables(request: ViewRequest) -> Searchable:
     if truncates not in ("true", "false"):
         raise Refused("The query parameter truncateValues is true or false.")
     return _PREVIEWS if truncates == "true" else VARIABLES
+
+
+route = Router[ViewRequest](FIRST_SEARCHES, dialect=Dialect.REST)
+
+
+@route("POST", "/variables/search", scopes=(Scope.READ_INSTANCES,), forwarding=SEARCH)
+def _search(request: ViewRequest) -> object:
+    return search(choose_variables(request), request)
+
+
+route.add("GET", "/variables/{key}", partial(get, VARIABLES), is_internal=True)

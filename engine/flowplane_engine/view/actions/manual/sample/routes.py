@@ -6,6 +6,7 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 from flowplane_engine.protocol.refusals import Refused
+from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router, Since
 from flowplane_engine.view.actions.manual import schemas
 from flowplane_engine.view.actions.manual.sample import models
@@ -44,7 +45,7 @@ def get_sample(request: _Request) -> schemas.SampleShop:
     return _describe(request)
 
 
-@route("POST", "sample")
+@route("POST", "sample", credential_needs=Scope.WRITE_MODELS)
 async def add_sample(request: _Request) -> schemas.SampleShop:
     """Add the sample shop, or what is missing of it.
 
@@ -62,7 +63,7 @@ async def add_sample(request: _Request) -> schemas.SampleShop:
         return _describe(request)
 
 
-@route("DELETE", "sample")
+@route("DELETE", "sample", credential_needs=Scope.WRITE_MODELS)
 async def remove_sample(request: _Request) -> None:
     """Remove the sample shop with its instances.
 

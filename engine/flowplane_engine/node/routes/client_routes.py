@@ -1,0 +1,14 @@
+"""Lists the routes at a node's address for clients."""
+
+from __future__ import annotations
+
+from flowplane_engine.node.rest.service import load_table
+from flowplane_engine.node.routes import control_routes
+from flowplane_engine.protocol.routes.declaration import Declaration, Process
+from flowplane_engine.protocol.routes.exported import read_view_routes
+
+
+def list_client_routes() -> list[Declaration]:
+    """Return the routes of all dialects, whether the node serves them or the view."""
+    own_rest_routes = [route for route in load_table().routes if route.process is Process.NODE]
+    return [*own_rest_routes, *control_routes.list_routes(), *read_view_routes()]
