@@ -78,7 +78,8 @@ class View:
         self.events = EventStore(self.follower, settings)
         self.event_follower = EventFollower(self.events, self.follower, database)
         self.follower.others.append(self.event_follower.follow)
-        holds, self._shortages = Holds(database), Shortages()
+        holds = Holds(database)
+        self._shortages = Shortages()
         self.stalls = StallFinder(database, lambda stalls: holds.explain(stalls, self.follower.progress))
         self.retention = Retention(store)
         self.key_variables = store.open(Section.BUSINESS_KEYS, KeyVariable)
@@ -119,7 +120,9 @@ class View:
     @property
     def retention_time(self) -> int:
         """The time by which history ages. A test that skips a year still asserts on what came before."""
-        return 0 if self.settings.is_test else self.follower.progress.now
+        if self.settings.is_test:
+            return 0
+        return self.follower.progress.now
 
     def reload(self) -> None:
         """As a standby, read the settings again."""
@@ -135,7 +138,10 @@ class View:
         if self.follower.state is ViewState.NO_SPACE and not self.follower.as_of:
             # The view has started paused, so every wait in its tables may have ended long ago.
             now = None
-        in_workflows = [] if now is None else [*self.stalls.find(now), *self.monitors.find_stalls(now)]
+        if now is None:
+            in_workflows = []
+        else:
+            in_workflows = [*self.stalls.find(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
         progress = self.follower.progress
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]

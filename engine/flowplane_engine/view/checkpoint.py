@@ -81,11 +81,16 @@ def _copy(original: Path, target: Path, origin: str, checkpoint: Checkpoint) -> 
 
 def _read_positions(database: sqlite3.Connection, table: str) -> dict[Any, int]:
     exists = database.execute("SELECT 1 FROM sqlite_master WHERE name = ?", (table,)).fetchone()
-    return dict(database.execute(f"SELECT id, position FROM {table}")) if exists else {}
+    if exists:
+        return dict(database.execute(f"SELECT id, position FROM {table}"))
+    return {}
 
 
 def _main(data: str, origin: str = "", target: str = "") -> None:
-    checkpoint = take_checkpoint(Path(data), origin, Path(target)) if target else scrub(Path(data))
+    if target:
+        checkpoint = take_checkpoint(Path(data), origin, Path(target))
+    else:
+        checkpoint = scrub(Path(data))
     sys.stdout.buffer.write(msgspec.json.encode(checkpoint))
 
 

@@ -72,7 +72,9 @@ def _find_tolerated_excess(view: View, excess_bytes: int) -> Generator[None, Non
         return 0
     surplus = max(deletable - view.settings.max_bytes // 2, 0)
     # Without a surplus, what the view stores during this round must not count as an excess either.
-    return excess_bytes - surplus if surplus else excess_bytes + view.settings.max_bytes
+    if surplus:
+        return excess_bytes - surplus
+    return excess_bytes + view.settings.max_bytes
 
 
 def is_disk_short(view: View) -> bool:

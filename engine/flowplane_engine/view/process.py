@@ -67,7 +67,9 @@ class ViewProcess:
     async def run(self, connection: socket.socket) -> None:
         """Run until the node closes the connection."""
         self._started: asyncio.Future[View] = asyncio.get_running_loop().create_future()
-        self._has_progress, self._is_chosen, self._is_active = asyncio.Event(), asyncio.Event(), asyncio.Event()
+        self._has_progress = asyncio.Event()
+        self._is_chosen = asyncio.Event()
+        self._is_active = asyncio.Event()
         async with await Channel.open(connection, self._reply) as channel:
             self._channel = channel
             tasks = channel.receiving, asyncio.create_task(self._work())
@@ -91,8 +93,12 @@ class ViewProcess:
     async def _follow_freeze(self, view: View) -> None:
         """Stop all that changes settings or reaches the outside while the cluster is frozen for a move."""
         while True:
-            self._quiet_for, number = 0, self._progress.sealed_for
-            work = [self._become_quiet(number)] if number else [view.alerts.watch(), self._erase(view), self._act(view)]
+            self._quiet_for = 0
+            number = self._progress.sealed_for
+            if number:
+                work = [self._become_quiet(number)]
+            else:
+                work = [view.alerts.watch(), self._erase(view), self._act(view)]
             changed = asyncio.create_task(self._wait_for_other_freeze(number))
             tasks = {changed, *map(asyncio.create_task, work)}
             while changed in tasks:
@@ -196,7 +202,9 @@ class ViewProcess:
         return messages.encode(await self._serve(request, self._follow(request.progress)))
 
     def _report(self, view: View) -> Stored:
-        follower, replicator, events = view.follower, self._replicator, self._progress.events
+        follower = view.follower
+        replicator = self._replicator
+        events = self._progress.events
         # While the encryption key changes, a standby that has the new one should take over.
         may_lack_settings = replicator.mirror.locked and not self._is_chosen.is_set()
         view.events.sync()
@@ -306,7 +314,8 @@ class ViewProcess:
                     store_presence(self._database, job_type, name, progress.now, progress.now)
 
     async def _keep_up(self, view: View) -> None:
-        rounds, periods = 0, view.retention.periods
+        rounds = 0
+        periods = view.retention.periods
         short_rounds = 0
         while True:
             await asyncio.sleep(_UPKEEP_SECONDS)

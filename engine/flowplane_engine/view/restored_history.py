@@ -56,7 +56,8 @@ _OWN_TABLES: Final = f"tbl_name NOT IN {HISTORY_TABLES} AND name NOT LIKE 'sqlit
 async def open_history(settings: ViewSettings, progress: Progress) -> sqlite3.Connection:
     """Return the connection to the file."""
     data = Path(settings.data)
-    file, restored = data / ORIGINALS[HISTORY_COPY], data / RESTORED_HISTORY
+    file = data / ORIGINALS[HISTORY_COPY]
+    restored = data / RESTORED_HISTORY
     if restored.exists():
         with closing(open_database(file, None)) as current:
             is_taken = read_origin(current) == settings.origin
@@ -79,7 +80,10 @@ def _prepare(restored: Path, current: Path, settings: ViewSettings, progress: Pr
         if was_damaged or (plan.lacks_checkpoint and not list_losses(database, progress.now)):
             # The history now begins at the backup's snapshots.
             lost_records = sum(steps.snapshot_position for steps in plan.partitions.values())
-            cause = LossCause.DAMAGE if was_damaged else LossCause.DISK_SHORTAGE
+            if was_damaged:
+                cause = LossCause.DAMAGE
+            else:
+                cause = LossCause.DISK_SHORTAGE
             LossCounter(database, cause, progress.now).add(LossKind.RECORDS, lost_records)
         # The log of a partition that was not added yet begins again.
         database.execute("DELETE FROM partitions WHERE id > ?", (len(plan.partitions),))
@@ -155,17 +159,22 @@ def _replay(projection: Projection, folder: Path, plan: PartitionPlan, end: int)
 
 
 def _replay_file(projection: Projection, file: Path, end: int) -> Iterator[None]:
-    reader, size, expected, whole = RecordReader(), 0, projection.position + 1, projection.position
+    reader = RecordReader()
+    size = 0
+    expected = projection.position + 1
+    whole = projection.position
     batches: list[StoredBatch] = []
     for position, record in frames.read_all(file):
         if position == expected <= end:
-            expected, size = expected + 1, size + len(record)
+            expected = expected + 1
+            size = size + len(record)
             if (batch := reader.read(record)) is not None:
                 batches.append(batch)
                 whole = position
             if size >= _TRANSACTION_BYTES:
                 projection.store_batches(batches, whole)
-                batches, size = [], 0
+                batches = []
+                size = 0
                 yield
     projection.store_batches(batches, whole)
 

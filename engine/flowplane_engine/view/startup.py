@@ -72,9 +72,18 @@ async def start_view(
     while (replica := await ask(ReadEntries())) is None and (not is_whole or time.monotonic() < deadline):
         await asyncio.sleep(RETRY_SECONDS)
     # A node that has lost its folder restores again, but the cluster has moved on.
-    restored = Restored([], is_copy=False) if replica and replica.id else read_restored(data)
-    origin = Origin.OTHER_CLUSTER if restored.is_copy else Origin.NEWER_REPLICA if restored.is_move else Origin.BACKUP
-    replicator, files = Replicator(data, ask, settings.generation), Files(data)
+    if replica and replica.id:
+        restored = Restored([], is_copy=False)
+    else:
+        restored = read_restored(data)
+    if restored.is_copy:
+        origin = Origin.OTHER_CLUSTER
+    elif restored.is_move:
+        origin = Origin.NEWER_REPLICA
+    else:
+        origin = Origin.BACKUP
+    replicator = Replicator(data, ask, settings.generation)
+    files = Files(data)
     write_entries(files, restored.entries, origin)
     if restored.is_copy:
         pause_outbound(SettingsStore(data))
@@ -82,7 +91,8 @@ async def start_view(
         SenderKeys(SettingsStore(data)).disable_restored(is_copy=restored.is_copy)
     replicator.add([files], replica)
     view = make_view(replicator)
-    view.store.on_change, files.on_reload = files.note_change, view.reload
+    view.store.on_change = files.note_change
+    files.on_reload = view.reload
     parts = _list_other_parts(view)
     for part in parts:
         write_entries(part, restored.entries, origin)

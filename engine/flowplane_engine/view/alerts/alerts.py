@@ -162,7 +162,10 @@ class Alerts:
 
     def _announce(self, alerts: Iterable[int], webhooks: list[Channel]) -> None:
         for alert in map(self.evaluator.describe, alerts):
-            kind = "alert.closed" if alert["closed_at"] else "alert.opened"
+            if alert["closed_at"]:
+                kind = "alert.closed"
+            else:
+                kind = "alert.opened"
             for webhook in webhooks:
                 # A filter that has changed since must leave no incident open.
                 may_be_open = webhook.keeps_incidents and alert["closed_at"]

@@ -90,7 +90,8 @@ class Evaluator:
             seconds: the time of a clock that never jumps.
             is_complete: the view could look at all instances. Otherwise `stalls` has at most what lags.
         """
-        found, alerts = self.observe(stalls, now, seconds, is_complete=is_complete), self.list_open()
+        found = self.observe(stalls, now, seconds, is_complete=is_complete)
+        alerts = self.list_open()
         closed = [alerts[key] for key, since in self._gone_since.items() if seconds - since >= 2 * self._delay]
         self._database.executemany("UPDATE alerts SET closed_at = ? WHERE id = ?", [(now, alert) for alert in closed])
         lasting = [key for key, since in self._found_since.items() if seconds - since >= self._delay]
@@ -111,7 +112,10 @@ class Evaluator:
         found = {stall.id: stall for stall in stalls if is_settled or stall.reason in WITHOUT_INSTANCES}
         alerts = self.list_open()
         # A full list may have left out any stall.
-        gone = [key for key in alerts if key not in found] if is_settled and len(stalls) < MAX_STALLS else []
+        if is_settled and len(stalls) < MAX_STALLS:
+            gone = [key for key in alerts if key not in found]
+        else:
+            gone = []
         self._found_since = {key: self._found_since.get(key, seconds) for key in found if key not in alerts}
         self._gone_since = {
             key: self._gone_since.get(key, seconds) for key in gone if not self._is_forgotten(alerts[key], now)

@@ -99,7 +99,9 @@ def _describe_webhook(request: _Request, webhook: Channel) -> schemas.Webhook:
     }
     if webhook.headers:
         described["header_names"] = list(webhook.headers)
-    return described if webhook.kind == DEFAULT_CHANNEL else {**described, "kind": webhook.kind}
+    if webhook.kind == DEFAULT_CHANNEL:
+        return described
+    return {**described, "kind": webhook.kind}
 
 
 def _find_webhook(request: _Request) -> Channel:
@@ -211,11 +213,13 @@ def change_webhook(request: _Request) -> schemas.Webhook:
 
     It keeps its secret and its queue.
     """
-    webhook, given = _find_for_change(request), request.read_change(schemas.WebhookChange)
+    webhook = _find_for_change(request)
+    given = request.read_change(schemas.WebhookChange)
     is_paused = given.pop("is_paused", webhook.is_paused)
     with refusing_invalid():
         refuse_changes(given, "webhook", kind=webhook.kind)
-        webhook = _merge(webhook, given).clean(request.view.settings.networks) if given else webhook
+        if given:
+            webhook = _merge(webhook, given).clean(request.view.settings.networks)
     if given or is_paused != webhook.is_paused:
         webhook = webhook.revise(is_paused=is_paused, changed_by=request.actor_id)
         _refuse_repeat(request, webhook)

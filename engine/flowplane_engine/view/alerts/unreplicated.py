@@ -59,7 +59,8 @@ class UnreplicatedAlerts:
         # A successor finds the same problem, and announces it under another id.
         if (alert := self._evaluator.describe(alert_id))["stall"]["reason"] not in WITHOUT_INSTANCES:
             return False
-        message_id, opened_at = f"msg_{secrets.token_hex(16)}", to_ms(alert["opened_at"])
+        message_id = f"msg_{secrets.token_hex(16)}"
+        opened_at = to_ms(alert["opened_at"])
         self._announcements.append(_Announcement(message_id, webhook_id, alert_id, opened_at, alert["stall"]))
         self._store()
         return True

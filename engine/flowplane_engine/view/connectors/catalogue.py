@@ -93,7 +93,9 @@ class ConnectorCatalogue:
             self._stamp, self._latest = models.stamp, {*{versions[key].process_id: key for key in deployed}.values()}
 
     def _index(self, versions: dict[int, ModelConnectors]) -> None:
-        self.versions, self.hooks, self._keys = versions, {}, {}
+        self.versions = versions
+        self.hooks = {}
+        self._keys = {}
         self.has_calls = any(it.calls for it in versions.values())
         for key, version in versions.items():
             self._keys.setdefault(version.process_id, []).append(key)
@@ -121,7 +123,8 @@ class ConnectorCatalogue:
         newest: dict[tuple[str, str], int] = {}
         selected = []
         for hook in sorted(hooks, key=lambda it: -it.process_key):
-            key, topic = hook.process_key, (hook.process_id, hook.message)
+            key = hook.process_key
+            topic = (hook.process_id, hook.message)
             if newest.get(topic, key) == key and (self.is_latest(key) if hook.is_start else self.is_in_use(key)):
                 newest[topic] = key
                 selected.append(hook)
@@ -166,9 +169,13 @@ def _read_version(key: int, process_id: str, file: bytes) -> ModelConnectors:
         if (settings := http_settings.read_webhook(xml)) is not None:
             faults = list(http_settings.list_webhook_faults(xml, settings))
             reference = http_settings.find_message_reference(xml)
-            message = _read_name(source.definitions.get(reference)) if reference else ""
+            if reference:
+                message = _read_name(source.definitions.get(reference))
+            else:
+                message = ""
             faults += ["has a message whose name depends on variables"] if reference and not message else []
-            is_start, fault = http_settings.starts_process(xml), f"It {faults[0]}." if faults else ""
+            is_start = http_settings.starts_process(xml)
+            fault = f"It {faults[0]}." if faults else ""
             version.hooks.append(InboundHook(key, process_id, element_id, settings, message, is_start, fault))
     return version
 

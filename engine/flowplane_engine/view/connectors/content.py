@@ -38,7 +38,11 @@ class FilePart(NamedTuple):
 
 def to_text(value: Any) -> str:
     """Return a value as a field of a form has it."""
-    return "" if value is None else encode_json(value).decode() if isinstance(value, dict | list) else as_text(value)
+    if value is None:
+        return ""
+    if isinstance(value, dict | list):
+        return encode_json(value).decode()
+    return as_text(value)
 
 
 def is_true(value: Any) -> bool:
@@ -67,11 +71,15 @@ def read_headers(value: Any) -> dict[str, str]:
     """Return a model's headers in lower case, without those about the connection. Raises `Unusable`."""
     headers: dict[str, str] = {}
     for given, item in list_fields(read_context(value, "headers")):
-        name, text = given.strip().lower(), to_text(item).strip()
+        name = given.strip().lower()
+        text = to_text(item).strip()
         if not HEADER_NAME.fullmatch(name) or not re.fullmatch("[\t -~]*", text):
             raise Unusable("A header needs a name without spaces, and a value of one line. Both must be ASCII.")
         if not _CONNECTION_HEADERS.fullmatch(name):
-            headers[name] = f"{headers[name]}, {text}".strip() if name in headers else text
+            if name in headers:
+                headers[name] = f"{headers[name]}, {text}".strip()
+            else:
+                headers[name] = text
     return headers
 
 

@@ -82,7 +82,8 @@ class InboundHooks:
             return InboundResponse(HTTPStatus.INTERNAL_SERVER_ERROR, detail="The webhook has failed unexpectedly.")
 
     async def _find_hooks(self, request: InboundRequest) -> list[InboundHook]:
-        state, catalogue = self._state, self._state.catalogue
+        state = self._state
+        catalogue = self._state.catalogue
         if not state.is_enabled:
             raise Refused(NO_WEBHOOK, HTTPStatus.NOT_FOUND)
         if state.follower.progress.sealed_for or not state.follower.progress.is_current:
@@ -96,7 +97,8 @@ class InboundHooks:
 
     def _match(self, request: InboundRequest) -> list[InboundHook]:
         wanted = unquote(request.target.partition("?")[0].split("/", 2)[2]).strip("/").encode()
-        vault, found = Vault(self._state.settings.read_values()), []
+        vault = Vault(self._state.settings.read_values())
+        found = []
         for context, hooks in self._state.catalogue.hooks.items():
             with suppress(Unusable):
                 # The address is often the only credential.
@@ -136,7 +138,9 @@ class InboundHooks:
 
     async def _admit(self, request: InboundRequest, hooks: list[InboundHook]) -> list[HookCall]:
         """Return a call for each webhook that accepts the caller."""
-        secrets, calls, refusals = self._state.settings.read_values(), [], []
+        secrets = self._state.settings.read_values()
+        calls = []
+        refusals = []
         vault = Vault(secrets, self._state.settings.list_marked_settings())
         for hook in (it for it in hooks if _read_method(it) in ("ANY", request.method)):
             call = HookCall(request, hook, vault, self._state.follower.estimate_now())
@@ -183,7 +187,10 @@ class InboundHooks:
         if reply.is_success:
             result = decode_json(reply.body)
             keys = {name: int(result[name]) for name in ("processInstanceKey", "messageKey") if name in result}
-            variables = {"variables": result["variables"]} if plan.awaits_completion else {}
+            if plan.awaits_completion:
+                variables = {"variables": result["variables"]}
+            else:
+                variables = {}
             return {**keys, "tenantId": result["tenantId"], **variables}
         if plan.is_publication and reply.title == "ALREADY_EXISTS":
             return {}
@@ -208,7 +215,9 @@ def _explain(status: HTTPStatus, hooks: list[InboundHook]) -> dict[str, str]:
         return {"allow": ", ".join(sorted({it for it in map(_read_method, hooks) if it.encode().isalpha()}))[:100]}
     # Some senders give their password only when they are asked for it.
     is_basic = any(it.settings.get("auth.type", "").upper() == "BASIC" for it in hooks)
-    return {"www-authenticate": 'Basic realm="webhook"'} if is_basic and status is HTTPStatus.UNAUTHORIZED else {}
+    if is_basic and status is HTTPStatus.UNAUTHORIZED:
+        return {"www-authenticate": 'Basic realm="webhook"'}
+    return {}
 
 
 def _is_activated(call: HookCall) -> bool:
@@ -223,8 +232,12 @@ def _uses_documents(call: HookCall) -> bool:
 
 
 def _plan(call: HookCall) -> _Plan:
-    hook, settings = call.hook, call.hook.settings
-    variables = {settings["resultVariable"]: call.masked} if "resultVariable" in settings else {}
+    hook = call.hook
+    settings = call.hook.settings
+    if "resultVariable" in settings:
+        variables = {settings["resultVariable"]: call.masked}
+    else:
+        variables = {}
     mapped = call.evaluate("resultExpression", call.masked)
     if not isinstance(mapped, dict | None):
         raise Refused("The webhook's resultExpression gives no context.", HTTPStatus.UNPROCESSABLE_ENTITY)
@@ -262,12 +275,16 @@ def _read_key(call: HookCall, name: str, *, is_required: bool) -> str:
 
 
 def _describe_result(call: HookCall, correlation: Json) -> InboundResponse:
-    settings, variables = call.hook.settings, call.masked | {"correlation": correlation}
+    settings = call.hook.settings
+    variables = call.masked | {"correlation": correlation}
     try:
         if "responseExpression" in settings:
             return _make_response(call.evaluate("responseExpression", variables), call.vault)
         has_body = "responseBodyExpression" in settings
-        body = call.evaluate("responseBodyExpression", variables) if has_body else correlation
+        if has_body:
+            body = call.evaluate("responseBodyExpression", variables)
+        else:
+            body = correlation
         return _make_response({"body": body}, call.vault)
     except (Refused, Unusable, EvaluationError) as error:
         # After an error, the caller would send the request again.
@@ -282,7 +299,10 @@ def _make_response(value: Any, vault: Vault) -> InboundResponse:
     body = vault.mask(given.get("body"), "response")
     if isinstance(body, str):
         headers.setdefault("content-type", "text/plain; charset=utf-8")
-    encoded = b"" if status in (HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED) else to_text(body).encode()
+    if status in (HTTPStatus.NO_CONTENT, HTTPStatus.NOT_MODIFIED):
+        encoded = b""
+    else:
+        encoded = to_text(body).encode()
     if len(encoded) > _MAX_RESPONSE_BYTES or len(encode_json(headers)) > _MAX_HEADER_BYTES:
         raise Unusable("A response can have at most 1 MB, and 8 kB of headers.")
     return InboundResponse(status, encoded, headers)

@@ -77,7 +77,8 @@ class IssuerKeys:
                     known.next_fetch_at = now + _REFETCH_SECONDS
                     with suppress(RemoteFailed, *_INVALID):
                         response = await self._http_client.send(target, {}, b"", "GET")
-                        known.keys, known.expires_at = _read_keys(response.body), now + _KEYS_SECONDS
+                        known.keys = _read_keys(response.body)
+                        known.expires_at = now + _KEYS_SECONDS
         if known.expires_at < time.monotonic():
             raise Refused("The keys of the token's issuer cannot be read now.", HTTPStatus.SERVICE_UNAVAILABLE)
         return [it for it in known.keys if key_id in (None, it.kid)]
@@ -110,8 +111,10 @@ def authenticate(call: HookCall, keys: list[Any]) -> None:
 
 
 def _check_signature(call: HookCall) -> None:
-    headers, scopes = call.request.headers, {it.upper() for it in _read_list(call.read("hmacScopes"))}
-    key, algorithm = _require(call, "hmacSecret").encode(), read_hmac_algorithm(call.hook.settings)
+    headers = call.request.headers
+    scopes = {it.upper() for it in _read_list(call.read("hmacScopes"))}
+    key = _require(call, "hmacSecret").encode()
+    algorithm = read_hmac_algorithm(call.hook.settings)
     digests = [hmac.digest(key, it, algorithm) for it in _list_signed(call, scopes or {"BODY"})]
     given = headers.get(_require(call, "hmacHeader").lower(), "").removeprefix(f"{algorithm}=")
     _compare(given, [text for it in digests for text in (it.hex(), it.hex().upper(), base64.b64encode(it).decode())])
@@ -152,7 +155,8 @@ def _list_signed_bodies(call: HookCall) -> list[str]:
 
 
 def _check_token(call: HookCall, keys: list[Any]) -> None:
-    token, names = _read_credentials(call, "bearer"), {"iss": "auth.jwt.issuer", "aud": "auth.jwt.audience"}
+    token = _read_credentials(call, "bearer")
+    names = {"iss": "auth.jwt.issuer", "aud": "auth.jwt.audience"}
     rules: dict[str, Any] = {"exp": {"essential": True}}
     for claim, name in names.items():
         if name in call.hook.settings:
@@ -186,7 +190,9 @@ def _read_credentials(call: HookCall, scheme: str) -> str:
 def _read_list(value: Any) -> list[str]:
     if not isinstance(value, list | str):
         raise Unusable("Its roles and hmacScopes must be lists of texts.")
-    return [to_text(it) for it in value] if isinstance(value, list) else re.findall(r'[^\s,"\[\]]+', value)
+    if isinstance(value, list):
+        return [to_text(it) for it in value]
+    return re.findall(r'[^\s,"\[\]]+', value)
 
 
 def _require(call: HookCall, name: str) -> str:

@@ -44,7 +44,8 @@ class HookCall:
     @cached_property
     def body(self) -> Any:
         """JSON, the fields of a form, or text. Raises `Refused`."""
-        body, content_type = self.request.body, self.request.headers.get("content-type", "")
+        body = self.request.body
+        content_type = self.request.headers.get("content-type", "")
         kind = content.read_media_type(content_type)
         if not body:
             return {}
@@ -55,7 +56,9 @@ class HookCall:
             with suppress(EvaluationError):
                 return decode_json(body)
             raise Refused("The body is not valid JSON.")
-        return _read_form(value) if kind == content.FORM and isinstance(value, str) else value
+        if kind == content.FORM and isinstance(value, str):
+            return _read_form(value)
+        return value
 
     def _read_parts(self, content_type: str) -> Json:
         parts = read_parts(content_type, self.request.body, "The Content-Type needs a boundary.", Refused, _MAX_PARTS)
@@ -81,9 +84,9 @@ class HookCall:
         """Return a setting with its secrets. Raises `Unusable`."""
         text = self.hook.settings.get(name, "")
         try:
-            return (
-                evaluate(text, {}, self._now, self.vault.fill_text) if text[:1] == "=" else self.vault.fill_text(text)
-            )
+            if text[:1] == "=":
+                return evaluate(text, {}, self._now, self.vault.fill_text)
+            return self.vault.fill_text(text)
         except EvaluationError:
             raise Unusable(f"The value of {name} cannot be evaluated.") from None
 

@@ -94,7 +94,8 @@ class RestClient:
         return response._replace(body=body)
 
     async def _authenticate(self, request: OutgoingRequest, settings: Json, vault: Vault) -> _Token | None:
-        token, headers = None, {}
+        token = None
+        headers = {}
         match settings.get("type") or ("" if any(settings.values()) else "noAuth"):
             case "noAuth":
                 pass
@@ -178,7 +179,8 @@ def _redirect(request: OutgoingRequest, response: Response) -> OutgoingRequest:
     following = replace(request, target=target)
     becomes_read = request.method == "POST" or (response.status == HTTPStatus.SEE_OTHER and request.method != "HEAD")
     if becomes_read and response.status not in _REPEATING:
-        following.method, following.body = "GET", b""
+        following.method = "GET"
+        following.body = b""
     if target.origin != before.origin:
         if following.body:
             raise RestCallFailed(

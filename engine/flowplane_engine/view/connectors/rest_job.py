@@ -135,7 +135,10 @@ class RestJob:
                 return report
         except Unusable as fault:
             return JobReport.fail(f"{failure.message} {fault}", variables=failure.variables)
-        retries = max(self._job.retries - 1, 0) if failure.is_retryable else 0
+        if failure.is_retryable:
+            retries = max(self._job.retries - 1, 0)
+        else:
+            retries = 0
         return JobReport.fail(failure.message, retries, max(back_off_ms, self._retry_after_ms), failure.variables)
 
     def _check_headers(self) -> int:
@@ -198,10 +201,8 @@ class RestJob:
         if not (result := read_context(self._evaluate("errorExpression", visible), "errorExpression")):
             return None
         message = to_text(result.get("errorMessage", result.get("message")))[:_MAX_MESSAGE_LENGTH]
-        given, retries = (
-            read_context(result.get("variables"), "an error's variables"),
-            drop_scale(result.get("retries") or 0),
-        )
+        given = read_context(result.get("variables"), "an error's variables")
+        retries = drop_scale(result.get("retries") or 0)
         match result.get("errorType", "bpmnError"):
             case "bpmnError" if code := to_text(result.get("errorCode", result.get("code"))):
                 return JobReport("error", {"errorCode": code, "errorMessage": message, "variables": given})

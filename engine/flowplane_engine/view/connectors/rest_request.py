@@ -121,7 +121,9 @@ class _BodyWriter:
             if DOCUMENT_FUNCTION in value:
                 raise Unusable(f"This engine has no {DOCUMENT_FUNCTION}. Put the document itself into the body.")
             return {key: await self._expand(it) for key, it in value.items() if it is not None or not self._drops_nulls}
-        return [await self._expand(it) for it in value] if isinstance(value, list) else value
+        if isinstance(value, list):
+            return [await self._expand(it) for it in value]
+        return value
 
     async def _read(self, reference: Json) -> FilePart:
         file = await read_document(self._node, reference)

@@ -62,7 +62,8 @@ def _describe(request: _Request) -> schemas.Connectors:
 
 
 def _describe_hook(request: _Request, hook: InboundHook, owner: str, secrets: set[str]) -> schemas.InboundWebhook:
-    settings, problem = hook.settings, hook.fault
+    settings = hook.settings
+    problem = hook.fault
     if missing := sorted(hook.secret_names - secrets):
         problem = problem or f"The secret {missing[0]} is missing."
     if owner != hook.process_id:
@@ -83,7 +84,8 @@ def _describe_hook(request: _Request, hook: InboundHook, owner: str, secrets: se
 def list_connector_secrets(request: _Request) -> schemas.ConnectorSecrets:
     """List the names of secrets, also of those that models need and the cluster lacks."""
     connectors = request.view.connectors
-    stored, known = connectors.settings.secrets, connectors.settings.read_values().keys()
+    stored = connectors.settings.secrets
+    known = connectors.settings.read_values().keys()
     users = connectors.catalogue.list_secret_users()
     names = [*known, *sorted(users.keys() - known)]
     items: list[schemas.ConnectorSecret] = [
@@ -112,7 +114,10 @@ def store_connector_secret(request: _Request, body: schemas.SecretValue) -> None
         detail = f"A cluster has at most {MAX_SECRETS} secrets, with {_MAX_TOTAL_BYTES >> 10} kB. Delete one first."
         raise Refused(detail, HTTPStatus.CONFLICT, "INVALID_STATE")
     was_setting = request.name in secrets and secrets[request.name].is_setting
-    is_setting = was_setting if body.is_setting is None else body.is_setting
+    if body.is_setting is None:
+        is_setting = was_setting
+    else:
+        is_setting = body.is_setting
     now = request.view.follower.progress.now
     with writing("secrets"):
         secrets.put(StoredSecret(request.name, body.value, now, request.actor_id, is_setting))

@@ -30,7 +30,9 @@ class ConnectorState:
     def is_enabled(self) -> bool:
         """Whether the cluster runs the connectors itself."""
         choice = self.settings.choice
-        return self.follower.progress.runs_connectors_by_default if choice is None else choice
+        if choice is None:
+            return self.follower.progress.runs_connectors_by_default
+        return choice
 
     async def refresh(self) -> None:
         """Know the models that the node had at its last report."""

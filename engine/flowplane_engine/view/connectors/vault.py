@@ -87,7 +87,9 @@ class Vault:
             return {key: self.fill(item, places, (*path, key)) for key, item in value.items()}
         if isinstance(value, list):
             return [self.fill(item, places, (*path, index)) for index, item in enumerate(value)]
-        return PLACEHOLDER.sub(partial(self._fill_at, places, path), value) if isinstance(value, str) else value
+        if isinstance(value, str):
+            return PLACEHOLDER.sub(partial(self._fill_at, places, path), value)
+        return value
 
     def _fill_at(self, places: Places, path: ValuePath, found: re.Match[str]) -> str:
         name = found[1] or found[2]
@@ -118,7 +120,8 @@ class Vault:
             return
         # A header's value may be stored with its scheme.
         for text in {value, value.strip(), re.sub(r"(?i)^(bearer|basic|token) +", "", value.strip())} - {""}:
-            escaped, content = json.dumps(text)[1:-1], text.encode()
+            escaped = json.dumps(text)[1:-1]
+            content = text.encode()
             forms = {text, escaped, escaped.replace("/", r"\/"), html.escape(text), content.decode("latin-1")}
             forms |= {quote_plus(text), *(quote(text, safe) for safe in ("", "/", URL_CHARACTERS))}
             forms.add(base64.b64encode(content).decode().rstrip("="))
@@ -135,7 +138,9 @@ class Vault:
         """Return a part of a message without secrets. Raises `EvaluationError` if it is nested too deeply."""
         content = encode_json(value)
         present = [it for it in self._hidden if encode_json(it)[1:-1] in content]
-        return self._mask(value, re.compile(_make_pattern(present)), part, part) if present else value
+        if present:
+            return self._mask(value, re.compile(_make_pattern(present)), part, part)
+        return value
 
     def mask_file(self, content: bytes) -> bytes:
         """Return a file without secrets. Masking the short ones would damage binary files."""

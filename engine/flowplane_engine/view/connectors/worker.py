@@ -107,7 +107,8 @@ class RestWorker:
         return [msgspec.structs.replace(it, variables=it.variables.copy()) for it in jobs]
 
     async def _accept(self, job: TakenJob) -> None:
-        key, state = job.job_key, self._state
+        key = job.job_key
+        state = self._state
         if key in self._jobs:
             self._jobs[key] = job
             return
@@ -179,12 +180,14 @@ class RestWorker:
 
     async def _renew(self, key: str) -> None:
         """Return when the job has ended, or another view may get it soon."""
-        pause, loop = LEASE_SECONDS / 6, asyncio.get_running_loop()
+        pause = LEASE_SECONDS / 6
+        loop = asyncio.get_running_loop()
         try:
             async with asyncio.timeout(LEASE_SECONDS - pause) as lease:
                 while True:
                     await asyncio.sleep(pause)
-                    asked_at, reply = loop.time(), await self._keep(key, LEASE_SECONDS)
+                    asked_at = loop.time()
+                    reply = await self._keep(key, LEASE_SECONDS)
                     if reply.status == HTTPStatus.NOT_FOUND:
                         return
                     if reply.is_success:

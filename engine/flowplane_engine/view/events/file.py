@@ -81,7 +81,8 @@ def _naming_damage(method: Callable[..., Any]) -> Any:
             if not is_damage(error):
                 raise
             damage = EventsDamaged()
-            damage.sqlite_errorcode, damage.sqlite_errorname = error.sqlite_errorcode, error.sqlite_errorname
+            damage.sqlite_errorcode = error.sqlite_errorcode
+            damage.sqlite_errorname = error.sqlite_errorname
             raise damage from None
 
     return call

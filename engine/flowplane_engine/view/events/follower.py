@@ -61,7 +61,10 @@ class EventFollower:
     async def take(self, appended: Appended) -> list[int] | None:
         """Return how many events of each of a record's batches were new, or None if that is not known."""
         known = self._follower.progress.events
-        head = known if known and known.id == appended.stream else Head(appended.stream)
+        if known and known.id == appended.stream:
+            head = known
+        else:
+            head = Head(appended.stream)
         with suppress(RequestFailed):
             await self._reach(head._replace(last=appended.position), appended.record)
         return self._counts.pop((appended.stream, appended.position), None)
@@ -108,7 +111,10 @@ class EventFollower:
             if first > position + 1:
                 if not self._follower.may_skip():
                     return False
-                until = decode_record(records[0][1])[0].received_at if records else self._follower.progress.now
+                if records:
+                    until = decode_record(records[0][1])[0].received_at
+                else:
+                    until = self._follower.progress.now
                 if self._store.note_gap(self._history, until, is_certain=first > head.first):
                     losses = LossCounter(self._history, LossCause.LOG_TRUNCATED, self._follower.progress.now)
                     losses.add(LossKind.RECORDS, first - 1 - position)

@@ -28,7 +28,9 @@ def restore_events(
 ) -> Iterator[None]:
     """A restore in place keeps later events, which have happened all the same. Yields between transactions."""
     data = restored.parent
-    copy, file, records = restored / EVENTS_COPY, data / ORIGINALS[EVENTS_COPY], restored / EVENT_RECORDS
+    copy = restored / EVENTS_COPY
+    file = data / ORIGINALS[EVENTS_COPY]
+    records = restored / EVENT_RECORDS
     if copy.exists() and not file.exists():
         file.parent.mkdir(mode=0o700, exist_ok=True)
         rename_durably(copy, file)

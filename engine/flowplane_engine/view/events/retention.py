@@ -87,5 +87,6 @@ def _find_last_to_delete(database: sqlite3.Connection, before: int, excess_bytes
             if excess_bytes <= 0 or received_at >= before:
                 break
             # Deleting it frees up to this much, with its columns, its index entries and the monitors' rows.
-            last, excess_bytes = number, excess_bytes - 3 * size
+            last = number
+            excess_bytes = excess_bytes - 3 * size
     return last

@@ -65,7 +65,9 @@ class EventStore:
     @property
     def used_bytes(self) -> int:
         """What the file holds."""
-        return 0 if self._database is None else measure_bytes(self._database)[0]
+        if self._database is None:
+            return 0
+        return measure_bytes(self._database)[0]
 
     @property
     def database(self) -> sqlite3.Connection:
@@ -92,7 +94,8 @@ class EventStore:
         """Return a stall if this release cannot read the file."""
         if not self._is_of_later_release:
             return []
-        summary, advice = "The file events.db is from a later release", "Upgrade the cluster again."
+        summary = "The file events.db is from a later release"
+        advice = "Upgrade the cluster again."
         explanation = "It is kept, but new events wait in the log, and monitors and Kafka sources do not run."
         return [Stall(Reason.UNREADABLE_DATA, summary, explanation, advice, 0, self._opened_at, "events")]
 
@@ -119,7 +122,9 @@ class EventStore:
 
         By default they were received at the time of the node's latest report, which comes with each request.
         """
-        database, now, last_number = self.database, received_at or self._follower.progress.now, self.last_number
+        database = self.database
+        now = received_at or self._follower.progress.now
+        last_number = self.last_number
         rows = [(it.source, it.id, it.type, it.subject, it.time, now, it.content) for it in events]
         added = max(database.executemany(_ADD, rows).rowcount, 0)
         if added:

@@ -86,7 +86,8 @@ class Exporter:
 
     def describe(self) -> schemas.ExportProgress:
         """Return the export's progress as JSON."""
-        position, lag_ms = self._position, self._measure_lag()
+        position = self._position
+        lag_ms = self._measure_lag()
         return {
             "state": self._find_state(lag_ms),
             "lag_ms": lag_ms,
@@ -110,7 +111,8 @@ class Exporter:
         else:
             explanation = "Records are written faster than they are exported. The engine is not affected."
             advice = f"Wait for the load to fall, or give the destination or the cluster more CPU. {_HISTORY}"
-        summary, since = f"The export is {describe_duration(lag_ms)} behind", self._follower.progress.now - lag_ms
+        summary = f"The export is {describe_duration(lag_ms)} behind"
+        since = self._follower.progress.now - lag_ms
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
     def dump_position(self) -> bytes:
@@ -166,12 +168,14 @@ class Exporter:
 
     def _find_rejection(self) -> Stall | None:
         """An export whose records are all left out never lags, although its destination gets nothing."""
-        first, last = self._position.rejecting_since, self._position.error_at or 0
+        first = self._position.rejecting_since
+        last = self._position.error_at or 0
         # It takes a later rejection, so that one bad record before a quiet night opens no alert.
         if first is None or last - first < self._max_lag_ms:
             return None
         since = self._follower.progress.now - (read_wall_ms() - first)
-        summary, explanation = "The destination keeps rejecting records", self._position.error or ""
+        summary = "The destination keeps rejecting records"
+        explanation = self._position.error or ""
         advice = "Check the destination, or edit the export. The rejected records are not sent again."
         return Stall(Reason.LAGGING_EXPORT, summary, explanation, advice, 0, since, subject=self.export.id)
 
@@ -205,7 +209,8 @@ class Exporter:
         return has_more or self._cleaning is not None or self._measure_lag() > 2 * SECOND
 
     async def _prepare(self) -> None:
-        position, now = self._position, time.monotonic()
+        position = self._position
+        now = time.monotonic()
         should_clean = now - self._cleaned_at > _CLEAN_UP_SECONDS
         is_unwatched = now - self._reached_at > _UNWATCHED_SECONDS and self.journal.find_oldest(position)
         if position.failing_since or should_clean or is_unwatched:
@@ -213,7 +218,8 @@ class Exporter:
                 self.copy_again()
             self._reached_at = now
         if should_clean:
-            self._cleaning, self._cleaned_at = self._cleaning or self.destination.clean_up(), now
+            self._cleaning = self._cleaning or self.destination.clean_up()
+            self._cleaned_at = now
 
     async def _send_page(self) -> bool:
         """Return whether the next page should follow at once."""
@@ -223,12 +229,17 @@ class Exporter:
         page = self._feed.read(self._position)
         rejected = 0
         if page.records:
-            rejected, self._reached_at = await self.destination.send(page.records), time.monotonic()
+            rejected = await self.destination.send(page.records)
+            self._reached_at = time.monotonic()
             is_failure = self.destination.is_failure(rejected, len(page.records))
-            page.position.rejecting_since = (page.position.rejecting_since or read_wall_ms()) if is_failure else None
+            if is_failure:
+                page.position.rejecting_since = page.position.rejecting_since or read_wall_ms()
+            else:
+                page.position.rejecting_since = None
         page.position.sent_count += len(page.records) - rejected
         page.position.rejected_count += rejected
-        page.position.failing_since, page.position.sent_until = None, self._position.sent_until
+        page.position.failing_since = None
+        page.position.sent_until = self._position.sent_until
         self._move(page.position)
         if rejected:
             self._note_error(self.destination.rejection)
@@ -258,7 +269,8 @@ class Exporter:
         self._note_error(sentence)
 
     def _note_error(self, sentence: str) -> None:
-        self._position.error, self._position.error_at = sentence, read_wall_ms()
+        self._position.error = sentence
+        self._position.error_at = read_wall_ms()
         self.journal.store_position(self.export.id, self._position)
 
     def _measure_lag(self) -> int:
@@ -274,4 +286,6 @@ class Exporter:
             return ExportState.WAITING
         if self._position.is_copying:
             return ExportState.COPYING
-        return ExportState.CURRENT if lag_ms < _CURRENT_MS else ExportState.BEHIND
+        if lag_ms < _CURRENT_MS:
+            return ExportState.CURRENT
+        return ExportState.BEHIND

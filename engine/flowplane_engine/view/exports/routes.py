@@ -81,11 +81,17 @@ def create_export(request: _Request) -> schemas.CreatedExport:
 
     Only this response has a webhook's `secret`.
     """
-    export, exports = _read_export(request), request.view.exports
+    export = _read_export(request)
+    exports = request.view.exports
     if export.includes_variables:
         request.require(Scope.READ_VARIABLES)
     if sum(it.kind == export.kind for it in exports.list_all()) >= export.max_count:
-        has, which = ("an export", "it") if export.max_count == 1 else (f"{export.max_count} exports", "one")
+        if export.max_count == 1:
+            has = "an export"
+            which = "it"
+        else:
+            has = f"{export.max_count} exports"
+            which = "one"
         detail = f"This cluster has {has} of the kind {export.kind} already. Remove {which} first."
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")
     _refuse_repeat(request, export)

@@ -84,7 +84,8 @@ class Position:
         """Return whether the destination may lack an instance, or a part of it, that has ended at this time."""
         if ended_at is None or not self.copies_from:
             return True
-        times, partition = msgspec.json.decode(self.copies_from, type=list[int]), instance >> PARTITION_SHIFT
+        times = msgspec.json.decode(self.copies_from, type=list[int])
+        partition = instance >> PARTITION_SHIFT
         return partition > len(times) or ended_at >= times[partition - 1]
 
 
@@ -118,7 +119,8 @@ class Journal(ABC):
 
     def serve(self, exports: Sequence[Subscriber], *, keeps_others: bool = False) -> None:
         """Note changes for these exports, if any. `keeps_others` is for the positions of unreadable ones."""
-        database, ids = self.database, [export.id for export in exports]
+        database = self.database
+        ids = [export.id for export in exports]
         if not ids or not self.is_current:
             self.milestones.clear()
         self._build = count_rebuilds(database)

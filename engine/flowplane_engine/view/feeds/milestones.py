@@ -38,7 +38,8 @@ class Milestones:
         execute = self._database.execute
         query = "SELECT position, time FROM partitions WHERE id = ?"
         rows = [execute(query, (partition,)).fetchone() or (0, 0) for partition in sorted(partitions)]
-        positions, before = [position for position, _ in rows], self._kept[-1].positions if self._kept else None
+        positions = [position for position, _ in rows]
+        before = self._kept[-1].positions if self._kept else None
         # A log that has stood still gets no further record of its last millisecond.
         times = [time + (before is not None and before[it] == position) for it, (position, time) in enumerate(rows)]
         if positions == before:

@@ -48,10 +48,12 @@ class Aggregates:
 
     def add_wait(self, step: int, since: int, now: int) -> None:
         """Note how long a token has waited at a step."""
-        slot, duration = (step, now - now % MINUTE), max(now - since, 1)
+        slot = (step, now - now % MINUTE)
+        duration = max(now - since, 1)
         count, log_sum, longest, ended_at = self._pace.get(slot, (0, 0.0, 0, 0))
         if duration > longest:
-            longest, ended_at = duration, now
+            longest = duration
+            ended_at = now
         self._pace[slot] = count + 1, log_sum + math.log(duration), longest, ended_at
 
     def add_worker(self, job_type: str, name: str, now: int) -> None:
@@ -77,5 +79,6 @@ def store_presence(database: sqlite3.Connection, job_type: str, name: str, since
         if near[1] < since - PRESENCE_MS:
             break
         database.execute("DELETE FROM presence WHERE job_type = ? AND since = ?", (job_type, near[0]))
-        since, until = min(since, near[0]), max(until, near[1])
+        since = min(since, near[0])
+        until = max(until, near[1])
     database.execute("INSERT INTO presence VALUES (?, ?, ?)", (job_type, since, until))

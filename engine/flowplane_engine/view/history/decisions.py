@@ -58,11 +58,17 @@ class Decisions:
 
     def add_evaluation(self, key: int, record: EvaluationRecord, now: int) -> None:
         """Store an evaluation, unless the history of its task is deleted by now."""
-        place = self._execute(_PLACE, (record.owner_key,)).fetchone() if record.owner_key else (None, None, None)
+        if record.owner_key:
+            place = self._execute(_PLACE, (record.owner_key,)).fetchone()
+        else:
+            place = (None, None, None)
         if place is None:
             return
         for number, it in enumerate(record.decisions, 1):
-            failure = record.failure if number == len(record.decisions) else ""
+            if number == len(record.decisions):
+                failure = record.failure
+            else:
+                failure = ""
             details = it.result, to_json(it.inputs), to_json(it.rules)
             size = ROW_BYTES + len(failure) + sum(map(len, details))
             decision = record.file_key, record.decision_key, it.key, it.id, it.name, it.version, it.is_table

@@ -80,14 +80,20 @@ class Definitions:
         row = event.key, process.id, event.version, name, now, first_step, event.xml
         execute("INSERT INTO definitions VALUES (?, ?, ?, ?, ?, ?, ?)", row)
         by_id = _index_elements(event.xml)
-        process.resource_name, process.start_messages = event.resource_name, event.start_messages
+        process.resource_name = event.resource_name
+        process.start_messages = event.start_messages
         store_details(self._database, process, by_id, first_step)
         incoming: dict[str, list[str]] = {}
         for flow in document.descendants(by_id[process.id], "sequenceFlow"):
             incoming.setdefault(document.reference(flow, "targetRef"), []).append(document.attribute(flow, "id"))
         for element in filter(None, process.elements):
             xml = by_id.get(element.id)
-            kind, name = ("", "") if xml is None else (document.kind(xml), _shorten(document.attribute(xml, "name")))
+            if xml is None:
+                kind = ""
+                name = ""
+            else:
+                kind = document.kind(xml)
+                name = _shorten(document.attribute(xml, "name"))
             flows = json.dumps(incoming.get(element.id, []) if element.incoming else [])
             step = first_step + element.index, event.key, process.id, element.id, name or element.id, kind
             execute("INSERT INTO steps VALUES (?, ?, ?, ?, ?, ?, ?, ?)", (*step, _find_role(element, kind), flows))
@@ -104,7 +110,8 @@ class Definitions:
             query = "SELECT xml, process_id, version, first_step FROM definitions WHERE key = ?"
             xml, process_id, version, first_step = execute(query, (key,)).fetchone()
             query = "SELECT id, element_id FROM steps WHERE process_id = ? AND definition = ?"
-            known, seen = dict(execute(query, (process_id, key))), set()
+            known = dict(execute(query, (process_id, key)))
+            seen = set()
             element_ids = [known.get(step, "") for step in range(first_step, max(known) + 1)]
             # The activity in a loop follows that loop, and has the same id.
             for index, name in enumerate(element_ids):

@@ -30,7 +30,9 @@ _MAX_FLOW_BIT: Final = 62
 _MAX_CACHED: Final = 10_000
 _TIMED_ROLES: Final = frozenset({Role.PROCESS, Role.JOB, Role.USER_TASK, Role.EVENT})
 # In Python 3.11, reading an enum's member costs as much as a call.
-_TERMINATED, _KEPT, _PROCESS = e.Exit.TERMINATED, e.Exit.KEPT, Role.PROCESS
+_TERMINATED = e.Exit.TERMINATED
+_KEPT = e.Exit.KEPT
+_PROCESS = Role.PROCESS
 _CONTAINER = Role.CONTAINER
 _BEFORE_END: Final = """
 SELECT instance, parent, step, waiting_since, state = 'active', EXISTS (SELECT 1 FROM waits WHERE owner = ?1)
@@ -129,7 +131,8 @@ class Elements:
 
     def _start_instance(self, event: e.InstanceStarted) -> None:
         step = self.definitions.find_first_step(event.process_key)
-        process_id, root = self.definitions.find_step(step).process_id, None
+        process_id = self.definitions.find_step(step).process_id
+        root = None
         if event.parent_key:
             caller, _ = self.locate(event.parent_key)
             assert caller is not None
@@ -179,8 +182,11 @@ class Elements:
             self._execute("UPDATE elements SET flows = flows | ? WHERE key = ?", (1 << event.flow, event.key))
 
     def _leave(self, event: e.ElementLeft) -> None:
-        key, now, is_terminated = event.key, self.now, event.how is _TERMINATED
-        state, is_final = "terminated" if is_terminated else "completed", 0 if event.how is _KEPT else 1
+        key = event.key
+        now = self.now
+        is_terminated = event.how is _TERMINATED
+        state = "terminated" if is_terminated else "completed"
+        is_final = 0 if event.how is _KEPT else 1
         self.buffer.drop_waits(key)
         self._places.pop(key, None)
         since: int | None
@@ -191,9 +197,12 @@ class Elements:
                 return
             step_id, since = self._end_stored(key, state, is_final)
         else:
-            step_id, since = row.step, row.waiting_since
+            step_id = row.step
+            since = row.waiting_since
             self.traces.end_span(row.instance, key, row.parent, state, now)
-            row.state, row.ended_at, row.is_final = state, now, is_final
+            row.state = state
+            row.ended_at = now
+            row.is_final = is_final
             row.end_distance, row.end_rank = self.order.place_end(key)
         if (step := self.definitions.find_step(step_id)).role not in _TIMED_ROLES:
             if step.role == _CONTAINER:
@@ -209,7 +218,8 @@ class Elements:
 
     def _end_stored(self, key: int, state: str, is_final: int) -> tuple[int, int | None]:
         """Return the element's step, and since when it has waited."""
-        now, execute = self.now, self._execute
+        now = self.now
+        execute = self._execute
         instance, parent, step, since, is_active, has_waits = execute(_BEFORE_END, (key,)).fetchone()
         if has_waits:
             execute("DELETE FROM waits WHERE owner = ?", (key,))
@@ -227,7 +237,8 @@ class Elements:
     def _end_instance(self, key: int, process_id: str, *, is_canceled: bool) -> None:
         state = "canceled" if is_canceled else "completed"
         if (row := self.buffer.instances.get(key)) is not None:
-            row.state, row.ended_at = state, self.now
+            row.state = state
+            row.ended_at = self.now
         else:
             self.buffer.instance_ends.append((key, state, self.now))
         self.aggregates.count(Change.ENDED, process_id, self.now)
@@ -241,7 +252,10 @@ class Elements:
         if event.variables.find(ENCODED_MARK) > 0:
             self._execute(ADD_REFERENCES, (instance, list_references(event.variables)))
         variables = split(event.variables)
-        noted_bytes = 0 if self.is_restoring else self.writes.add(event, variables, instance, self.now)
+        if self.is_restoring:
+            noted_bytes = 0
+        else:
+            noted_bytes = self.writes.add(event, variables, instance, self.now)
         for name, value in variables.items():
             self.buffer.variables.append((instance, event.key, name, self.now, len(value), store_value(value)))
             if len(value) > MAX_VALUE_BYTES:
@@ -282,7 +296,10 @@ def _renumber_flows(taken: int, old_ids: list[str], new_ids: list[str]) -> int:
     """Return the bits of the taken flows in another version. A flow whose id is gone there keeps its position."""
     renumbered = 0
     for bit, flow_id in enumerate(old_ids):
-        position = new_ids.index(flow_id) if flow_id and flow_id in new_ids else bit
+        if flow_id and flow_id in new_ids:
+            position = new_ids.index(flow_id)
+        else:
+            position = bit
         if taken >> bit & 1 and position <= _MAX_FLOW_BIT:
             renumbered |= 1 << position
     return renumbered

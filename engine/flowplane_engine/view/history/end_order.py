@@ -23,7 +23,8 @@ class EndOrder:
     def note_start(self, key: int) -> None:
         """Note an element or an incident."""
         if key > self.last_key:
-            self.last_key, self._ends = key, 0
+            self.last_key = key
+            self._ends = 0
 
     def place_end(self, key: int) -> tuple[int, int]:
         """Return how far the last key is from this element's, and how many have ended since that was given."""

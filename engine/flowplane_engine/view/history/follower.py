@@ -103,7 +103,9 @@ class Follower:
             return ViewState.NO_SPACE
         if not self.as_of or self._should_clear or min(self.positions.values()) < 0:
             return ViewState.REBUILDING
-        return ViewState.CURRENT if self.progress.now - self.as_of < _CURRENT_MS else ViewState.BEHIND
+        if self.progress.now - self.as_of < _CURRENT_MS:
+            return ViewState.CURRENT
+        return ViewState.BEHIND
 
     @property
     def is_complete(self) -> bool:
@@ -125,7 +127,8 @@ class Follower:
 
     def follow(self, progress: Progress) -> None:
         """Read up to the positions in this report."""
-        self.progress, self._reported_at = progress, time.monotonic()
+        self.progress = progress
+        self._reported_at = time.monotonic()
         self._reports += 1
         self._has_news.set()
 
@@ -163,7 +166,8 @@ class Follower:
         self._begin_again()
 
     def _begin_again(self) -> None:
-        self._should_clear, self.as_of = True, 0
+        self._should_clear = True
+        self.as_of = 0
         self._has_news.set()
 
     async def run(self) -> None:
@@ -173,7 +177,9 @@ class Follower:
             await self._has_news.wait()
             self._has_news.clear()
             self._is_awaited.clear()
-            before, began_at, self._read_events = began_at, time.monotonic(), 0
+            before = began_at
+            began_at = time.monotonic()
+            self._read_events = 0
             progress = self.progress
             if self._should_clear:
                 self._clear()
@@ -188,7 +194,8 @@ class Follower:
     async def _try_to_reach(self, progress: Progress) -> None:
         # A standby may have become active since it has asked.
         self.needs_copy &= not progress.is_active
-        reports, reported_at = self._reports, self._reported_at
+        reports = self._reports
+        reported_at = self._reported_at
         try:
             reached = [await self._read(partition, log) for partition, log in progress.logs.items()]
             reached += [await follow(progress) for follow in self.others]
@@ -201,8 +208,10 @@ class Follower:
             self._begin_again()
         else:
             if all(reached) and not self._should_clear:
-                self.as_of, self._is_rebuild_wanted = progress.now, False
-                self._reached_reports, self.steady_as_of = reports, reported_at
+                self.as_of = progress.now
+                self._is_rebuild_wanted = False
+                self._reached_reports = reports
+                self.steady_as_of = reported_at
                 self._has_read.set()
 
     def _load(self) -> None:
@@ -211,7 +220,8 @@ class Follower:
 
     def _clear(self) -> None:
         clear_tables(self._database)
-        self._should_clear, self.as_of = False, 0
+        self._should_clear = False
+        self.as_of = 0
         self._skips_to.clear()
         self._load()
 
@@ -261,15 +271,19 @@ class Follower:
         if not await self._store_records(projection, partition, log.last):
             return False
         # These are behind only after an upgrade.
-        tasks, last = projection.tasks, projection.position
+        tasks = projection.tasks
+        last = projection.position
         if tasks.position < log.first - 1 and not await self._restore_tasks(tasks, log, last):
             return False
         return await self._store_records(tasks, partition, last)
 
     async def _store_records(self, projection: Projection | TasksAndDecisions, partition: int, last: int) -> bool:
-        reader, position = RecordReader(), projection.position
+        reader = RecordReader()
+        position = projection.position
         while position < last:
-            batches, start, stored = [], position, None
+            batches = []
+            start = position
+            stored = None
             for message in await self._fetch_many(partition, position, last):
                 if (found := frames.unwrap(message)) is None or found[0] != position + 1:
                     break
@@ -379,8 +393,12 @@ class Follower:
             if self._client is None or access != self._access or not self._client.is_connected:
                 if self._client is not None:
                     await self._client.close()
-                self._client, self._access = LogClient(), access
-                tls = make_tls_context(access.identity_file) if access.identity_file else None
+                self._client = LogClient()
+                self._access = access
+                if access.identity_file:
+                    tls = make_tls_context(access.identity_file)
+                else:
+                    tls = None
                 await self._client.connect(access.address, USER, access.password, tls)
             return self._client
 

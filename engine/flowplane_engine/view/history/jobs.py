@@ -65,7 +65,8 @@ class JobHistory:
 
     def add(self, event: e.JobCreated, instance: int | None, step: StoredStep | None, now: int) -> None:
         """Note a new job. One from a snapshot comes without its step, because it may have changed since it began."""
-        owner, distance = event.owner_key, event.key - event.owner_key
+        owner = event.owner_key
+        distance = event.key - event.owner_key
         is_as_modelled = step and step.job_type == event.type and step.retries == event.retries and not event.headers
         if is_as_modelled and not event.kind and distance <= MAX_DISTANCE and owner > self.last_key_before:
             if (row := self._buffer.elements.get(owner)) is not None:
@@ -95,7 +96,12 @@ class JobHistory:
 
     def fail(self, event: e.JobFailed, message: str, now: int) -> None:
         """Note a failure, or an error that nothing has caught."""
-        state, code = ("ERROR_THROWN", event.cause.code) if event.cause else ("FAILED", None)
+        if event.cause:
+            state = "ERROR_THROWN"
+            code = event.cause.code
+        else:
+            state = "FAILED"
+            code = None
         self.change(event.key, now, state=state, changed_at=now, message=message or None, error_code=code)
 
     def end_by_error(self, key: int, error: ThrownError, now: int) -> None:

@@ -119,7 +119,8 @@ class LargeTrees:
         yield from self._limit_cancelled()
 
     def _limit_cancelled(self) -> Iterator[None]:
-        execute, total = self._database.execute, 0
+        execute = self._database.execute
+        total = 0
         for root, has_changed in execute(_CANCELLED).fetchall():
             if has_changed:
                 execute(_MEASURE, (root,))
@@ -134,7 +135,9 @@ class LargeTrees:
 
     def _find_earlier(self) -> Iterator[None]:
         """Charge the rows that an earlier release has stored, once. The root 0 says that this is done."""
-        database, key, sampler = self._database, 0, TreeSampler(self._database.execute)
+        database = self._database
+        key = 0
+        sampler = TreeSampler(self._database.execute)
         while instances := database.execute(_NEXT_SIZES, (key,)).fetchall():
             with transaction(database):
                 for key, size in instances:
@@ -147,7 +150,8 @@ class LargeTrees:
         return bool(self._database.execute(f"SELECT 1 {self._large} AND root = ?", (root,)).fetchone())
 
     def _delete_between(self, root: int, first: int, last: int) -> Iterator[None]:
-        database, start = self._database, first
+        database = self._database
+        start = first
         while keys := database.execute(_ENDED_CALLS, (root, start, last)).fetchall():
             delete_instances(database, keys, self._losses)
             (start,) = keys[-1]
@@ -159,7 +163,8 @@ class LargeTrees:
 
     def _omit_elements(self, instance: int, first: int, last: int) -> int:
         """Delete some, and return the last one's key, or 0 if none is left."""
-        execute, keys = self._database.execute, "(SELECT key FROM omitted_elements)"
+        execute = self._database.execute
+        keys = "(SELECT key FROM omitted_elements)"
         with transaction(self._database):
             execute("DELETE FROM omitted_elements")
             if count := execute(_OMIT, (instance, first, last)).rowcount:

@@ -156,7 +156,8 @@ class OutputCollections:
         for number, part in collection.changed_parts.items():
             self._execute(_STORE_PART, (*place, number, collection.name, b",".join(part)))
         collection.changed_parts.clear()
-        parts, size = [], 0
+        parts = []
+        size = 0
         for (results,) in self._execute(f"SELECT results {_PARTS} ORDER BY number", place):
             parts.append(results)
             size += len(results)
@@ -166,6 +167,14 @@ class OutputCollections:
 
     def _read_name(self, step: int) -> str:
         xml = read_step_xml(self._database, step)
-        loop = None if xml is None else document.child(xml, "multiInstanceLoopCharacteristics")
-        settings = None if loop is None else document.extension(loop, "loopCharacteristics")
-        return "" if settings is None else document.attribute(settings, "outputCollection")
+        if xml is None:
+            loop = None
+        else:
+            loop = document.child(xml, "multiInstanceLoopCharacteristics")
+        if loop is None:
+            settings = None
+        else:
+            settings = document.extension(loop, "loopCharacteristics")
+        if settings is None:
+            return ""
+        return document.attribute(settings, "outputCollection")

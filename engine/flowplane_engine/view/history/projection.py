@@ -88,7 +88,8 @@ class Projection:
         """Store the batches that end with the record at this position."""
         elements = self._elements
         with transaction(self._database):
-            elements.aggregates, elements.is_restoring = Aggregates(), False
+            elements.aggregates = Aggregates()
+            elements.is_restoring = False
             if self._database.execute(_HAS_JOURNAL).fetchone():
                 self._store(batches, elements.buffer.store_history)
             else:
@@ -112,12 +113,15 @@ class Projection:
         Raises:
             OtherLog: the tables have a future that the snapshot has not.
         """
-        tables, database = read_tables(state), self._database
+        tables = read_tables(state)
+        database = self._database
         if tables.now < self._elements.now:
             raise OtherLog
-        events, known_until = list_events(tables), self._elements.now
+        events = list_events(tables)
+        known_until = self._elements.now
         low, high = key_range(self._partition)
-        self._elements.now, self._elements.is_restoring = tables.now, True
+        self._elements.now = tables.now
+        self._elements.is_restoring = True
         database.executescript("DROP TABLE IF EXISTS restored; CREATE TABLE restored (key INTEGER PRIMARY KEY);")
         self._elements.writes.note_gap()
         # Until the end, the tables match no position of the log. A restart must not continue from the old one.
@@ -173,7 +177,8 @@ class Projection:
         row = self._partition, position, checksum, self._elements.now
         self._database.execute("REPLACE INTO partitions VALUES (?, ?, ?, ?)", row)
         self._elements.writes.store_position(position)
-        self.position, self.checksum = position, checksum
+        self.position = position
+        self.checksum = checksum
 
 
 def _list_ends(batches: list[StoredBatch], last_key: int) -> list[int]:
@@ -182,7 +187,8 @@ def _list_ends(batches: list[StoredBatch], last_key: int) -> list[int]:
 
 
 def _take_some(events: Iterator[e.Event]) -> list[e.Event]:
-    some, size = [], 0
+    some = []
+    size = 0
     for event in islice(events, _RESTORED_AT_ONCE):
         some.append(event)
         size += len(event.xml if isinstance(event, e.ProcessDeployed) else getattr(event, "variables", b""))

@@ -147,7 +147,8 @@ def _delete_evaluations(
 def _delete_messages(database: sqlite3.Connection, before: int, losses: LossCounter | None = None) -> bool:
     ended = "SELECT key FROM messages WHERE state IN ('received', 'late', 'unmatched') AND published_at < ? LIMIT ?"
     unused = "SELECT name, correlation_key FROM topics WHERE seen_at < ? LIMIT ?"
-    values, changes = (before, 4 * _AT_ONCE), database.total_changes
+    values = (before, 4 * _AT_ONCE)
+    changes = database.total_changes
     with transaction(database):
         count = database.execute(f"DELETE FROM messages WHERE key IN ({ended})", values).rowcount
         if losses:

@@ -192,7 +192,8 @@ class RowBuffer:
 
     def _write(self, statement: str, rows: Sequence[tuple[Any, ...]]) -> None:
         """Unlike `executemany`, a statement with many rows opens the table and its indexes only once."""
-        start, width = 0, len(rows[0])
+        start = 0
+        width = len(rows[0])
         for count in _ROWS_AT_ONCE:
             while len(rows) - start >= count:
                 self._execute(_expand(statement, width, count), list(chain.from_iterable(rows[start : start + count])))

@@ -38,7 +38,8 @@ class TasksAndDecisions:
     def __init__(self, database: sqlite3.Connection, partition: int, history_position: int) -> None:
         self._database = database
         self._partition = partition
-        self._tasks, self._decisions = UserTasks(database), Decisions(database)
+        self._tasks = UserTasks(database)
+        self._decisions = Decisions(database)
         stored = database.execute("SELECT position FROM task_positions WHERE id = ?", (partition,)).fetchone()
         self.position: int = min(stored[0] if stored else 0, history_position)
 
@@ -72,7 +73,8 @@ class TasksAndDecisions:
 
     def restore(self, state: memoryview, position: int) -> Iterator[None]:
         """Continue from a snapshot. Yields between transactions, and a repetition does no harm."""
-        tables, open_keys = rows.read_tables(state), set[int]()
+        tables = rows.read_tables(state)
+        open_keys = set[int]()
         self.store_batches([], -1)
         for event in self._list_resource_changes(tables) if self._partition == FIRST_PARTITION else ():
             self.store_batches([StoredBatch(tables.now, [event])], -1)

@@ -102,8 +102,12 @@ class UserTasks:
         if (place := self._execute(_PLACE, (event.owner_key,)).fetchone()) is None:
             return False
         instance, step, definition, element_id, started_at, model_headers = place
-        headers, is_native = decode_headers(event.headers or model_headers), event.type == NATIVE_USER_TASK_TYPE
-        created = read_attribute(headers, "creationDate") if is_native else write_time(started_at)
+        headers = decode_headers(event.headers or model_headers)
+        is_native = event.type == NATIVE_USER_TASK_TYPE
+        if is_native:
+            created = read_attribute(headers, "creationDate")
+        else:
+            created = write_time(started_at)
         form = self._find_forms(definition).get(element_id, _NO_FORM)
         self._execute(_ADD, (event.key, event.owner_key, instance, step, is_native, created, *form))
         lists = self._set_attributes(event.key, headers, follows_model=not event.headers)
@@ -113,7 +117,8 @@ class UserTasks:
     def _set_attributes(self, key: int, headers: dict[str, str], *, follows_model: bool = False) -> int:
         """Return on how many lists the task is."""
         assignee, *others = (read_attribute(headers, name) for name in _SINGLE_ATTRIBUTES)
-        groups, users = read_attribute(headers, "candidateGroups"), read_attribute(headers, "candidateUsers")
+        groups = read_attribute(headers, "candidateGroups")
+        users = read_attribute(headers, "candidateUsers")
         custom = {name: text for name, text in headers.items() if not name.startswith(HEADER_PREFIX)}
         self._execute(_SET_ATTRIBUTES, (assignee, *others, *map(to_json, (groups, users, custom)), follows_model, key))
         lists = {"": [""], "assignee": [assignee] if assignee else [], "candidateGroup": groups, "candidateUser": users}
@@ -123,7 +128,10 @@ class UserTasks:
 
     def _set_state(self, key: int, state: str, ended_at: int | None = None) -> None:
         query = "UPDATE user_tasks SET state = ?, ended = ? WHERE key = ? AND ended IS NULL"
-        ended = None if ended_at is None else write_time(ended_at)
+        if ended_at is None:
+            ended = None
+        else:
+            ended = write_time(ended_at)
         if self._execute(query, (state, ended, key)).rowcount and ended:
             file_task(self._database, key)
 
@@ -144,5 +152,8 @@ def _read_form(task: document.XmlElement) -> tuple[str, str | None]:
     """Return the id of a task's form, and the version tag that it is bound to."""
     if (form := document.extension(task, "formDefinition")) is None:
         return _NO_FORM
-    tag = document.attribute(form, "versionTag") if document.attribute(form, "bindingType") == "versionTag" else ""
+    if document.attribute(form, "bindingType") == "versionTag":
+        tag = document.attribute(form, "versionTag")
+    else:
+        tag = ""
     return read_form_id(task), tag or None

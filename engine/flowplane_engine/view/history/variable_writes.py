@@ -75,7 +75,8 @@ class VariableWrites:
     def add(self, event: VariablesSet, variables: dict[str, msgspec.Raw], instance: int | None, now: int) -> int:
         """Note a write, and return its bytes. `variables` has the event's variables by name."""
         encoded: bytes | None = event.variables
-        long_values, size = None, len(event.variables)
+        long_values = None
+        size = len(event.variables)
         if size > SHORT_BYTES:
             encoded, long_values = _shorten(variables)
             if (size := len(encoded) + len(long_values or "")) > _MAX_WRITE_BYTES:

@@ -86,11 +86,15 @@ class Waits:
 
     def _create_job(self, event: e.JobCreated) -> None:
         instance, step = self._elements.locate(event.owner_key)
-        name, now = _cut(event.type), self._elements.now
+        name = _cut(event.type)
+        now = self._elements.now
         self._buffer.add_wait(
             WaitRow(event.key, "job", event.owner_key, instance, step, name, now, "ready", event.retries)
         )
-        model = None if self._elements.is_restoring else self._elements.definitions.find_step(step)
+        if self._elements.is_restoring:
+            model = None
+        else:
+            model = self._elements.definitions.find_step(step)
         self._jobs.add(event, instance, model, now)
 
     def _activate_job(self, event: e.JobActivated) -> None:
@@ -99,7 +103,8 @@ class Waits:
             return
         self._jobs.workers[event.key] = event.worker
         if (job := self._buffer.waits.get(event.key)) is not None:
-            owner, job_type = job.owner, job.name
+            owner = job.owner
+            job_type = job.name
         elif event.key in self._buffer.ending_waits:
             owner, job_type = self._buffer.ending_waits[event.key]
         else:
@@ -109,7 +114,8 @@ class Waits:
                 "UPDATE jobs SET worker = ?, attempts = attempts + 1 WHERE key = ?", (event.worker, event.key)
             )
         elif (element := self._buffer.elements.get(owner)) is not None:
-            element.worker, element.attempts = event.worker, element.attempts + 1
+            element.worker = event.worker
+            element.attempts = element.attempts + 1
         else:
             query = "UPDATE elements SET worker = ?, attempts = attempts + 1 WHERE key = ?"
             self._execute(query, (event.worker, owner))
@@ -125,7 +131,12 @@ class Waits:
 
     def _fail_job(self, event: e.JobFailed) -> None:
         self._add_attempt(event.key, "error" if event.cause else "failed", event.message, event.retries)
-        state = "blocked" if event.retries < 1 else "retrying" if event.retry_at else "ready"
+        if event.retries < 1:
+            state = "blocked"
+        elif event.retry_at:
+            state = "retrying"
+        else:
+            state = "ready"
         self._set_job_state(event.key, state, event.retry_at)
         self._update_retries(event)
         is_own = not self._jobs.is_listener(event.key)
@@ -147,7 +158,9 @@ class Waits:
         if key in self._buffer.ending_waits:
             return
         if (job := self._buffer.waits.get(key)) is not None:
-            job.since, job.state, job.due = job.since if job.state == state else self._elements.now, state, due or None
+            job.since = job.since if job.state == state else self._elements.now
+            job.state = state
+            job.due = due or None
             return
         self._execute(
             "UPDATE waits SET since = CASE state WHEN ?1 THEN since ELSE ?2 END, state = ?1, due = ?3 WHERE key = ?4",
@@ -156,8 +169,12 @@ class Waits:
 
     def _update_retries(self, event: e.JobRetriesUpdated | e.JobFailed) -> None:
         self._execute("UPDATE waits SET retries = ? WHERE key = ?", (event.retries, event.key))
-        now, is_update = self._elements.now, type(event) is e.JobRetriesUpdated and not self._elements.is_restoring
-        changes = {"state": "RETRIES_UPDATED", "changed_at": now} if is_update else {}
+        now = self._elements.now
+        is_update = type(event) is e.JobRetriesUpdated and not self._elements.is_restoring
+        if is_update:
+            changes = {"state": "RETRIES_UPDATED", "changed_at": now}
+        else:
+            changes = {}
         self._jobs.change(event.key, now, retries=event.retries, **changes)
 
     # Timers and subscriptions -----------------------------------------------------------------------------------------
@@ -174,7 +191,8 @@ class Waits:
         instance, owner_step = self._elements.locate(event.owner_key)
         step = self._elements.definitions.find_step(owner_step).first_step + event.element
         row = WaitRow(event.key, kind, event.owner_key, instance, step, _cut(name), self._elements.now)
-        row.due, row.correlation_key = due, correlation_key
+        row.due = due
+        row.correlation_key = correlation_key
         self._buffer.add_wait(row)
 
     def _subscribe_to_message(self, event: e.MessageSubscribed) -> None:
@@ -200,7 +218,8 @@ class Waits:
     # Incidents --------------------------------------------------------------------------------------------------------
 
     def _raise_incident(self, event: e.IncidentRaised) -> None:
-        elements, reason = self._elements, event.reason.name.lower()
+        elements = self._elements
+        reason = event.reason.name.lower()
         instance, step = elements.locate(event.owner_key)
         self._execute(
             "INSERT OR IGNORE INTO incidents VALUES (?, ?, ?, ?, ?, ?, NULL, ?)",
@@ -226,7 +245,8 @@ class Waits:
             return
         # Postponed steps are not stored.
         if incident := self._execute("SELECT owner, step FROM incidents WHERE key = ?", (event.key,)).fetchone():
-            elements, (owner, step) = self._elements, incident
+            elements = self._elements
+            (owner, step) = incident
             self._execute("UPDATE incidents SET ended_at = ? WHERE key = ?", (elements.now, event.key))
             self._execute(
                 "UPDATE elements SET waiting_since = ?1 WHERE key = ?2 "

@@ -57,7 +57,8 @@ class ActivityBaselines:
     def find(self, activity: int, now: int) -> ActivityBaseline:
         """Return an activity's past."""
         if not 0 <= now - self._since < _KEPT_MS:
-            self._known, self._since = {}, now
+            self._known = {}
+            self._since = now
         past = self._known.get(activity) or self._read(activity, now)
         if past.baseline and past.baseline.count >= _LONG_PAST:
             self._known[activity] = past

@@ -74,7 +74,8 @@ def _name_activities(names: Names, page: Page[Any]) -> None:
 def list_cases(request: MonitorRequest, query: schemas.CaseQuery) -> schemas.Cases:
     """Search a monitor's cases."""
     tracker = find_tracker(request)
-    names, stalls = tracker.read_names(), tracker.find_stalls(request.now)
+    names = tracker.read_names()
+    stalls = tracker.find_stalls(request.now)
     cases = _select(tracker, names, stalls, query).read(tracker.database, query, f"{_CASES} number = ?")
     return {
         **cases,
@@ -105,14 +106,17 @@ def _select(tracker: Tracker, names: Names, stalls: dict[int, Stall], wanted: sc
 @route("GET", "monitors/{monitor_id}/steps", needs=Scope.READ_VARIABLES)
 def list_steps(request: MonitorRequest, query: schemas.StepQuery) -> schemas.CaseSteps:
     """List a case's steps."""
-    key, tracker = query.key, find_tracker(request)
+    key = query.key
+    tracker = find_tracker(request)
     tracker.find_stalls(request.now)
-    names, values = tracker.read_names(), (tracker.number, key)
+    names = tracker.read_names()
+    values = (tracker.number, key)
     if not (found := read_rows(tracker.database, f"{_CASES} monitor = ? AND key = ?", values)):
         raise not_found("The monitor has no case with this business key.")
     steps = read_rows(tracker.database, _STEPS, values)
     for step in steps:
-        activity, system = names.activities[step["activity"]], names.systems[step["system"]]
+        activity = names.activities[step["activity"]]
+        system = names.systems[step["system"]]
         step.update(activity=activity._asdict(), system=system, time=to_datetime(step["time"]))
     return {
         "case": _describe_case(names, found[0]),

@@ -65,7 +65,8 @@ class Cases:
         """Add and remove steps, and return how many were left out. Adding one again changes nothing."""
         if not added and not removed:
             return 0
-        database, touched = self.database, dict[int, Touched]()
+        database = self.database
+        touched = dict[int, Touched]()
         rows = self._admit(added, touched)
         for step in removed:
             _touch(touched, step.case_number, step.time, 0)
@@ -80,7 +81,8 @@ class Cases:
 
         A case goes as a whole, because the rest of one would show a start that the process does not have.
         """
-        database, values = self.database, (self.monitor, before)
+        database = self.database
+        values = (self.monitor, before)
         if oldest := database.execute(_OLDEST, values).fetchall():
             with recounting(database, self.monitor, [Touched(number, first_at, 0) for number, first_at in oldest]):
                 database.executemany("DELETE FROM monitor_steps WHERE case_number = ?", [row[:1] for row in oldest])
@@ -91,7 +93,9 @@ class Cases:
 
     def _admit(self, steps: Sequence[Step], touched: dict[int, Touched]) -> list[tuple[int | None, ...]]:
         """Return the rows of the steps that are within the limits, and note their cases."""
-        names, rows, truncated = Names(self.database, self.monitor), list[tuple[int | None, ...]](), []
+        names = Names(self.database, self.monitor)
+        rows = list[tuple[int | None, ...]]()
+        truncated = []
         cases = dict[str, tuple[int, int]]()
         for key, time, rank, origin, activity, system, known_at, instance in steps:
             number, step_count = cases.get(key) or self._open(key)
@@ -108,12 +112,14 @@ class Cases:
 
     def _open(self, key: str) -> tuple[int, int]:
         """Return the number and the count of steps of a key's case, which is created if it is new."""
-        execute, values = self.database.execute, (self.monitor, key)
+        execute = self.database.execute
+        values = (self.monitor, key)
         case: tuple[int, int] | None = execute(_FIND, values).fetchone()
         return case or execute(_CREATE, values).fetchall()[0]
 
 
 def _touch(touched: dict[int, Touched], number: int, time: int, known_at: int) -> None:
     if (known := touched.get(number)) is not None:
-        time, known_at = min(time, known.since), max(known_at, known.changed_at)
+        time = min(time, known.since)
+        known_at = max(known_at, known.changed_at)
     touched[number] = Touched(number, time, known_at)

@@ -59,7 +59,8 @@ def store_monitor_model(request: MonitorRequest) -> schemas.StoredModel:
     """
     from flowplane_engine.view.monitors.comparison.model import ModelError, read_model  # noqa: PLC0415
 
-    monitor, (content, file_name) = find_tracker(request).monitor, _read_file(request)
+    monitor = find_tracker(request).monitor
+    (content, file_name) = _read_file(request)
     _check_etag(request, monitor.id)
     if len(content) > _MAX_MODEL_BYTES:
         raise Refused(f"The file is larger than {_MAX_MODEL_BYTES // 2**20} MiB. Remove what is embedded in it.")
@@ -102,7 +103,8 @@ def delete_monitor_model(request: MonitorRequest) -> None:
 @route("GET", "monitors/{monitor_id}/comparison")
 def get_comparison(request: MonitorRequest) -> schemas.Comparison:
     """Compare a monitor with its model."""
-    tracker, comparisons = find_tracker(request), request.view.comparisons
+    tracker = find_tracker(request)
+    comparisons = request.view.comparisons
     if (comparison := comparisons.find(tracker.monitor.id)) is None:
         return _report("no_model", _NO_MODEL, None)
     if not is_installed():

@@ -93,8 +93,10 @@ class _Paths:
         self._total_ms[activities] += sign * min(duration_ms, _MAX_MS)
 
     def store(self, database: sqlite3.Connection, monitor: int) -> None:
-        variants, places = Counter[str](), Counter[tuple[int, int]]()
-        returns, returning = Counter[tuple[int, int]](), Counter[tuple[int, int]]()
+        variants = Counter[str]()
+        places = Counter[tuple[int, int]]()
+        returns = Counter[tuple[int, int]]()
+        returning = Counter[tuple[int, int]]()
         for (activities, systems), count in self._counts.items():
             variants[activities] += count
             for place in zip(split_numbers(activities), split_numbers(systems), strict=True):
@@ -109,7 +111,9 @@ class _Paths:
 
 
 def _update_cases(database: sqlite3.Connection) -> _Paths:
-    paths, updated, emptied = _Paths(), [], []
+    paths = _Paths()
+    updated = []
+    emptied = []
     for number, changed_at, activities, systems, first_at, last_at, steps in database.execute(_READ_PATHS).fetchall():
         if activities:
             paths.add(-1, activities, systems, last_at - first_at)

@@ -79,7 +79,9 @@ class Ends:
         """Return how many of a variant's cases are open."""
         if not self.is_complete(steps, is_running=False):
             return case_count
-        return 0 if self.is_complete(steps, is_running=True) else self._running[variant]
+        if self.is_complete(steps, is_running=True):
+            return 0
+        return self._running[variant]
 
     def is_guessed(self, steps: list[int]) -> bool:
         """Return whether only a guess completes a case with these activities."""
@@ -91,7 +93,9 @@ class Ends:
             return "model"
         if monitor.end_activities:
             given = {end.casefold() for end in monitor.end_activities}
-            return None if given.isdisjoint((activity.id.casefold(), activity.name.casefold())) else "given"
+            if given.isdisjoint((activity.id.casefold(), activity.name.casefold())):
+                return None
+            return "given"
         if not self._stopped[number]:
             return None
         if activity.kind != EVENT and self._ends_instances(number, activity):
@@ -100,7 +104,9 @@ class Ends:
                 return "model"
             if number not in self._followers:
                 return "guess"
-        return "guess" if self._guess(number, activity, self._stopped[number]) else None
+        if self._guess(number, activity, self._stopped[number]):
+            return "guess"
+        return None
 
     def _ends_instances(self, number: int, activity: Activity) -> bool:
         """A model may end without an end event, and the end event of a subprocess ends no instance."""

@@ -110,7 +110,10 @@ class EngineSteps:
         for key, process_id, ended_at in rows:
             if process_id in self._processes and (ended_at is None or ended_at >= since):
                 self._pending[key] = True
-        self._searched_until = rows[-1][0] if len(rows) == _SEARCHED_AT_ONCE else None
+        if len(rows) == _SEARCHED_AT_ONCE:
+            self._searched_until = rows[-1][0]
+        else:
+            self._searched_until = None
 
     def _read_batch(self) -> _Batch:
         batch = _Batch()
@@ -150,7 +153,8 @@ class EngineSteps:
             batch.keyless.append((self._cases.monitor, key, instance.started_at))
 
     def _store(self, batch: _Batch) -> None:
-        database, monitor = self._cases.database, self._cases.monitor
+        database = self._cases.database
+        monitor = self._cases.monitor
         with transaction(database):
             self._cases.change(batch.added, batch.removed)
             mark_running(database, monitor, batch.instances, batch.running)

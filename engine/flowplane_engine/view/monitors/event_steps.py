@@ -49,12 +49,15 @@ class EventSteps:
     @property
     def pending_count(self) -> int:
         """How many events are still to be read, at most."""
-        return max(self._events.last_number - self._read_position(), 0) if self._takes_events else 0
+        if self._takes_events:
+            return max(self._events.last_number - self._read_position(), 0)
+        return 0
 
     def work(self) -> None:
         """Read the next events."""
         if self.pending_count:
-            database, position = self._cases.database, self._read_position()
+            database = self._cases.database
+            position = self._read_position()
             last = self._find_last(position)
             steps, keyless_count = self._read(position, last)
             with transaction(database):
@@ -68,13 +71,15 @@ class EventSteps:
         """Return the number of the last event that fits into one batch."""
         remaining_bytes = _BYTES_AT_ONCE
         for number, size in self._cases.database.execute(_SIZES, (position,)).fetchall():
-            position, remaining_bytes = number, remaining_bytes - size
+            position = number
+            remaining_bytes = remaining_bytes - size
             if remaining_bytes < 0:
                 break
         return position
 
     def _read(self, position: int, last: int) -> tuple[list[Step], int]:
-        steps, keyless_count = [], 0
+        steps = []
+        keyless_count = 0
         rows = self._cases.database.execute(self._query, (position, last)).fetchall()
         for number, source, event_type, time, received_at, value in rows:
             if (match := self._classify(source, event_type)) is None:

@@ -72,7 +72,9 @@ def read_totals(tracker: Tracker, now: int) -> schemas.Totals:
 
 def read_graph(tracker: Tracker, now: int) -> schemas.Graph:
     """Return the activities, the edges between those that directly follow each other, and the returns."""
-    database, number, names = tracker.database, tracker.number, tracker.read_names()
+    database = tracker.database
+    number = tracker.number
+    names = tracker.read_names()
     rows = database.execute(_EDGES, (number,)).fetchall()
     edges = [row for row in rows if row[0]]
     query = "SELECT count(*) FROM monitor_variants WHERE monitor = ?"

@@ -72,7 +72,9 @@ class Instances:
         if not (monitored := [row for row in chain if row[1] in self._processes]):
             return None
         keys = (find_key(value, self._key_path) for *_, value in monitored if value)
-        business_key, system, is_called = next(filter(None, keys), None), monitored[0][1], monitored[-1][0] > 0
+        business_key = next(filter(None, keys), None)
+        system = monitored[0][1]
+        is_called = monitored[-1][0] > 0
         started_at, is_partial, state, ended_at, name = self._database.execute(_INSTANCE, (key,)).fetchone()
         rows = self._database.execute(_COMPLETED, (key,)).fetchall()
         if state == "canceled" and not is_called:

@@ -89,7 +89,8 @@ def choose_business_key(request: _Request, body: BusinessKeyChoice) -> BusinessK
 
     It holds for all versions, and for the instances that exist.
     """
-    entries, is_new = request.view.key_variables, not _find_choice(request)
+    entries = request.view.key_variables
+    is_new = not _find_choice(request)
     with refusing_invalid(), writing("business key"):
         if not body.variable.strip():
             entries.delete(request.name)
@@ -113,7 +114,8 @@ def _find_choice(request: _Request) -> str:
 def list_key_samples(request: _Request, query: KeySampleQuery) -> KeySamples:
     """Preview the business keys of a process or a monitor."""
     with refusing_invalid():
-        path, event_key = query.variable_key and clean_path(query.variable_key), clean_event_key(query.event_key)
+        path = query.variable_key and clean_path(query.variable_key)
+        event_key = clean_event_key(query.event_key)
     items: list[KeySample] = [
         {"origin": process_id, "instance_key": str(key), "business_key": read_key(request.database, key, path)}
         for process_id in (query.processes if path else ())
@@ -125,7 +127,8 @@ def list_key_samples(request: _Request, query: KeySampleQuery) -> KeySamples:
 
 
 def _sample_events(events: EventStore, query: KeySampleQuery, event_key: str) -> Iterator[KeySample]:
-    types, sources = compile_patterns(query.event_types), compile_patterns(query.event_sources)
+    types = compile_patterns(query.event_types)
+    sources = compile_patterns(query.event_sources)
     column, find_key = locate_key(event_key)
     seen = set()
     for number, source, kind in events.database.execute(_LATEST_EVENTS).fetchall():

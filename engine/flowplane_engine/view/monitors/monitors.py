@@ -56,7 +56,8 @@ class Monitors:
 
     def reload(self) -> None:
         """Read the stored monitors."""
-        self.definitions, events = self._store.open(Section.MONITORS, Monitor), self._around.events
+        self.definitions = self._store.open(Section.MONITORS, Monitor)
+        events = self._around.events
         if self._trackers is not None:
             self._follow(self._trackers)
         # The cases of the last monitor may not have been deleted yet.
@@ -76,7 +77,9 @@ class Monitors:
 
     def find(self, monitor_id: str) -> Tracker | None:
         """Return a monitor's tracker. Raises `LaterFormat`."""
-        return self.open().read_all()[monitor_id] if monitor_id in self.definitions else None
+        if monitor_id in self.definitions:
+            return self.open().read_all()[monitor_id]
+        return None
 
     def put(self, monitor: Monitor) -> None:
         """Add or replace a monitor. Raises `OSError` and `LaterFormat`."""
@@ -111,7 +114,9 @@ class Monitors:
         await self.open().run()
 
     def _list_trackers(self) -> list[Tracker]:
-        return list(self._trackers.read_all().values()) if self._trackers else []
+        if self._trackers:
+            return list(self._trackers.read_all().values())
+        return []
 
     def _follow(self, trackers: Trackers) -> None:
         trackers.follow(list(self.definitions.values()), is_complete=self.definitions.is_complete())

@@ -54,7 +54,8 @@ class Names:
         number = self._activity_numbers.get(activity.id)
         if len(self.activities) < MAX_ACTIVITIES if number is None else self.activities[number] != activity:
             ((number,),) = self._database.execute(_SET_ACTIVITY, (self._monitor, *activity)).fetchall()
-            self.activities[number], self._activity_numbers[activity.id] = activity, number
+            self.activities[number] = activity
+            self._activity_numbers[activity.id] = number
         return number
 
     def add_system(self, system: str) -> int:
@@ -62,7 +63,8 @@ class Names:
         if system not in self._system_numbers and len(self._system_numbers) < MAX_SYSTEMS:
             query = "INSERT INTO monitor_systems (monitor, id) VALUES (?, ?) RETURNING number"
             ((number,),) = self._database.execute(query, (self._monitor, system)).fetchall()
-            self.systems[number], self._system_numbers[system] = system, number
+            self.systems[number] = system
+            self._system_numbers[system] = number
         return self._system_numbers.get(system, OTHER_SYSTEM)
 
 

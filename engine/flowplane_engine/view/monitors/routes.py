@@ -75,7 +75,8 @@ def create_monitor(request: MonitorRequest, body: schemas.MonitorDefinition) -> 
 
     The monitor begins with the history that the cluster has.
     """
-    monitor, monitors = _read_monitor(body, "", request.view.follower.progress.now), request.view.monitors
+    monitor = _read_monitor(body, "", request.view.follower.progress.now)
+    monitors = request.view.monitors
     if monitor.id in monitors.definitions:
         detail = f"A monitor with the id {monitor.id!r} exists. Choose another name or id."
         raise Refused(detail, HTTPStatus.CONFLICT, "ALREADY_EXISTS")

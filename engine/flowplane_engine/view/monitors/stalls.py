@@ -71,7 +71,8 @@ class CaseStalls:
         if not 0 <= now - self._found_at < self._rest_ms:
             started_at = time.process_time()
             self.forget()
-            self._stalls, self._found_at = self._search(monitor, now), now
+            self._stalls = self._search(monitor, now)
+            self._found_at = now
             self._rest_ms = measure_rest(started_at)
         return self._stalls
 
@@ -81,7 +82,8 @@ class CaseStalls:
         self._rest_ms = 0.0
 
     def _search(self, monitor: Monitor, now: int) -> dict[int, Stall]:
-        activities, baselines = Names(self._database, self._number).activities, {}
+        activities = Names(self._database, self._number).activities
+        baselines = {}
         ends = self._find_ends(now)
         # A monitor keeps the steps that it had read before a rebuild.
         gaps = [gap for gap in self._list_gaps() if gap.since or monitor.created_at >= gap.until]

@@ -79,7 +79,10 @@ class Tracker:
 
     def list_gaps(self) -> list[Gap]:
         """Return the gaps in what the monitor reads."""
-        gaps = list_gaps(self._history, "history") if self.monitor.processes else []
+        if self.monitor.processes:
+            gaps = list_gaps(self._history, "history")
+        else:
+            gaps = []
         if self.monitor.takes_events:
             gaps += list_gaps(self._history, "events")
         return gaps

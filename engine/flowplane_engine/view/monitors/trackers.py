@@ -109,7 +109,8 @@ class Trackers:
             yield
 
     def _assign_numbers(self, selections: list[str]) -> list[int]:
-        database, marks = self._database, ", ".join("?" * len(selections))
+        database = self._database
+        marks = ", ".join("?" * len(selections))
         with transaction(database):
             database.execute(
                 f"UPDATE monitor_positions SET selection = NULL WHERE selection NOT IN ({marks})", selections

@@ -75,7 +75,8 @@ def compile_key_test(key: str) -> tuple[str, list[str]]:
 
 def select_by_business_key(request: ViewRequest, key: str) -> tuple[str, list[Any]]:
     """Return a query of the instances with this business key or id, and its values."""
-    queries, values = ["SELECT instance FROM business_ids WHERE id = ?"], list[Any]([key])
+    queries = ["SELECT instance FROM business_ids WHERE id = ?"]
+    values = list[Any]([key])
     processes: dict[str, list[str]] = {}
     for chosen in request.view.key_variables.values():
         processes.setdefault(chosen.variable, []).append(chosen.id)

@@ -17,4 +17,6 @@ _GAPS: Final = "SELECT kind, nullif(since, 0) AS since_at, until AS until_at FRO
 def with_gaps(database: sqlite3.Connection, freshness: Freshness) -> Freshness:
     """Add the gaps, if there are any."""
     gaps = read_rows(database, _GAPS)
-    return {**freshness, "gaps": gaps} if gaps else freshness
+    if gaps:
+        return {**freshness, "gaps": gaps}
+    return freshness

@@ -55,7 +55,8 @@ route = Router[ViewRequest]()
 @route("GET", "instances/{instance_key}")
 def get_instance(request: ViewRequest) -> schemas.InstanceDetail:
     """Read an instance."""
-    instance, stalls = find_instance(request), request.view.stalls.find(request.now)
+    instance = find_instance(request)
+    stalls = request.view.stalls.find(request.now)
     instance["tokens"] = describe_tokens(request, request.key, _MAX_TOKENS)
     show_identity(request, instance)
     own = {token["stall_id"] for token in instance["tokens"]}
@@ -115,7 +116,10 @@ def describe_path(rows: Iterable[Any]) -> tuple[dict[str, schemas.InstanceElemen
     elements: dict[str, schemas.InstanceElement] = {}
     taken: set[str] = set()
     for element_id, incoming, active, completed, blocked, masks in rows:
-        before = elements[element_id]["incident_count"] if element_id in elements else 0
+        if element_id in elements:
+            before = elements[element_id]["incident_count"]
+        else:
+            before = 0
         elements[element_id] = {"open_count": active, "completed_count": completed, "incident_count": before + blocked}
         for mask in map(int, masks.split(",")):
             taken.update(flow for bit, flow in enumerate(json.loads(incoming)) if mask >> bit & 1)

@@ -56,8 +56,15 @@ def select_instances(
     listing.filter("process_id = ?" if wanted.definition is None else "+process_id = ?", wanted.process)
     listing.filter_time("started_at", wanted.started_after, wanted.started_before)
     if len(any_of) > 1 and "active" in states and "active" not in any_of:
-        stuck, stalls = request.view.stalls.select_instances(request.now) if "stuck" in any_of else ("", [])
-        incident = f"+key IN ({_WITH_INCIDENT})" if "incident" in any_of else "0"
+        if "stuck" in any_of:
+            stuck, stalls = request.view.stalls.select_instances(request.now)
+        else:
+            stuck = ""
+            stalls = []
+        if "incident" in any_of:
+            incident = f"+key IN ({_WITH_INCIDENT})"
+        else:
+            incident = "0"
         listing.require(f"(+state != 'active' OR {incident} OR +key IN ({stuck}))", *stalls)
     for keys, values, test in _list_subsets(request, wanted, any_of, include_callers=include_callers):
         (count,) = request.database.execute(f"SELECT count(*) FROM ({keys} LIMIT {_FEW})", values).fetchone()
@@ -80,7 +87,9 @@ def select_incidents(request: ViewRequest, wanted: parameters.InstanceQuery) -> 
         if stall.id == wanted.stall and stall.tokens and stall.tokens.table == "incidents":
             conditions.append(stall.tokens.condition)
             values += stall.tokens.values
-    return (" AND ".join(["ended_at IS NULL", *conditions]), values) if conditions else None
+    if conditions:
+        return (" AND ".join(["ended_at IS NULL", *conditions]), values)
+    return None
 
 
 def _list_subsets(
@@ -139,5 +148,8 @@ def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) ->
         if paths:
             item["columns"] = [read_column(request.database, int(item["key"]), path) for path in paths]
         is_active = item["state"] == "active"
-        item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW) if is_active else []
+        if is_active:
+            item["tokens"] = describe_tokens(request, int(item["key"]), _TOKENS_IN_A_ROW)
+        else:
+            item["tokens"] = []
     return page

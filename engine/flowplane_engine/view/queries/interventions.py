@@ -85,7 +85,8 @@ def record_repaired(database: sqlite3.Connection, repair: int, instance: int, el
 @route(*REPORT_ROUTE.split())
 def record_cancellation(request: ViewRequest) -> None:
     """Note who has cancelled all of a process's instances. The history has their ends already."""
-    database, it = request.database, request.read_body(CancellationReport)
+    database = request.database
+    it = request.read_body(CancellationReport)
     database.execute(_ADD_CANCELLED, (it.actor_id, it.process_id, it.since, it.until))
     database.execute(_TRIM, (MAX_INTERVENTIONS,))
 

@@ -66,15 +66,18 @@ class Listing:
 
     def find(self, database: sqlite3.Connection, page: PageQuery, limit: int) -> list[tuple[int, int]]:
         """Return the positions of the rows after a page's cursor. The second number of each is unique."""
-        is_descending = self.is_descending if page.order is None else page.order == "desc"
-        columns, after, values = ", ".join(self.order), "1", self.values
+        if page.order is None:
+            is_descending = self.is_descending
+        else:
+            is_descending = page.order == "desc"
+        columns = ", ".join(self.order)
+        after = "1"
+        values = self.values
         if page.cursor:
             if (position := re.fullmatch(r"(-?[0-9]{1,18})_([0-9]{1,18})", page.cursor)) is None:
                 raise Refused("The cursor is not valid. Use the next_cursor of the previous page.")
-            after, values = (
-                f"({columns}) {'<' if is_descending else '>'} (?, ?)",
-                [*values, *map(int, position.groups())],
-            )
+            after = f"({columns}) {'<' if is_descending else '>'} (?, ?)"
+            values = [*values, *map(int, position.groups())]
         order = ", ".join(f"{column} {'DESC' if is_descending else 'ASC'}" for column in dict.fromkeys(self.order))
         queries = (
             f"SELECT {columns} {rows} AND {after} ORDER BY {order} LIMIT {limit}" for rows in self._list_sources()
@@ -86,7 +89,10 @@ class Listing:
     def read(self, database: sqlite3.Connection, page: PageQuery, query: str) -> Page[Any]:
         """Return a page. `query` gives the item for the unique number of a row."""
         found = self.find(database, page, page.limit + 1)
-        total = len(found) if len(found) <= page.limit and not page.cursor else self._count(database)
+        if len(found) <= page.limit and not page.cursor:
+            total = len(found)
+        else:
+            total = self._count(database)
         return {
             "items": [item for _, unique in found[: page.limit] for item in read_rows(database, query, (unique,))],
             "next_cursor": "{}_{}".format(*found[-2]) if len(found) > page.limit else None,

@@ -64,14 +64,17 @@ def _read_minutes(request: ViewRequest, span: str, open_count: int, incident_cou
     step = step_minutes * MINUTE
     first = request.now - request.now % step - (count - 1) * step
     changes = {minute: rest for minute, *rest in request.database.execute(_ACTIVITY, (first,))}
-    started, opened, incidents = [0] * count, [0] * count, [0] * count
+    started = [0] * count
+    opened = [0] * count
+    incidents = [0] * count
     for minute in reversed(range(first, request.now + 1, MINUTE)):
         starts, more_open, more_incidents = changes.get(minute, (0, 0, 0))
         index = (minute - first) // step
         started[index] += starts
         opened[index] = max(opened[index], open_count)
         incidents[index] = max(incidents[index], incident_count)
-        open_count, incident_count = open_count - more_open, incident_count - more_incidents
+        open_count = open_count - more_open
+        incident_count = incident_count - more_incidents
     return {
         "first_at": to_datetime(first),
         "step_minutes": step_minutes,

@@ -97,11 +97,14 @@ def list_processes(request: ViewRequest) -> schemas.Processes:
 @route("GET", "processes/{process_id}")
 def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas.ProcessDetail:
     """Read a process."""
-    database, process_id, wanted = request.database, request.name, query.version
+    database = request.database
+    process_id = request.name
+    wanted = query.version
     versions: list[schemas.Version] = read_rows(database, _VERSIONS, (process_id, wanted or 0))
     if not versions or wanted not in (None, versions[0]["version"]):
         raise not_found(f"The history has no {'such version of the ' if versions else ''}process {process_id[:100]!r}.")
-    chosen, key = versions[0], int(versions[0]["definition_key"])
+    chosen = versions[0]
+    key = int(versions[0]["definition_key"])
     incidents = _count_incidents(request, "element_id", key)
     incident_count, called_count = _count_incidents(request, "process_id", key).get(process_id, (0, 0))
     # The items of a multi-instance activity come after the element that holds them, and take its place.

@@ -105,7 +105,10 @@ class FeatureRequest(Request, Generic[_View_co]):
         if not self.if_match:
             return
         given = [it.strip() for it in self.if_match if it.strip()]
-        tags = [etag] if given == ["*"] else [f'"{found[1]}"' for it in given if (found := _ETAG.fullmatch(it))]
+        if given == ["*"]:
+            tags = [etag]
+        else:
+            tags = [f'"{found[1]}"' for it in given if (found := _ETAG.fullmatch(it))]
         if not 0 < len(tags) == len(given):
             raise Refused("If-Match must be *, or ETags with their quotes. Nothing was changed.")
         if etag is None or etag not in tags:

@@ -21,7 +21,8 @@ def name_scopes(database: sqlite3.Connection, key: int) -> dict[int, str]:
     """Return the names of an element instance's scopes by their keys, the innermost first."""
     names: dict[int, str] = {}
     around: set[str] | None = None
-    inner_step, inner_id = 0, ""
+    inner_step = 0
+    inner_id = ""
     is_in_handler = False
     for scope, name, element_id, step, completed_at, parent in database.execute(_ANCESTORS, (key,)).fetchall():
         # Above a compensated activity, the rows follow the compensation, so only the model tells the scopes.
@@ -31,7 +32,8 @@ def name_scopes(database: sqlite3.Connection, key: int) -> dict[int, str]:
             is_in_handler = document.flag(inner, "isForCompensation")
         # A multi-instance activity has the id of its items. Once completed, it has passed its collection on.
         is_completed_loop = is_in_handler and completed_at and element_id == inner_id
-        inner_step, inner_id = step, element_id
+        inner_step = step
+        inner_id = element_id
         if is_completed_loop:
             continue
         if around is None or parent is None or element_id.removesuffix(FLOW_SUFFIX) in around:

@@ -95,7 +95,10 @@ async def assign_task(request: ViewRequest, body: TaskAssignment) -> ChangedTask
 @route("PATCH", "tasks/{task_key}", scopes=(Scope.WORK_TASKS,), audit_name=None)
 async def change_task(request: ViewRequest, body: TaskUpdate) -> ChangedTask:
     """Change a task's due date or priority."""
-    changes = {} if body.priority is UNSET else {"priority": str(body.priority)}
+    if body.priority is UNSET:
+        changes = {}
+    else:
+        changes = {"priority": str(body.priority)}
     if body.due_at is not UNSET:
         # A browser sends a typed "27" as the year 0027, which the lists would show as 1970.
         if body.due_at and to_ms(body.due_at) < 0:
@@ -113,7 +116,8 @@ async def complete_task(request: ViewRequest, body: TaskCompletion) -> ChangedTa
     A member claims an unassigned one with this, and gets 409 for another person's. Without `workflows:write`, or with
     `validate_form`, `variables` count as `form_data`.
     """
-    caller, variables = read_caller(request), read_variables_input(body.variables)
+    caller = read_caller(request)
+    variables = read_variables_input(body.variables)
     if body.form_data and variables != b"{}":
         raise Refused("Give either variables or the form's data, but not both.")
     is_from_form = bool(body.form_data) or body.validate_form or not request.may(Scope.WRITE)

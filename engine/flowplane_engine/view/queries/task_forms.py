@@ -74,7 +74,9 @@ async def _read(request: ViewRequest) -> TaskForm:
     task = find_task(request)
     if task["state"] == "open":
         content = await read_open_task(request)
-        form, variables, has_all = content.form, content.variables, True
+        form = content.form
+        variables = content.variables
+        has_all = True
     else:
         variables, has_all = _read_last_values(request, task)
         form = await _read_ended_form(request, task)

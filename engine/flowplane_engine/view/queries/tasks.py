@@ -87,7 +87,8 @@ def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
 
     Without `tasks:manage`, these are only those that name you or one of your groups.
     """
-    caller, order = read_caller(request), query.sort or ("newest" if query.list == "done" else "priority")
+    caller = read_caller(request)
+    order = query.sort or ("newest" if query.list == "done" else "priority")
     page = _open_inboxes(request, _name_inboxes(caller, query.list), order).read(request.database, query, _ITEM)
     page["items"] = [task for row in page["items"] if (task := _describe(request, row, caller))]
     return page
@@ -118,11 +119,15 @@ def _describe(request: ViewRequest, row: dict[str, Any], caller: TaskCaller) -> 
     for name in ("candidate_groups", "candidate_users"):
         row[name] = msgspec.json.decode(row[name])
     people = TaskPeople.of(row["assignee"], row["candidate_groups"], row["candidate_users"])
-    is_open, is_mine = row["state"] == "open", caller.is_assignee(people)
+    is_open = row["state"] == "open"
+    is_mine = caller.is_assignee(people)
     if not (caller.may_see(people) if is_open else is_mine or caller.manages_all):
         return None
     for name in ("created", "due", "follow_up", "ended"):
-        row[f"{name}_at"] = to_datetime(to_ms(datetime.fromisoformat(text))) if (text := row.pop(name)) else None
+        if text := row.pop(name):
+            row[f"{name}_at"] = to_datetime(to_ms(datetime.fromisoformat(text)))
+        else:
+            row[f"{name}_at"] = None
     row |= {
         "business_key": read_business_key(request, int(row["instance_key"])),
         "is_mine": is_mine,

@@ -55,7 +55,8 @@ def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list
     tokens = read_rows(database, _TOKENS, (instance_key, limit, to_json(list(causes)[:limit])))
     stands_still = is_held(database, request.view.follower.progress, instance_key)
     for token in tokens:
-        key, step = int(token["key"]), token.pop("step")
+        key = int(token["key"])
+        step = token.pop("step")
         for listener in read_rows(database, _LISTENER, (key,)):
             token.update(listener)
         token["waits"] = read_rows(database, _WAITS, (key, step))
@@ -69,7 +70,8 @@ def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list
 
 def _find_causes(request: ViewRequest, instance_key: int, token_count: int) -> dict[int, list[Cause]]:
     """Return the first stuck tokens in called instances, by the key of the call activity that waits for them."""
-    database, stalls = request.database, request.view.stalls
+    database = request.database
+    stalls = request.view.stalls
     causes: dict[int, list[Cause]] = {}
     values = instance_key, to_json(stalls.list_steps()), token_count + _EXTRA_CAUSES
     for call, key, step, has_incident in database.execute(_SUSPECTS, values).fetchall():

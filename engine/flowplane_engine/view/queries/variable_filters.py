@@ -47,7 +47,8 @@ def compile_condition(text: str) -> tuple[str, list[Any]]:
 
 def compile_value_test(forms: list[str]) -> tuple[str, list[Any]]:
     """Return the condition that a whole variable is one of these JSON texts, which an index answers, and its values."""
-    marks, starts = ", ".join("?" * len(forms)), ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))
+    marks = ", ".join("?" * len(forms))
+    starts = ", ".join([INDEXED_VALUE.replace("value", "?")] * len(forms))
     # Without the plus, SQLite substitutes a single form for `value` in the indexed expression, and loses the index.
     return f"{INDEXED_VALUE} IN ({starts}) AND +value IN ({marks})", forms * 2
 
@@ -61,7 +62,10 @@ def excludes_any(database: sqlite3.Connection, condition: VariableCondition) -> 
 
 def count_other_types(database: sqlite3.Connection, condition: VariableCondition) -> int:
     """Return how many running instances have text where an order compares numbers, or the reverse."""
-    types = "'text'" if "number" in condition.types else "'integer', 'real'"
+    if "number" in condition.types:
+        types = "'text'"
+    else:
+        types = "'integer', 'real'"
     test = f"CASE WHEN json_valid(value) THEN json_type(value, ?) END IN ({types})"
     query = f"SELECT count(DISTINCT instance) FROM variables WHERE name = ? AND {test} AND {_IS_RUNNING}"
     return int(database.execute(query, (condition.variable, _to_json_path(condition))).fetchone()[0])
@@ -86,8 +90,12 @@ def _to_json_path(condition: VariableCondition) -> str:
 
 
 def _compile_test(condition: VariableCondition) -> tuple[str, list[Any]]:
-    operator, text = condition.operator, condition.value
-    number = json.loads(text) if "number" in condition.types else None
+    operator = condition.operator
+    text = condition.value
+    if "number" in condition.types:
+        number = json.loads(text)
+    else:
+        number = None
     if isinstance(number, int) and abs(number) >= 2**63:
         number = float(number)
     if operator == "exists":
@@ -95,7 +103,10 @@ def _compile_test(condition: VariableCondition) -> tuple[str, list[Any]]:
     if operator == "~":
         return "instr(lower(member), lower(?))", [text]
     if operator in ("=", "!="):
-        word = text if condition.types[0] in ("boolean", "null") else ""
+        if condition.types[0] in ("boolean", "null"):
+            word = text
+        else:
+            word = ""
         equal = "(type = 'text' AND member = ? OR type IN ('integer', 'real') AND member IS ? OR type = ?)"
         return f"{'NOT ' if operator == '!=' else ''}{equal}", [text, number, word]
     if number is None:

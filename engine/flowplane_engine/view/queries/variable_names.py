@@ -94,8 +94,12 @@ class ValueMatches(TypedDict):
 @route("GET", "variable-names", needs=Scope.READ_VARIABLES)
 def list_variable_names(request: ViewRequest, query: VariableNameQuery) -> VariableNames:
     """List the names of the latest instances' variables."""
-    database, like = request.database, query.like.casefold()
-    keys = [query.instance] if query.instance is not None else find_latest(database, query.process, _SAMPLED_INSTANCES)
+    database = request.database
+    like = query.like.casefold()
+    if query.instance is not None:
+        keys = [query.instance]
+    else:
+        keys = find_latest(database, query.process, _SAMPLED_INSTANCES)
     names = {path for name, value in database.execute(_SAMPLES, (to_json(keys),)) for path in _list_paths(name, value)}
     if query.instance is None and (like or not query.process):
         used = f"SELECT 1 FROM variables WHERE name = ? AND {_IN_PROCESS} LIMIT 1"
@@ -151,7 +155,10 @@ def read_column(database: sqlite3.Connection, instance: int, path: str) -> Varia
     try:
         value = msgspec.Raw(database.execute(OWN_VALUE, (instance, name)).fetchall()[0][0])
         for member in members:
-            value = _decode_list(value)[member] if isinstance(member, int) else _decode_object(value)[member]
+            if isinstance(member, int):
+                value = _decode_list(value)[member]
+            else:
+                value = _decode_object(value)[member]
     except (LookupError, msgspec.ValidationError):
         return {"name": path, "value": None, "is_cut_off": False}
     except (msgspec.DecodeError, RecursionError):

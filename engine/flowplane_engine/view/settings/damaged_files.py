@@ -89,7 +89,8 @@ def find_damaged_files(data: Path) -> list[Stall]:
     stalls = {}
     for folder in ("", *(f"{it}/" for it in SETTINGS_FOLDERS)):
         for found in _list_recent(data / folder):
-            name, (effect, advice) = folder + found[1], _EFFECTS.get(found[1], _SETTINGS_LOST)
+            name = folder + found[1]
+            (effect, advice) = _EFFECTS.get(found[1], _SETTINGS_LOST)
             summary = f"The file {name}{'.db' if name in _EFFECTS else ''} was damaged"
             explanation = f"It was set aside as {folder}{found[0]} in the node's data folder. {effect}"
             variant = found[2]

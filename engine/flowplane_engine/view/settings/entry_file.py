@@ -72,7 +72,8 @@ class EntryFile(Generic[_Entry]):
 
     def find_stalls(self) -> list[Stall]:
         """Return a stall if the file has something that is not in use."""
-        name, count = self._file.name, len(self._unread)
+        name = self._file.name
+        count = len(self._unread)
         if self._failure:
             summary = f"The file {name} cannot be read"
             explanation = f"The system reports: {self._failure.strerror}. The settings in it are not in use."

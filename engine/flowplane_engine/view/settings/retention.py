@@ -40,4 +40,6 @@ class Retention:
         """Those in effect. While the setting cannot be read, the defaults might delete what it keeps."""
         for periods in self.entries.values():
             return periods
-        return Periods() if self.entries.is_complete() else Periods(_MAX_DAYS, _MAX_DAYS, _MAX_DAYS, _MAX_DAYS)
+        if self.entries.is_complete():
+            return Periods()
+        return Periods(_MAX_DAYS, _MAX_DAYS, _MAX_DAYS, _MAX_DAYS)

@@ -24,7 +24,8 @@ def strip_prefix(value: bytes | None) -> bytes | None:
 
 def explain_format(value: bytes | None, content_type: str) -> str:
     """Return why a value cannot be read, if its format is the reason, or ""."""
-    value, content_type = value or b"", content_type.lower()
+    value = value or b""
+    content_type = content_type.lower()
     if "avro" in content_type or value.startswith((b"Obj\x01", b"\xc3\x01")):
         return f"The record is in Avro. {_ADVICE}"
     if "protobuf" in content_type:

@@ -28,7 +28,8 @@ class EventReader(Reader):
     PAGE_RECORDS = 1000
 
     async def _take(self, page: Page) -> None:
-        events, skips = [], []
+        events = []
+        skips = []
         for record in page.records:
             try:
                 events += to_events(record, self._now)

@@ -72,7 +72,10 @@ class Position:
         self.offsets = {Partition(*row[:2]): row[2] for row in database.execute(query, (source_id,))}
         found = database.execute("SELECT content FROM source_tallies WHERE source = ?", (source_id,)).fetchone()
         try:
-            self.tally = msgspec.json.decode(found[0], type=Tally) if found else Tally()
+            if found:
+                self.tally = msgspec.json.decode(found[0], type=Tally)
+            else:
+                self.tally = Tally()
         except (msgspec.MsgspecError, UnicodeError):
             database.execute("REPLACE INTO source_tallies VALUES (? || '.damaged', ?)", (source_id, found[0]))
             explanation = (
@@ -106,7 +109,9 @@ class Position:
 
     def dump(self) -> bytes:
         """Return the offsets and the tally, or nothing before the source has begun."""
-        return msgspec.msgpack.encode((sorted(self.offsets.items()), self.tally)) if self.tally.has_begun else b""
+        if self.tally.has_begun:
+            return msgspec.msgpack.encode((sorted(self.offsets.items()), self.tally))
+        return b""
 
     def load(self, content: bytes) -> None:
         """Store what `dump` has returned."""

@@ -74,7 +74,8 @@ class Reader(ABC):
 
     def describe(self) -> schemas.SourceProgress:
         """Return the source's progress as JSON."""
-        tally, offsets = self.position.tally, self.position.offsets
+        tally = self.position.tally
+        offsets = self.position.offsets
         return {
             "state": self._find_state(),
             "lag_ms": self._measure_lag(),
@@ -99,17 +100,21 @@ class Reader(ABC):
 
     def find_stalls(self) -> list[Stall]:
         """Return the source's stalls."""
-        return [] if self.source.is_paused else [*filter(None, [self._find_lag()]), *self._find_losses()]
+        if self.source.is_paused:
+            return []
+        return [*filter(None, [self._find_lag()]), *self._find_losses()]
 
     def _find_losses(self) -> Iterator[Stall]:
         return find_losses(self.source.id, self.position.tally.loss, self._find_skipping(), self._now)
 
     def _find_lag(self) -> Stall | None:
-        tally, lag_ms = self.position.tally, self._measure_lag()
+        tally = self.position.tally
+        lag_ms = self._measure_lag()
         if lag_ms < self._view.settings.max_lag_ms:
             return None
         if tally.is_failing:
-            explanation, advice = tally.error or "", f"Remove this cause, or edit the source. {_RETENTION}"
+            explanation = tally.error or ""
+            advice = f"Remove this cause, or edit the source. {_RETENTION}"
         else:
             explanation = "Its topics get records faster than it takes them, or it is still reading their history."
             advice = f"Wait for the load to fall, or give the cluster more CPU. {_RETENTION}"
@@ -118,13 +123,16 @@ class Reader(ABC):
 
     def change(self, source: Source) -> None:
         """Use these settings from the next `run` on. One that `is_taking` a page cancels itself after that."""
-        self.source, self._is_outdated = source, True
+        self.source = source
+        self._is_outdated = True
 
     async def run(self) -> None:
         """Run until this is cancelled."""
         if self._is_outdated:
             self._consumer = Consumer(self.source.kafka, self._view.settings.networks, self.source.topics)
-            self._is_outdated, self._pauses, self._ends = False, SOURCE_BACKOFF.pauses(), {}
+            self._is_outdated = False
+            self._pauses = SOURCE_BACKOFF.pauses()
+            self._ends = {}
         with closing(self._consumer):
             while True:
                 if error := await self._try_to_read():
@@ -138,7 +146,9 @@ class Reader(ABC):
 
     def _measure_lag(self) -> int:
         since = self.position.tally.behind_since
-        return 0 if since is None else max(self._now - since, 0)
+        if since is None:
+            return 0
+        return max(self._now - since, 0)
 
     def _find_state(self) -> str:
         if self.source.is_paused:
@@ -147,7 +157,9 @@ class Reader(ABC):
             return "failing"
         if not self._ends:
             return "starting"
-        return "behind" if self._measure_lag() > _CURRENT_MS else "current"
+        if self._measure_lag() > _CURRENT_MS:
+            return "behind"
+        return "current"
 
     async def _try_to_read(self) -> str | None:
         """Return why that has failed."""
@@ -169,7 +181,8 @@ class Reader(ABC):
         return None
 
     async def _find_partitions(self) -> None:
-        consumer, position = self._consumer, self.position
+        consumer = self._consumer
+        position = self.position
         await consumer.refresh()
         if self.source.has_moved:
             self._confirm_move()
@@ -207,9 +220,11 @@ class Reader(ABC):
 
     def _follow_topics(self) -> None:
         """Forget the offsets of each topic that was created again, so that its partitions count as new."""
-        position, tally = self.position, self.position.tally
+        position = self.position
+        tally = self.position.tally
         for topic in self.source.topics:
-            known, current = tally.topic_ids.get(topic), self._consumer.topic_ids.get(topic)
+            known = tally.topic_ids.get(topic)
+            current = self._consumer.topic_ids.get(topic)
             if current and current != known:
                 if known:
                     self._leave_topic(topic)
@@ -221,7 +236,8 @@ class Reader(ABC):
                 tally.loss = Loss(self._now, _MAYBE_LOST, explanation)
 
     def _leave_topic(self, topic: str) -> None:
-        tally, offsets = self.position.tally, self.position.offsets
+        tally = self.position.tally
+        offsets = self.position.offsets
         unread = sum(max(self._ends.pop(it) - offsets[it], 0) for it in list(self._ends) if it.topic == topic)
         explanation = (
             f"The topic {topic} was deleted and created again. The source reads the new one from its beginning. "
@@ -271,7 +287,8 @@ class Reader(ABC):
         await asyncio.sleep(0)
 
     async def _pass_gap(self, part: Fetched) -> None:
-        partition, offset = part.partition, part.next_offset
+        partition = part.partition
+        offset = part.next_offset
         if part.unreadable:
             reason, count, end = part.unreadable
             with self.position.advancing({partition: end}):
@@ -304,22 +321,30 @@ class Reader(ABC):
             tally.skipping = Skipping(earlier.since, self._now, count, tally.used_count, tally.skips[0].reason)
 
     def _find_skipping(self) -> Skipping | None:
-        tally, calm_ms = self.position.tally, _CALM_LAGS * self._view.settings.max_lag_ms
+        tally = self.position.tally
+        calm_ms = _CALM_LAGS * self._view.settings.max_lag_ms
         is_over = tally.skipping is None or tally.skipping.is_over(self._now, tally.used_count, calm_ms)
         return None if is_over else tally.skipping
 
     def _note_success(self) -> None:
         self._pauses = SOURCE_BACKOFF.pauses()
-        tally, offsets = self.position.tally, self.position.offsets
+        tally = self.position.tally
+        offsets = self.position.offsets
         is_behind = any(offsets[partition] < end for partition, end in self._ends.items())
-        behind_since = (tally.behind_since or self._now) if is_behind else None
+        if is_behind:
+            behind_since = tally.behind_since or self._now
+        else:
+            behind_since = None
         if tally.is_failing or behind_since != tally.behind_since:
-            tally.is_failing, tally.behind_since = False, behind_since
+            tally.is_failing = False
+            tally.behind_since = behind_since
             self.position.save()
 
     def _note_failure(self, error: str) -> None:
         tally = self.position.tally
-        tally.is_failing, tally.behind_since = True, tally.behind_since or self._now
-        tally.error, tally.error_at = error, self._now
+        tally.is_failing = True
+        tally.behind_since = tally.behind_since or self._now
+        tally.error = error
+        tally.error_at = self._now
         if self._view.events.has_space:
             self.position.save()

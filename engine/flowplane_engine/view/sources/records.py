@@ -60,7 +60,10 @@ def to_events(record: Record, now: int) -> list[Event]:
         # An event in binary mode may have data of any format.
         raise Unusable(str(error) if attributes else _explain_format(record) or str(error)) from None
     # An event without a time has arrived when Kafka got it, which may be long before the source reads it.
-    arrival = record.timestamp if 0 < record.timestamp <= now + MAX_AHEAD_MS else now
+    if 0 < record.timestamp <= now + MAX_AHEAD_MS:
+        arrival = record.timestamp
+    else:
+        arrival = now
     return [msgspec.structs.replace(event, time=arrival) if event.time == now else event for event in events]
 
 
@@ -127,7 +130,9 @@ def _read_variables(data: bytes) -> dict[str, msgspec.Raw]:
         raise Unusable("The record is neither a CloudEvent nor JSON.") from None
     if isinstance(value, dict):
         return _read_members(data)
-    return {} if value is None else {"data": msgspec.Raw(data)}
+    if value is None:
+        return {}
+    return {"data": msgspec.Raw(data)}
 
 
 def _find_correlation_key(content: _Content, record: Record, place: str) -> str:

@@ -138,7 +138,8 @@ def change_source(request: _Request) -> schemas.SavedSource:
     """
     reader = _find_reader(request)
     request.check_etag(reader.source.etag)
-    source, given = reader.source, request.read_change(schemas.SourceChange)
+    source = reader.source
+    given = request.read_change(schemas.SourceChange)
     is_paused = given.pop("is_paused", source.is_paused)
     with refusing_invalid():
         refuse_changes(given, "source", kind=source.kind, start=source.start)
@@ -184,7 +185,8 @@ def _merge_source(earlier: Source, given: Json, view: ReadSide) -> Source:
 
 def _check_offsets(reader: Reader, source: Source) -> None:
     """Raise `ValueError` if the reader would not know where to continue."""
-    earlier, position = reader.source, reader.position
+    earlier = reader.source
+    position = reader.position
     if source.start == "latest" and position.tally.has_begun and not {*source.topics} <= {*earlier.topics}:
         raise ValueError("This source would read a new topic's old records too. Create another source for that topic.")
     if position.offsets and not position.tally.topic_ids and {*source.kafka.servers}.isdisjoint(earlier.kafka.servers):

@@ -63,8 +63,12 @@ class Baseline:
 
     def explain(self, count: int, noun: str, waited_ms: int) -> tuple[str, str]:
         """Return the summary and the explanation of a stall in which this many wait beyond the limit."""
-        waited, typical = describe_duration(waited_ms), describe_duration(self.typical)
-        oldest = f"The {noun}" if count == 1 else f"The oldest of {count_of(count, noun)}"
+        waited = describe_duration(waited_ms)
+        typical = describe_duration(self.typical)
+        if count == 1:
+            oldest = f"The {noun}"
+        else:
+            oldest = f"The oldest of {count_of(count, noun)}"
         explanation = (
             f"{oldest} has waited {waited}. The last {self.count:,} typically took "
             f"{typical}, and none more than {describe_duration(self.longest)}."
@@ -84,7 +88,8 @@ class Baselines:
     def find(self, place: Place, now: int) -> Baseline | None:
         """Return an element's baseline, or None if its past is too short."""
         if not 0 <= now - self._since < _KEPT_MS:
-            self._known, self._since = {}, now
+            self._known = {}
+            self._since = now
         if place.steps not in self._known:
             self._known[place.steps] = self._read(place, now)
         return self._known[place.steps]
@@ -92,7 +97,8 @@ class Baselines:
     def _read(self, place: Place, now: int) -> Baseline | None:
         query = f"SELECT count, log_sum, longest, longest_ended_at FROM pace WHERE step IN {place.step_list}"
         (role,) = self._database.execute("SELECT role FROM steps WHERE id = ?", (place.steps[-1],)).fetchone()
-        slots, gaps = self._database.execute(query).fetchall(), list_gaps(self._database, "history")
+        slots = self._database.execute(query).fetchall()
+        gaps = list_gaps(self._database, "history")
         return learn_baseline(slots, now, gaps, is_done_by_people=role == "user_task")
 
 
@@ -107,7 +113,8 @@ def learn_baseline(
     if count < _MIN_WAITS:
         return None
     waits = sorted(((ended_at - longest, ended_at) for *_, longest, ended_at in slots), key=lambda wait: wait[1])
-    typical, longest = math.exp(sum(slot[1] for slot in slots) / count), max(slot[2] for slot in slots)
+    typical = math.exp(sum(slot[1] for slot in slots) / count)
+    longest = max(slot[2] for slot in slots)
     calendar = Calendar.learn((until for _, until in waits), now, gaps)
     # A machine that only gets work by day would also do it at night.
     if calendar is not None and not is_done_by_people and not has_paused(calendar, waits):

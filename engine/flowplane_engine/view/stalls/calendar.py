@@ -76,14 +76,17 @@ class Calendar:
 def _find_night(hours: set[int]) -> list[int]:
     """Return the longest run of quiet hours of the day, if it is long enough to be no chance."""
     busy = Counter(hour % 24 for hour in hours)
-    limit, longest = _QUIET_SHARE * max(busy.values(), default=0), list[int]()
+    limit = _QUIET_SHARE * max(busy.values(), default=0)
+    longest = list[int]()
     for first in range(24):
         run: list[int] = []
         while len(run) < 23 and busy[(first + len(run)) % 24] <= limit:
             run.append((first + len(run)) % 24)
         longest = max(longest, run, key=len)
     missing = len(hours) * len(longest) / (24 - len(longest))
-    return longest if len(longest) >= _MIN_NIGHT_HOURS and missing >= _MIN_MISSING_HOURS else []
+    if len(longest) >= _MIN_NIGHT_HOURS and missing >= _MIN_MISSING_HOURS:
+        return longest
+    return []
 
 
 def _find_free_days(days: set[int], passed_days: list[int], saturday: int) -> set[int]:

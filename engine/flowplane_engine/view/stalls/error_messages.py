@@ -41,7 +41,9 @@ def strip_frames(message: str) -> str:
 
 def mask_values(text: str) -> str:
     """Replace ids, numbers, times and mail addresses with "…". Status and error codes stay."""
-    return _WORD.sub(_mask, text) if _VARIES.search(text) else text
+    if _VARIES.search(text):
+        return _WORD.sub(_mask, text)
+    return text
 
 
 def _mask(found: re.Match[str]) -> str:
@@ -58,4 +60,6 @@ def _mask(found: re.Match[str]) -> str:
         return word
     # The letters may be all that names the error, as in ERR_3DS_TIMEOUT.
     has_words = re.search(r"[^\W\d_]{2}", word) and not _VALUE.fullmatch(word)
-    return re.sub(r"\b[0-9a-f]{8}(-[0-9a-f]+)*\b|\d+", "…", word) if has_words else "…"
+    if has_words:
+        return re.sub(r"\b[0-9a-f]{8}(-[0-9a-f]+)*\b|\d+", "…", word)
+    return "…"

@@ -61,13 +61,15 @@ class StallFinder:
             stalls = self._explain(stalls)
             stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
             self._stalls = add_callers(database, stalls[:MAX_STALLS])
-            self._found_at, self._changes = now, database.total_changes
+            self._found_at = now
+            self._changes = database.total_changes
             self._rest_ms = measure_rest(started_at)
         return self._stalls
 
     def forget(self) -> None:
         """Drop the last result, which may quote erased data."""
-        self._stalls, self._found_at = [], -1
+        self._stalls = []
+        self._found_at = -1
 
     def list_steps(self) -> list[int]:
         """Return the steps at which the last search has found stuck tokens without an incident."""

@@ -46,7 +46,8 @@ class Holds:
         if stall.place.process_id in progress.paused:
             return True
         holds = list(progress.stopped), progress.paused
-        query, values = _RUNS.format(held.select("instance")), (*held.values, *map(json.dumps, holds))
+        query = _RUNS.format(held.select("instance"))
+        values = (*held.values, *map(json.dumps, holds))
         return any(holds) and not self._database.execute(query, values).fetchone()
 
     def _find_pauses(self) -> Iterator[Stall]:

@@ -73,7 +73,10 @@ class IncidentGroups:
         for (process_id, element_id, kind), groups in by_place.items():
             place = find_place(self._database, process_id, element_id)
             read = [group for group in groups if group.error != _UNREAD]
-            named = read if len(groups) <= limit else read[: limit - 1]
+            if len(groups) <= limit:
+                named = read
+            else:
+                named = read[: limit - 1]
             error = _ERROR.format("error_of(message)" if len(read) == len(groups) else _UNREAD)
             for group in named:
                 yield self._describe(place, kind, group, _select(place, kind, f"{error} IN", [group]))
@@ -93,8 +96,12 @@ class IncidentGroups:
     def _describe(self, place: Place, kind: str, group: _Group, tokens: Tokens) -> Stall:
         (message,) = self._database.execute("SELECT message FROM incidents WHERE key = ?", (group.newest,)).fetchone()
         text = strip_frames(message) or "An incident"
-        text = mask_values(text) if group.has_several_wordings else text
-        summary = text if len(text) <= _MAX_SUMMARY_LENGTH else f"{text[:_MAX_SUMMARY_LENGTH]}…"
+        if group.has_several_wordings:
+            text = mask_values(text)
+        if len(text) <= _MAX_SUMMARY_LENGTH:
+            summary = text
+        else:
+            summary = f"{text[:_MAX_SUMMARY_LENGTH]}…"
         advice = advise(kind, message)
         return Stall(
             Reason.INCIDENT, summary, message, advice, group.size, group.since, kind, place, tokens, str(group.error)
@@ -105,9 +112,11 @@ def _describe_rest(place: Place, kind: str, rest: list[_Group], tokens: Tokens) 
     summary = f"{len(rest):,} different errors"
     explanation = "This step has too many different errors to list each one."
     if any(group.error == _UNREAD for group in rest):
-        summary, explanation = "Incidents that are not grouped yet", "The history is still reading their messages."
+        summary = "Incidents that are not grouped yet"
+        explanation = "The history is still reading their messages."
     advice = "Filter the instances by their incident's message, and retry those whose cause is fixed."
-    count, since = sum(it.size for it in rest), min(it.since for it in rest)
+    count = sum(it.size for it in rest)
+    since = min(it.since for it in rest)
     return Stall(Reason.INCIDENT, summary, explanation, advice, count, since, kind, place, tokens, MIXED)
 
 

@@ -38,7 +38,10 @@ def find_unmatched_messages(database: sqlite3.Connection, now: int) -> Iterator[
     for (name,) in database.execute(_NAMES, (now - 7 * DAY, now - MIN_WAIT_MS)).fetchall():
         received = database.execute(_NEWEST, (name, "received", now + 1)).fetchall()
         delays = [ended_at - published_at for published_at, ended_at, *_ in received]
-        patience = max(find_limit(delays), MIN_WAIT_MS) if delays else _NEVER_RECEIVED_MS
+        if delays:
+            patience = max(find_limit(delays), MIN_WAIT_MS)
+        else:
+            patience = _NEVER_RECEIVED_MS
         buffered = database.execute(_NEWEST, (name, "buffered", now - patience)).fetchall()
         unmatched = database.execute(_NEWEST, (name, "unmatched", now + 1)).fetchall()
         lost = sorted([*unmatched, *(row for row in buffered if not row[3])], reverse=True, key=lambda row: row[0])
@@ -49,10 +52,14 @@ def find_unmatched_messages(database: sqlite3.Connection, now: int) -> Iterator[
         # The sample has no sender to correct, so its stall ends with its orders.
         if name == SAMPLE_MESSAGE and not pair_keys([it[2] for it in lost], list_waiting_keys(database, name)):
             continue
-        newest, oldest = lost[0][0], lost[-1][0]
+        newest = lost[0][0]
+        oldest = lost[-1][0]
         # It is over once the pause since the last one is unusual for them, or many have arrived since.
         pauses = [later[0] - earlier[0] for later, earlier in pairwise(lost)]
-        waited = patience if not unmatched or unmatched[0][0] != newest else unmatched[0][1] - newest
+        if not unmatched or unmatched[0][0] != newest:
+            waited = patience
+        else:
+            waited = unmatched[0][1] - newest
         if now - newest - waited > max(find_limit(pauses), HOUR) and any(row[0] > newest for row in received):
             continue
         summary, facts, advice = diagnose_messages(database, name, [row[2] for row in lost])

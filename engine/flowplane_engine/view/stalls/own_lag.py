@@ -17,7 +17,8 @@ _NAMED: Final = 3
 
 def find_own_lag(follower: Follower) -> list[Stall]:
     """Return the view's own stall, if it has one."""
-    progress, since = follower.progress, follower.as_of or follower.progress.now
+    progress = follower.progress
+    since = follower.as_of or follower.progress.now
     if follower.state is ViewState.NO_SPACE:
         summary = "The history is paused"
         explanation = "The disk is nearly full, so the history stores nothing new. It keeps what it has."

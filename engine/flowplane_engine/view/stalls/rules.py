@@ -30,7 +30,8 @@ SELECT DISTINCT process_id, element_id FROM steps s WHERE role = 'join'
 
 def find_overdue_timers(database: sqlite3.Connection, now: int) -> Iterator[Stall]:
     """Yield a stall for each element whose timers should have fired. Those of a start event hold no instance."""
-    values, steps = (now - _OVERDUE_MS,), f"SELECT {_TIMER_STEP} FROM waits WHERE {_IS_OVERDUE}"
+    values = (now - _OVERDUE_MS,)
+    steps = f"SELECT {_TIMER_STEP} FROM waits WHERE {_IS_OVERDUE}"
     places = f"SELECT DISTINCT process_id, element_id FROM steps WHERE id IN ({steps})"
     for process_id, element_id in database.execute(places, values).fetchall():
         place = find_place(database, process_id, element_id)

@@ -60,12 +60,17 @@ def _list_users(use: ResourceUse, subject: str) -> list[tuple[int, str, str]]:
     attachments = [(use.documents_size, count_of(use.document_count, "document"), advice)]
     if subject == "documents":
         return attachments
-    others = [] if subject == "messages" else _list_others(use, subject)
+    if subject == "messages":
+        others = []
+    else:
+        others = _list_others(use, subject)
     return _list_messages(use, subject) + others + (attachments if subject == "disk" and use.document_count else [])
 
 
 def _measure(use: MessageUse | ProcessUse, subject: str) -> int:
-    return use.size - use.paged_size if subject == "memory" else use.size
+    if subject == "memory":
+        return use.size - use.paged_size
+    return use.size
 
 
 def _list_messages(use: ResourceUse, subject: str) -> list[tuple[int, str, str]]:

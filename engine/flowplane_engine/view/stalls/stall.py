@@ -27,7 +27,8 @@ class Reason(StrEnum):
 
     def __new__(cls, value: str, label: str = "") -> Self:
         reason = str.__new__(cls, value)
-        reason._value_, reason.label = value, label
+        reason._value_ = value
+        reason.label = label
         return reason
 
     SHORTAGE = "shortage", "A shortage of memory or disk"

@@ -85,6 +85,7 @@ def _stands_still(database: sqlite3.Connection, now: int, place: Place, baseline
 
 def _explain(baseline: Baseline, count: int, waited_ms: int, standstill_ms: int) -> tuple[str, str]:
     if standstill_ms and waited_ms <= baseline.limit:
-        summary, waited = f"No job completed for {describe_duration(standstill_ms)}", describe_duration(waited_ms)
+        summary = f"No job completed for {describe_duration(standstill_ms)}"
+        waited = describe_duration(waited_ms)
         return summary, f"The queue of {count_of(count, 'job')} has stopped moving. The oldest has waited {waited}."
     return baseline.explain(count, "token", waited_ms)

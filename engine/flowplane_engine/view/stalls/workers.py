@@ -44,7 +44,8 @@ def find_missing_workers(
     gaps = list_gaps(database, "history")
     for job_type, process_id, element_id, since in database.execute(_READY).fetchall():
         is_off = job_type == REST_TYPE and not runs_connectors
-        is_new, is_connector = now - since < MIN_WAIT_MS, is_off or needs_connector_worker(job_type)
+        is_new = now - since < MIN_WAIT_MS
+        is_connector = is_off or needs_connector_worker(job_type)
         if (is_new and not is_connector) or database.execute(_IS_BUSY, (job_type, now)).fetchone():
             continue
         query = f"SELECT since, until FROM presence WHERE job_type = ? ORDER BY since DESC LIMIT {_MAX_PERIODS}"
@@ -62,10 +63,18 @@ def find_missing_workers(
         if is_job_late or (_is_absence_unusual(periods, now, gaps) if periods else is_first_overdue):
             tokens = Tokens("waits", "owner", "since", _IS_READY.format(steps=place.step_list), (job_type,))
             count, _ = tokens.summarize(database)
-            last = f"for {describe_duration(now - periods[-1][1])}" if periods else "lately" if gaps else "yet"
+            if periods:
+                last = f"for {describe_duration(now - periods[-1][1])}"
+            elif gaps:
+                last = "lately"
+            else:
+                last = "yet"
             explanation = f"No worker has asked for this job type {last}, with {count_of(count, 'job')} ready."
             advice = "Start the worker, and check its job type, its endpoint and its credential."
-            idle = [] if periods else database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)).fetchall()
+            if periods:
+                idle = []
+            else:
+                idle = database.execute(_IDLE_TYPES, (now - PRESENCE_MS,)).fetchall()
             if is_off:
                 explanation += " The cluster's own connectors are switched off."
                 advice = "Switch them on at the page Connectors, or start your own worker for this type."

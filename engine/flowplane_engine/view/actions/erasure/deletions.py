@@ -43,7 +43,8 @@ class DeletionCollector:
     def __init__(self, database: sqlite3.Connection) -> None:
         self.open_id = ""
         self._database = database
-        self._opened_at, self._rebuilds = 0.0, 0
+        self._opened_at = 0.0
+        self._rebuilds = 0
 
     def add(self, entries: Entries[Erasure], erasure: Erasure) -> None:
         """Store further deletions, under a new id: the backup store confirms an erasure by that. Raises `OSError`."""
@@ -83,7 +84,8 @@ def _find_kind(erasure: Erasure) -> tuple[bool, bytes, tuple[str, ...], bool]:
 
 def _merge(entries: Entries[Erasure], erasures: list[Erasure], limit: int = 0) -> None:
     """Replace erasures by one that has the id and the progress of the last."""
-    roots, counts = [root for it in erasures for root in it.roots.items()], Counter[str]()
+    roots = [root for it in erasures for root in it.roots.items()]
+    counts = Counter[str]()
     for erasure in erasures:
         counts.update(erasure.counts)
     created_at = max(it.created_at for it in erasures)

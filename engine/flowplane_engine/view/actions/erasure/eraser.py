@@ -54,7 +54,9 @@ class Eraser:
 
     async def erase_instances(self, node: NodeClient | None) -> bool:
         """Delete the trees that have ended, cancel the others with `node`, and return whether none is left."""
-        database, ended, is_done = self._database, list[int](), True
+        database = self._database
+        ended = list[int]()
+        is_done = True
         for keys in self._search.find_deleted(database):
             if keys:
                 removal.remove_deleted(database, self._events, keys)

@@ -83,7 +83,8 @@ class Erasures:
         self._key_sources = key_sources
         self._forget_copies = forget_copies
         self._has_news = asyncio.Event()
-        self._erased_mark, self._checked_event = "", 0
+        self._erased_mark = ""
+        self._checked_event = 0
         self._rests_until = 0.0
         self._collector = DeletionCollector(database)
         self._has_erased = asyncio.Event()
@@ -117,7 +118,8 @@ class Erasures:
         self._collector.add(self.entries, replace(erasure, roots=roots, counts=counts, is_deletion=True))
         self._has_news.set()
         # If the removal fails, the next pass must not wait.
-        open_id, self._collector.open_id = self._collector.open_id, ""
+        open_id = self._collector.open_id
+        self._collector.open_id = ""
         remove_deleted(self._database, self._events.database if self._events.exists else None, list(starts))
         self._collector.open_id = open_id
         return True
@@ -128,7 +130,8 @@ class Erasures:
 
     def list_obstacles(self, erasure: Erasure) -> list[str]:
         """Return what keeps an unfinished erasure from becoming clean."""
-        progress, obstacles = self._follower.progress, [self._obstacle] if self._obstacle else []
+        progress = self._follower.progress
+        obstacles = [self._obstacle] if self._obstacle else []
         if progress.uploaded_erasures is not None and erasure.id not in progress.uploaded_erasures:
             obstacles.append(_NOT_UPLOADED)
         obstacles += map(_NODE_DOWN.format, sorted(progress.missing_nodes))
@@ -170,7 +173,8 @@ class Erasures:
             self._collector.close_if_due(self.entries)
         if not (erasures := self._list_due()) or not self._follower.is_complete:
             return
-        mark, last_event = self._make_mark(erasures), self._events.last_number
+        mark = self._make_mark(erasures)
+        last_event = self._events.last_number
         is_erased = mark == self._erased_mark or self._is_applied(mark)
         if is_erased and last_event > self._checked_event:
             # The view may have read old records of the event log again.
@@ -183,7 +187,8 @@ class Erasures:
                 return
             # A long rewrite may cost this view its role. Its successor must have learned of the deletion by then.
             self._rests_until = max(self._rests_until, time.monotonic() + _REPLICATION_SECONDS)
-        self._erased_mark, self._checked_event = mark, last_event
+        self._erased_mark = mark
+        self._checked_event = last_event
         self._has_erased.set()
         erased = {it.id for it in erasures}
         self._note(
@@ -235,7 +240,8 @@ class Erasures:
         return is_done
 
     def _rewrite_files(self) -> bool:
-        started_at, spare_bytes = time.monotonic(), self._follower.progress.spare_bytes
+        started_at = time.monotonic()
+        spare_bytes = self._follower.progress.spare_bytes
         files = [self._database, *([self._events.database] if self._events.exists else [])]
         is_done = all(rewrite_file(it, spare_bytes) for it in files)
         rest = _REST_FACTOR * (time.monotonic() - started_at)
@@ -270,7 +276,8 @@ class Erasures:
         missing: set[int] = set()
         while True:
             await asyncio.sleep(_INTERVAL_SECONDS)
-            were_missing, missing = missing, set(self._follower.progress.missing_nodes)
+            were_missing = missing
+            missing = set(self._follower.progress.missing_nodes)
             if were_missing - missing:
                 # A node that returns still has its old snapshots.
                 purged = []
@@ -285,9 +292,11 @@ class Erasures:
         """Return when the logs have lost all that they have now. That takes two later snapshots on each node."""
         pause = _INTERVAL_SECONDS
         while (ends := await send_purge(self._node, Purge(pads=True))) is None:
-            self._obstacle, pause = _NOT_PURGED, min(4 * pause, _MAX_PAUSE_SECONDS)
+            self._obstacle = _NOT_PURGED
+            pause = min(4 * pause, _MAX_PAUSE_SECONDS)
             await asyncio.sleep(pause)
-        self._obstacle, pause = "", _INTERVAL_SECONDS
+        self._obstacle = ""
+        pause = _INTERVAL_SECONDS
         while True:
             await asyncio.sleep(pause)
             progress = self._follower.progress

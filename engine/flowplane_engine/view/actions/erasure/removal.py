@@ -113,7 +113,9 @@ def redact_alerts(database: sqlite3.Connection, quotes: Callable[[dict[str, Any]
 def _find_stall(value: Any) -> dict[str, Any] | None:
     if not isinstance(value, dict):
         return None
-    return value if "explanation" in value else next(filter(None, map(_find_stall, value.values())), None)
+    if "explanation" in value:
+        return value
+    return next(filter(None, map(_find_stall, value.values())), None)
 
 
 def rewrite_file(database: sqlite3.Connection, spare_bytes: int) -> bool:

@@ -106,7 +106,8 @@ def start_erasure(request: _Request, body: schemas.NewErasure) -> schemas.Erasur
 
     Nothing undoes this, not even a restore. Poll the report at `Location` until its `state` is `clean`.
     """
-    business_key, follower = body.business_key.strip(), request.view.follower
+    business_key = body.business_key.strip()
+    follower = request.view.follower
     if sum(map(bool, (business_key, body.instances, body.documents))) != 1:
         raise Refused("Give either a business key, or the keys of instances, or the ids of documents.")
     if not follower.is_complete or follower.progress.now - follower.as_of >= _MAX_LAG_MS:
@@ -130,12 +131,17 @@ def _draft(
     request: _Request, business_key: str, instances: list[int], attachments: list[str]
 ) -> tuple[Erasure, set[int], list[str]]:
     """Return an erasure with its counts, the keys of its top-level instances, and the ids of shared attachments."""
-    view, database = request.view, request.database
-    events = None if view.events.is_unused else view.events.database
+    view = request.view
+    database = request.database
+    if view.events.is_unused:
+        events = None
+    else:
+        events = view.events.database
     # Nobody could narrow this search down, so it has no time limit.
     for file in filter(None, (database, events)):
         file.set_progress_handler(None, 0)
-    roots, monitors = {_find_root(request, key) for key in instances}, view.monitors.definitions.values()
+    roots = {_find_root(request, key) for key in instances}
+    monitors = view.monitors.definitions.values()
     own = view.settings.own_sources
     erasure = view.erasures.draft(request.now, own)
     secret = erasure.secret
@@ -184,7 +190,8 @@ def _find_root(request: _Request, key: int) -> int:
 
 
 def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure) -> str:
-    count, running = erasure.counts["instance_count"], erasure.counts["running_count"]
+    count = erasure.counts["instance_count"]
+    running = erasure.counts["running_count"]
     if body.max_instances is not None and count > body.max_instances:
         return f"This would erase {count_of(count, 'instance')}, more than the confirmed {body.max_instances:,}."
     if running and not body.cancel_running:
@@ -201,9 +208,15 @@ def _find_problem(request: _Request, body: schemas.NewErasure, erasure: Erasure)
 
 def _describe(request: _Request, erasure: Erasure) -> schemas.ErasureReport:
     expected_at = max((erasure.erased_at or erasure.created_at) + _CLEANING_MS, read_wall_ms() + MINUTE)
-    obstacles = [] if erasure.clean_at else request.view.erasures.list_obstacles(erasure)
+    if erasure.clean_at:
+        obstacles = []
+    else:
+        obstacles = request.view.erasures.list_obstacles(erasure)
     clean_at = (erasure.clean_at or expected_at) + (_COMPACTION_MS if request.view.settings.generation else 0)
-    shared = [_SHARED.format(count_of(count, "document"))] if (count := len(erasure.shared_attachments)) else []
+    if count := len(erasure.shared_attachments):
+        shared = [_SHARED.format(count_of(count, "document"))]
+    else:
+        shared = []
     report = {
         **erasure.counts,
         "id": erasure.id,

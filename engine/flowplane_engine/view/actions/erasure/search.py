@@ -69,7 +69,8 @@ class Search:
         """Return whether a business key, an instance's key or an attachment's id was erased at or after this time."""
         if not value or (time > self._until and not self._foreign):
             return False
-        value = value.strip() if isinstance(value, str) else value
+        if isinstance(value, str):
+            value = value.strip()
         found = [
             it.id
             for secret in self._secrets
@@ -83,7 +84,8 @@ class Search:
 
     def find_roots(self, database: sqlite3.Connection) -> Iterator[list[int]]:
         """Yield the keys of top-level instances, some of them repeatedly."""
-        root, of_instance = "coalesce(root, key)", "CROSS JOIN instances ON key = instance"
+        root = "coalesce(root, key)"
+        of_instance = "CROSS JOIN instances ON key = instance"
         if self._has_roots:
             for rows in _scan(
                 database, "key", f"{root}, {_START.format('coalesce(i.root, i.key)')} FROM instances i WHERE 1"
@@ -137,7 +139,10 @@ class Search:
 
     def _names_owner(self, instance: int | None, time: int) -> bool:
         """Only the erasure knows when that instance has started."""
-        digests = [make_digest(secret, instance) for secret in self._secrets] if instance else []
+        if instance:
+            digests = [make_digest(secret, instance) for secret in self._secrets]
+        else:
+            digests = []
         is_earlier = any(time <= it.created_at for digest in digests for it in self._by_digest.get(digest, ()))
         return is_earlier and self.names(instance, 0)
 
@@ -198,7 +203,9 @@ class Search:
         return not (start and erased_start)
 
     def _may_match(self, column: str) -> str:
-        return f"instr({column}, '{self._hint}')" if self._hint else str(int(self._has_keys))
+        if self._hint:
+            return f"instr({column}, '{self._hint}')"
+        return str(int(self._has_keys))
 
 
 def _list_values(inputs: str, rules: str, result: str, failure: str | None) -> set[str | None]:
@@ -207,7 +214,9 @@ def _list_values(inputs: str, rules: str, result: str, failure: str | None) -> s
     texts = [result, failure or "", *(value for _, _, value in cells)]
     values = {find_key(scalar, []) for text in texts for scalar in _SCALAR.findall(text)}
     # The message of a failure may repeat an input, with or without quotes.
-    return values.union(re.findall("'([^']*)'", failure), failure.split()) if failure else values
+    if failure:
+        return values.union(re.findall("'([^']*)'", failure), failure.split())
+    return values
 
 
 def has_cases(database: sqlite3.Connection) -> bool:

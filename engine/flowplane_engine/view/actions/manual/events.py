@@ -72,7 +72,9 @@ async def publish_message(request: ManualRequest, body: schemas.MessageToPublish
     published = await request.view.node.call(commands.publish_message(message))
     key = int(published["messageKey"])
     receivers = await find_receivers(request, body.correlation_key, key)
-    return {"instance_keys": None} if receivers is None else _record(request, "publish_message", receivers)
+    if receivers is None:
+        return {"instance_keys": None}
+    return _record(request, "publish_message", receivers)
 
 
 async def find_receivers(request: ManualRequest, correlation_key: str, key: int) -> list[tuple[int, int]] | None:
@@ -99,7 +101,8 @@ async def broadcast(
     request: ManualRequest, name: str, body: schemas.StepResult, *known: tuple[int, int]
 ) -> schemas.ReachedInstances:
     """Send a signal. The log does not name its receivers, so they are those that have waited just before."""
-    waiting, sent_at = request.database.execute(_SUBSCRIBERS, (name,)).fetchall(), request.view.follower.progress.now
+    waiting = request.database.execute(_SUBSCRIBERS, (name,)).fetchall()
+    sent_at = request.view.follower.progress.now
     await request.view.node.call(commands.broadcast_signal(name, body.read_variables()))
     receivers = [*known, *((instance, owner) for instance, owner, _ in waiting if instance)]
     is_certain = await _catch_up(request)
@@ -110,7 +113,9 @@ async def broadcast(
         else:
             is_certain = False
     reached = _record(request, "broadcast_signal", receivers)
-    return reached if is_certain else {"instance_keys": None}
+    if is_certain:
+        return reached
+    return {"instance_keys": None}
 
 
 async def _catch_up(request: ManualRequest) -> bool:

@@ -54,7 +54,10 @@ def once(handler: _Handler) -> _Handler:
     async def handle(request: ManualRequest, body: Repeatable) -> Any:
         if not request.idempotency_key and not body.request_id:
             return await handler(request, body)
-        key = _make_digest(request.actor_id, request.idempotency_key.strip('"')) if request.idempotency_key else None
+        if request.idempotency_key:
+            key = _make_digest(request.actor_id, request.idempotency_key.strip('"'))
+        else:
+            key = None
         digest = _make_digest(handler.__name__, request.name, body.request_id or key, _normalize(body))
         async with request.view.attempts.find_lock(key or digest):
             return await _run_once(handler, request, body, key, digest)
@@ -92,7 +95,9 @@ async def _run_once(
 def _make_command_id(body: Repeatable, digest: bytes) -> str:
     """With a `request_id`, this is the id that release 1.7.0 has sent, because a retry may span the upgrade."""
     members = {name: it for name, it in msgspec.structs.asdict(body).items() if name != "validate_form"}
-    return blake2b(msgspec.json.encode(members), digest_size=16).hexdigest() if body.request_id else digest.hex()
+    if body.request_id:
+        return blake2b(msgspec.json.encode(members), digest_size=16).hexdigest()
+    return digest.hex()
 
 
 def _normalize(body: Repeatable) -> bytes:

@@ -49,7 +49,12 @@ async def get_start_options(request: ManualRequest) -> schemas.StartOptions:
 
 def _describe(request: ManualRequest, start: Element) -> schemas.StartEvent:
     label, name = request.database.execute(_NAMES, (start.process.id, start.id, request.key)).fetchone()
-    kind, written = (start.event.type.value, start.event.name.text) if start.event else ("none", "")
+    if start.event:
+        kind = start.event.type.value
+        written = start.event.name.text
+    else:
+        kind = "none"
+        written = ""
     return {"kind": kind, "element_id": start.id, "element_name": label, "name": name or written}
 
 

@@ -66,7 +66,8 @@ async def get_waiting_step(request: ManualRequest) -> schemas.WaitingStepDetail:
     process = read_process(request, int(step["definition_key"]))
     names = await suggest_names(request, process)
     if request.may(Scope.READ_VARIABLES):
-        query, scope = "SELECT 1 FROM variables WHERE scope = ? AND name = ?", int(step["instance_key"])
+        query = "SELECT 1 FROM variables WHERE scope = ? AND name = ?"
+        scope = int(step["instance_key"])
         names = [it for it in names if not request.database.execute(query, (scope, it)).fetchone()]
     return {**step, "variable_names": names, "error_codes": list_error_codes(process)}
 
@@ -87,7 +88,8 @@ async def complete_job(request: ManualRequest, body: schemas.StepResult) -> sche
 @once
 async def fail_job(request: ManualRequest, body: schemas.StepFailure) -> schemas.AffectedInstance:
     """Fail a job, also one that no worker has."""
-    step, message = _find(request, "job"), body.message or "The job was failed by hand."
+    step = _find(request, "job")
+    message = body.message or "The job was failed by hand."
     await request.view.node.call(commands.fail_any_job(request.key, retries=body.retries, message=message))
     return _record(request, "fail_job", step)
 
@@ -108,7 +110,8 @@ async def trigger_event(request: ManualRequest, body: schemas.StepResult) -> sch
 
     The message reaches only this step. The signal reaches all that wait for it.
     """
-    step, variables = _find(request, "timer", "message", "signal"), bytes(body.read_variables())
+    step = _find(request, "timer", "message", "signal")
+    variables = bytes(body.read_variables())
     if step["kind"] == "signal":
         await broadcast(request, step["name"], body, (int(step["instance_key"]), int(step["element_key"])))
         return {"instance_key": step["instance_key"]}

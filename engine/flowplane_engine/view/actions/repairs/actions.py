@@ -178,7 +178,9 @@ class Cancel(Action, tag="cancel", kw_only=True):
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
         is_active = database.execute("SELECT 1 FROM instances WHERE key = ? AND state = 'active'", (instance,))
-        return "The instance is running." if is_active.fetchone() else ""
+        if is_active.fetchone():
+            return "The instance is running."
+        return ""
 
 
 class SetVariables(VariableAction, tag="set_variables", kw_only=True):
@@ -203,7 +205,9 @@ class SetVariables(VariableAction, tag="set_variables", kw_only=True):
 
     def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
         """See `Action`."""
-        return [self.scope_key] if self.scope_key and self.scope_key != instance else []
+        if self.scope_key and self.scope_key != instance:
+            return [self.scope_key]
+        return []
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
@@ -232,7 +236,9 @@ class Move(Action, tag="move", kw_only=True):
 
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
-        return f"The token is still at {self.source!r}." if self._has_token(database, instance, last_key) else ""
+        if self._has_token(database, instance, last_key):
+            return f"The token is still at {self.source!r}."
+        return ""
 
     def list_elements(self, database: sqlite3.Connection, instance: int) -> list[int]:
         """See `Action`."""
@@ -264,9 +270,9 @@ class Migrate(Action, tag="migrate", kw_only=True, omit_defaults=True):
     def find_problem(self, database: sqlite3.Connection, instance: int, last_key: int) -> str:
         """See `Action`."""
         query = "SELECT 1 FROM instances WHERE key = ? AND definition != ?"
-        return (
-            "It runs on another version." if database.execute(query, (instance, self.definition_key)).fetchone() else ""
-        )
+        if database.execute(query, (instance, self.definition_key)).fetchone():
+            return "It runs on another version."
+        return ""
 
 
 class Modify(Action, tag="modify", kw_only=True):

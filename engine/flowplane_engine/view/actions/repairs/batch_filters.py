@@ -45,7 +45,10 @@ def _check_group(resource: Searchable, group: dict[str, Any]) -> None:
         if name == "variables":
             parts = [it["value"] for it in condition]
         else:
-            parts = condition if name == "tags" and isinstance(condition, list) else [condition]
+            if name == "tags" and isinstance(condition, list):
+                parts = condition
+            else:
+                parts = [condition]
         if name != "$or" and not all(read_tests(it, str) for it in parts):
             raise Refused(f"The filter {name} has no condition. Nothing was changed.")
         if name in _SELECTIONS and _hides_empty_selection(condition):

@@ -122,14 +122,19 @@ def _resolve_incidents_of(request: RepairRequest) -> object:
 @route("POST", "/resources/{key}/deletion", is_internal=True)
 def _delete_history(request: RepairRequest) -> object:
     """Start to delete what a deleted resource has left, if anything. For a deployed one, only check the amount."""
-    database, key = request.database, request.key
-    query, action = _ENDED_OF_PROCESS, Delete()
+    database = request.database
+    key = request.key
+    query = _ENDED_OF_PROCESS
+    action = Delete()
     if not database.execute("SELECT 1 FROM definitions WHERE key = ?", (key,)).fetchone():
-        query, action = _EVALUATIONS_OF_FILE, DeleteEvaluation()
+        query = _EVALUATIONS_OF_FILE
+        action = DeleteEvaluation()
     keys = sorted(it for (it,) in database.execute(f"{query} LIMIT {MAX_INSTANCES + 1}", (key,)))
     if len(keys) > MAX_INSTANCES:
         raise Refused(f"Its history has more than {MAX_INSTANCES:,} instances. First delete some by batch operations.")
-    return _add(request, action, keys) if keys and not database.execute(_DEPLOYED, {"key": key}).fetchone() else None
+    if keys and not database.execute(_DEPLOYED, {"key": key}).fetchone():
+        return _add(request, action, keys)
+    return None
 
 
 def _find_unfinished(request: RepairRequest) -> int:

@@ -55,6 +55,11 @@ def _warn(request: ViewRequest, condition: VariableCondition, *, has_matches: bo
     if has_matches and condition.operator[0] in "!<>" and not excludes_any(request.database, condition):
         yield f"{subject} excludes no running instance that has this variable."
     if condition.operator[0] in "<>" and (count := count_other_types(request.database, condition)):
-        compared, found = ("numbers", "text") if "number" in condition.types else ("texts", "a number")
+        if "number" in condition.types:
+            compared = "numbers"
+            found = "text"
+        else:
+            compared = "texts"
+            found = "a number"
         skipped = count_of(count, "running instance")
         yield f"{subject} compares {compared}. It skips {skipped} where the value is {found}."

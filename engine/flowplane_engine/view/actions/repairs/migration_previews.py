@@ -43,7 +43,10 @@ async def preview_migration(request: ViewRequest, action: Migrate, instances: li
     """Check the instances that run on another version than the target. The batch operation skips the others."""
     definitions = dict(request.database.execute(_MIGRATING, (to_json(instances), action.definition_key)))
     sources = Counter(definitions.values()).most_common()
-    changes = await _compare(request, sources[0][0], action.definition_key) if sources else []
+    if sources:
+        changes = await _compare(request, sources[0][0], action.definition_key)
+    else:
+        changes = []
     return {
         **await _check_instances(request, action, sorted(definitions)),
         "sources": [{"definition_key": str(key), "count": count} for key, count in sources],

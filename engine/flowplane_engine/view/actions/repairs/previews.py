@@ -31,4 +31,6 @@ class Previews:
 
     def find(self, preview_id: str) -> set[int] | None:
         """Return a dry run's instances, unless they are forgotten."""
-        return set(self._keys[preview_id]) if preview_id in self._keys else None
+        if preview_id in self._keys:
+            return set(self._keys[preview_id])
+        return None

@@ -80,7 +80,10 @@ async def start_repair(request: RepairRequest, body: schemas.NewRepair) -> schem
         raise Refused("Give either the keys of the instances, or a filter.")
     _check_variables(request, body.action)
     _check_lag(request.view.follower.state, body)
-    instances = list(dict.fromkeys(body.instances or ())) if body.filter is None else _select(request, body.filter)
+    if body.filter is None:
+        instances = list(dict.fromkeys(body.instances or ()))
+    else:
+        instances = _select(request, body.filter)
     if body.preview_id is not None:
         if (confirmed := request.view.previews.find(body.preview_id)) is None:
             detail = (

@@ -104,7 +104,8 @@ class RepairRunner:
 
     def free_capacity(self, instance_count: int) -> bool:
         """Delete the oldest repairs that have ended until a new one fits. Return whether it does."""
-        database, deleted = self._database, []
+        database = self._database
+        deleted = []
         repairs, items = database.execute(
             "SELECT count(*), (SELECT count(*) FROM repair_items) FROM repairs"
         ).fetchone()
@@ -113,7 +114,8 @@ class RepairRunner:
                 if (oldest := ended.fetchone()) is None:
                     return False
                 deleted.append(oldest[:1])
-                repairs, items = repairs - 1, items - oldest[1]
+                repairs = repairs - 1
+                items = items - oldest[1]
         with transaction(database):
             database.executemany("DELETE FROM repair_items WHERE repair = ?", deleted)
             database.executemany("DELETE FROM repairs WHERE id = ?", deleted)
@@ -121,7 +123,8 @@ class RepairRunner:
 
     def add(self, action: StoredAction, instances: Sequence[int], requested_by: str) -> int:
         """Store a repair and return its id."""
-        now, kind = self._follower.progress.now, action.__struct_config__.tag
+        now = self._follower.progress.now
+        kind = action.__struct_config__.tag
         with transaction(self._database):
             rebuilds = count_rebuilds(self._database)
             # Releases before 1.7.0 cannot read this action. The complement makes them stop the repair as outdated.
@@ -147,14 +150,18 @@ class RepairRunner:
 
     def suspend(self, repair: int, *, is_suspended: bool = True) -> None:
         """Keep the instances that a repair has not begun with waiting, or go on with them."""
-        states = ("suspended", "pending") if is_suspended else ("pending", "suspended")
+        if is_suspended:
+            states = ("suspended", "pending")
+        else:
+            states = ("pending", "suspended")
         self._database.execute("UPDATE repair_items SET state = ? WHERE state = ? AND repair = ?", (*states, repair))
         self._has_work.set()
 
     def delete_old(self, now: int) -> None:
         """Delete the repairs that are older than the instances that they were for."""
         with transaction(self._database):
-            old, values = "FROM repairs WHERE created_at < ?", (now - TROUBLED_MS,)
+            old = "FROM repairs WHERE created_at < ?"
+            values = (now - TROUBLED_MS,)
             self._database.execute(f"DELETE FROM repair_items WHERE repair IN (SELECT id {old})", values)
             self._database.execute(f"DELETE {old}", values)
             # An action may hold megabytes of variables, which every backup would keep.
@@ -177,7 +184,8 @@ class RepairRunner:
             if not self._delete_some() and not sent and not pending:
                 await self._has_work.wait()
                 continue
-            follower, self.is_sending = self._follower, True
+            follower = self._follower
+            self.is_sending = True
             lags = follower.state != "current" or follower.progress.now - follower.as_of > _MAX_LAG_MS
             if lags and (items := self._database.execute(_CANCELLATIONS).fetchall()):
                 await asyncio.gather(*(self._cancel_unseen(*item) for item in items))
@@ -214,7 +222,10 @@ class RepairRunner:
             record_repaired(self._database, repair, instance, [], now)
             self._mark(repair, instance, "succeeded")
             return
-        state = "skipped" if reply.status == HTTPStatus.NOT_FOUND else "failed"
+        if reply.status == HTTPStatus.NOT_FOUND:
+            state = "skipped"
+        else:
+            state = "failed"
         self._mark(repair, instance, state, reply.detail)
 
     def _stop_outdated(self) -> None:
@@ -257,7 +268,8 @@ class RepairRunner:
         return commands
 
     async def _carry_out(self, action: StoredAction, repair: int, instance: int, commands: list[Command]) -> None:
-        now, elements = self._follower.progress.now, action.list_elements(self._database, instance)
+        now = self._follower.progress.now
+        elements = action.list_elements(self._database, instance)
         for command in commands:
             reply = await self._node.send(command)
             if not reply.is_success:
@@ -310,7 +322,8 @@ class RepairRunner:
         self._accepted.discard((repair, instance))
         # The engine has done nothing, so the instance is planned again after the move.
         if message == FROZEN_REASON:
-            state, message = "pending", None
+            state = "pending"
+            message = None
         if state == "sent":
             self._last_sent_at = time.monotonic()
         query = "UPDATE repair_items SET state = ?, message = ?, changed_at = ? WHERE repair = ? AND instance = ?"

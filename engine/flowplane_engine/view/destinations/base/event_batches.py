@@ -41,7 +41,8 @@ class EventBatches(Destination[Transition]):
         events = [encode(self._source, it) for it in records if it.id not in self._confirmed]
         self._batches.extend(batch for group in self._group(events) for batch in _pack(group))
         await self._send_batches()
-        confirmed, self._confirmed = self._confirmed, {}
+        confirmed = self._confirmed
+        self._confirmed = {}
         return sum(confirmed[it.id] for it in records)
 
     def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
@@ -77,7 +78,8 @@ def _pack(events: list[Encoded]) -> Iterator[list[Encoded]]:
     for event in events:
         if batch and size + len(event.content) > BATCH_BYTES:
             yield batch
-            batch, size = [], 0
+            batch = []
+            size = 0
         batch.append(event)
         size += len(event.content)
     if batch:

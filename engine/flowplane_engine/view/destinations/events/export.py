@@ -77,7 +77,9 @@ class EventsExport(Export, frozen=True, kw_only=True, tag="events"):
 
     def rotate_secret(self) -> Self:
         """Raises `ValueError` for Kafka."""
-        return self.revise(secret=make_secret()) if self.secret else super().rotate_secret()
+        if self.secret:
+            return self.revise(secret=make_secret())
+        return super().rotate_secret()
 
     def describe_destination(self) -> ShownDestination:
         """Leave the credentials out."""

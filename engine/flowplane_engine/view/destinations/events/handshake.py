@@ -25,4 +25,6 @@ def read_consent(response: Response, origin: str) -> float:
             retry_after_seconds=response.retry_after_seconds,
         )
     per_minute = response.headers.get(b"webhook-allowed-rate", b"*")
-    return 60 / int(per_minute) if re.fullmatch(b"[1-9][0-9]{0,8}", per_minute) else 0
+    if re.fullmatch(b"[1-9][0-9]{0,8}", per_minute):
+        return 60 / int(per_minute)
+    return 0

@@ -77,17 +77,25 @@ class Receiver(EventBatches):
         return await self._http_client.send(self._target, self._headers, b"", "OPTIONS")
 
     def _group(self, events: list[Encoded]) -> Iterable[list[Encoded]]:
-        return [[it] for it in events] if self._is_single else [events]
+        if self._is_single:
+            return [[it] for it in events]
+        return [events]
 
     async def _send_batch(self, batch: list[Encoded]) -> None:
         await sleep(self._next_at - time.monotonic())
         self._next_at = time.monotonic() + self._interval_seconds
-        body = batch[0].content if self._is_single else b"[%b]" % b",".join(it.content for it in batch)
+        if self._is_single:
+            body = batch[0].content
+        else:
+            body = b"[%b]" % b",".join(it.content for it in batch)
         # A receiver may drop a message whose id it knows, so only the same events may have it.
         message_id = f"msg_{hashlib.sha256(body).hexdigest()[:32]}"
         headers = self._headers | (_SINGLE if self._is_single else _BATCH)
         headers |= sign(self._secret, message_id, read_wall_ms() // SECOND, body)
-        send = self._http_client.post if self._is_single else self._http_client.send
+        if self._is_single:
+            send = self._http_client.post
+        else:
+            send = self._http_client.send
         response = await send(self._target, headers, body)
         if response.status == HTTPStatus.REQUEST_ENTITY_TOO_LARGE:
             raise TooLarge

@@ -83,13 +83,17 @@ class EventsDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
             raise ValueError("An export to Kafka cannot become one to a webhook. Create another export.")
         if self.url:
             given = given | {"headers": change_headers(given, self.url, self.headers)}
-        kafka = self.kafka.change(given.get("kafka", {})) if self.kafka else None
+        if self.kafka:
+            kafka = self.kafka.change(given.get("kafka", {}))
+        else:
+            kafka = None
         return msgspec.structs.replace(merge(self, given), kafka=kafka)
 
     def clean(self, networks: Sequence[str]) -> EventsDestination:
         """Return the settings without what people add in typing and pasting. Raises `ValueError`."""
         url, headers = clean_access(self.url, self.headers)
-        certificate, event_format = clean_certificate(self.ca_certificate), self.format.strip().lower()
+        certificate = clean_certificate(self.ca_certificate)
+        event_format = self.format.strip().lower()
         origin = re.sub("^https?://|/$", "", self.handshake_origin.strip().lower())
         if self.kafka and (headers or origin or event_format != "batch"):
             raise ValueError("Only a webhook has a format, headers and a handshake. Leave them out for Kafka.")

@@ -19,7 +19,10 @@ MAX_UNPACKED_BYTES: Final = 16 * 1024 * 1024
 # An empty header has 2 bytes in a batch, and takes more than 60 once aiokafka has read it.
 _MAX_HEADERS: Final = 10_000
 
-_GZIP, _SNAPPY, _LZ4, _ZSTD = 1, 2, 3, 4
+_GZIP = 1
+_SNAPPY = 2
+_LZ4 = 3
+_ZSTD = 4
 _SNAPPY_BLOCKS: Final = b"\x82SNAPPY\0"
 _PREFIX_BYTES: Final = 12
 _FORMAT_AT: Final = 16
@@ -42,12 +45,16 @@ class Batch:
 
     def __init__(self, batch: Any, content: memoryview) -> None:
         codec_at, records_at = _LAYOUTS[content[_FORMAT_AT]]
-        self._batch, self._codec, self._packed = batch, content[codec_at] & 0b111, content[records_at:]
+        self._batch = batch
+        self._codec = content[codec_at] & 0b111
+        self._packed = content[records_at:]
         self._is_current = content[_FORMAT_AT] == _CURRENT_FORMAT
         if self._is_current:
-            self.end, self.count = int(batch.next_offset), int.from_bytes(content[records_at - 4 : records_at])
+            self.end = int(batch.next_offset)
+            self.count = int.from_bytes(content[records_at - 4 : records_at])
         else:  # it has the offset of its last record, and no count
-            self.end, self.count = int.from_bytes(content[:8]) + 1, 1
+            self.end = int.from_bytes(content[:8]) + 1
+            self.count = 1
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._batch, name)
@@ -55,7 +62,9 @@ class Batch:
     def __iter__(self) -> Iterator[object]:
         if (content := _unpack(self._codec, self._packed)) is None:
             raise BatchTooLarge(f"The record's batch cannot be unpacked within {MAX_UNPACKED_BYTES // 2**20} MiB.")
-        return self._read_checked(content) if self._is_current else iter(self._batch)
+        if self._is_current:
+            return self._read_checked(content)
+        return iter(self._batch)
 
     def __next__(self) -> object:
         # aiokafka reads the marker at a transaction's end in this way.
@@ -63,7 +72,8 @@ class Batch:
 
     def _read_checked(self, content: memoryview) -> Iterator[object]:
         """Each record is checked only when its turn comes, because a million checks in a row would block the view."""
-        records, at = iter(self._batch), 0
+        records = iter(self._batch)
+        at = 0
         for _ in range(self.count):
             size, at = decode_varint_py(content, at)
             if _count_headers(content, at) > _MAX_HEADERS:
@@ -92,7 +102,9 @@ class Batches:
     def next_batch(self) -> Batch:
         """Return the next batch, whose checksum is right."""
         size = _PREFIX_BYTES + int.from_bytes(self._rest[8:_PREFIX_BYTES])
-        content, self._rest, self.current = self._rest[:size], self._rest[size:], None
+        content = self._rest[:size]
+        self._rest = self._rest[size:]
+        self.current = None
         batch = self._batches.next_batch()
         if not batch.validate_crc():
             raise CorruptRecordException
@@ -105,7 +117,8 @@ def _unpack(codec: int, packed: memoryview) -> memoryview | None:
     if codec not in (_GZIP, _SNAPPY, _LZ4, _ZSTD):
         return packed
     # Only the pages that are written take memory.
-    space, size = memoryview(mmap.mmap(-1, MAX_UNPACKED_BYTES + 1)), 0
+    space = memoryview(mmap.mmap(-1, MAX_UNPACKED_BYTES + 1))
+    size = 0
     try:
         if codec == _GZIP:
             with gzip.GzipFile(fileobj=io.BytesIO(packed)) as stream:
@@ -117,7 +130,9 @@ def _unpack(codec: int, packed: memoryview) -> memoryview | None:
             size = (cramjam.lz4 if codec == _LZ4 else cramjam.zstd).decompress_into(packed, space)
     except cramjam.DecompressionError:
         return None
-    return space[:size] if size <= MAX_UNPACKED_BYTES else None
+    if size <= MAX_UNPACKED_BYTES:
+        return space[:size]
+    return None
 
 
 def _count_headers(records: memoryview, at: int) -> int:

@@ -70,7 +70,8 @@ class KafkaClient:
         }
         if len(leaders) > _MAX_PARTITIONS:
             raise RemoteFailed(f"The topics have more than {_MAX_PARTITIONS:,} partitions.")
-        self.leaders, self._codes = leaders, {topic: code for code, topic, *_ in topics}
+        self.leaders = leaders
+        self._codes = {topic: code for code, topic, *_ in topics}
         self.topic_ids = {topic: topic_id for code, topic, topic_id, _ in topics if topic_id and not code}
         self._fresh_until = time.monotonic() + _METADATA_SECONDS
 

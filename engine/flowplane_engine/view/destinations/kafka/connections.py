@@ -154,7 +154,8 @@ class Connections:
         return self._open[broker]
 
     async def _load_tls(self) -> None:
-        context, settings = await self._resolver.load_tls(), self._settings
+        context = await self._resolver.load_tls()
+        settings = self._settings
         if settings.client_certificate:
             from flowplane_engine.view.outbound.client_certificates import check_dates, load_pair  # noqa: PLC0415
 
@@ -169,7 +170,9 @@ class Connections:
     async def _make_bearer(self) -> _Bearer | None:
         if self._endpoint:
             return _Bearer(await self._endpoint.provide_token(), self._settings.read_extensions())
-        return _Bearer(sign_msk_token(self._settings), {}) if self._settings.aws_access_key_id else None
+        if self._settings.aws_access_key_id:
+            return _Bearer(sign_msk_token(self._settings), {})
+        return None
 
     async def _connect(self, broker: Broker) -> _Connection:
         async with asyncio.timeout(TIMEOUT_SECONDS):
@@ -184,7 +187,8 @@ class Connections:
         return await self._connect_to(last, broker)
 
     async def _connect_to(self, address: str, broker: Broker) -> _Connection:
-        settings, (host, port) = self._settings, broker
+        settings = self._settings
+        (host, port) = broker
         bearer = await self._make_bearer()
         connection = _Connection(
             address,
@@ -226,7 +230,10 @@ def _explain(error: Exception, settings: KafkaConnection) -> str:
         "OAUTHBEARER": "rejects the token. Check its scope, its audience and the SASL extensions.",
         "AWS_MSK_IAM": "rejects the AWS key. Check it, the region, and that its policy allows kafka-cluster:Connect.",
     }.get(settings.sasl_mechanism, "rejects the user name or the password.")
-    certificate = "rejects the client certificate" if settings.client_certificate else "needs a client certificate"
+    if settings.client_certificate:
+        certificate = "rejects the client certificate"
+    else:
+        certificate = "needs a client certificate"
     if re.search("ALERT_.*(CERTIFICATE|UNKNOWN_CA)", str(getattr(error.__cause__ or error, "reason", ""))):
         return f"{certificate}."
     reasons = (

@@ -72,8 +72,10 @@ class Fetched:
     def __init__(
         self, partition: Partition, offset: int, code: int, end: int, aborted: object, content: bytes | None
     ) -> None:
-        self.partition, self.end = partition, end
-        self.is_out_of_range, self.is_empty = code == _OUT_OF_RANGE, not content
+        self.partition = partition
+        self.end = end
+        self.is_out_of_range = code == _OUT_OF_RANGE
+        self.is_empty = not content
         self.unreadable: Unreadable | None = None
         self.failure = to_failure(code, partition.topic) if code and not self.is_out_of_range else None
         self._batches = Batches(content or b"")
@@ -105,7 +107,8 @@ class Fetched:
             self._give_up("The record's batch cannot be unpacked.")
 
     def _give_up(self, reason: str) -> None:
-        batch, offset = self._batches.current, self.next_offset
+        batch = self._batches.current
+        offset = self.next_offset
         if batch is None or batch.end <= offset:
             self.unreadable = Unreadable(reason, 1, offset + 1)
         else:

@@ -26,7 +26,8 @@ def _list_of(**fields: object) -> Any:
 
 
 class _Response(Response):  # type: ignore[misc]
-    API_KEY, API_VERSION = MetadataRequest.API_KEY, _VERSION
+    API_KEY = MetadataRequest.API_KEY
+    API_VERSION = _VERSION
     SCHEMA = _schema(
         throttle_time_ms=Int32,
         brokers=_list_of(node=Int32, host=_TEXT, port=Int32, rack=_TEXT),
@@ -48,7 +49,9 @@ class _Response(Response):  # type: ignore[misc]
 
 
 class _Request(RequestStruct):  # type: ignore[misc]
-    API_KEY, API_VERSION, RESPONSE_TYPE = MetadataRequest.API_KEY, _VERSION, _Response
+    API_KEY = MetadataRequest.API_KEY
+    API_VERSION = _VERSION
+    RESPONSE_TYPE = _Response
     SCHEMA = _schema(
         topics=_list_of(id_high=Int64, id_low=Int64, name=_TEXT),
         may_create=Boolean,

@@ -78,7 +78,8 @@ class Producer(KafkaClient):
         # Kafka would take other records with the numbers of an unconfirmed batch for a repetition.
         is_usable = self._unconfirmed in (None, (partition, records)) and self._sequences[partition] < _MAX_SEQUENCE
         if self._identity is None or not is_usable:
-            self._identity, self._sequences = await self._register(partition.topic), Counter()
+            self._identity = await self._register(partition.topic)
+            self._sequences = Counter()
         self._unconfirmed = partition, records
         code = await self._produce(partition, _build_batch(records, *self._identity, self._sequences[partition]))
         if code in _TOO_LARGE:
@@ -100,7 +101,8 @@ class Producer(KafkaClient):
         return response.producer_id, response.producer_epoch
 
     async def _produce(self, partition: Partition, batch: bytes) -> int:
-        leader, topics = self.leaders[partition], [(partition.topic, [(partition.number, batch)])]
+        leader = self.leaders[partition]
+        topics = [(partition.topic, [(partition.number, batch)])]
         assert leader is not None
         request = ProduceRequest(None, _ALL_REPLICAS, TIMEOUT_SECONDS * 1000 // 2, topics)
         match (await self._connections.request(leader, request)).topics:

@@ -145,7 +145,10 @@ class KafkaConnection(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_
         """Return the SASL extensions, written as for librdkafka or in a JAAS line. Raises `ValueError`."""
         text = re.sub(r"""["'\\]""", "", self.sasl_extensions).strip(" \t\r\n,;")
         # A comma within a value stays, as in a list of identity pools.
-        parts = re.split(r"[\s,;]+(?=\w+ *=)", text) if text else []
+        if text:
+            parts = re.split(r"[\s,;]+(?=\w+ *=)", text)
+        else:
+            parts = []
         found = [re.fullmatch(r"(?:extension_)?(?!auth\b)([A-Za-z]+) *= *([ -~]+)", it) for it in parts]
         if not all(found) or len(found) > _MAX_EXTENSIONS:
             raise ValueError(
@@ -239,7 +242,9 @@ def clean_topic(text: str) -> str:
 
 def join_address(host: str, port: int) -> str:
     """Return HOST:PORT."""
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    if ":" in host:
+        return f"[{host}]:{port}"
+    return f"{host}:{port}"
 
 
 def _parse_server(text: str) -> Target:
@@ -291,7 +296,9 @@ def _choose_mechanism(settings: KafkaConnection) -> str:
         raise ValueError(login.if_incomplete)
     if typed not in ("", *login.mechanisms):
         raise ValueError(f"The SASL mechanism {typed} does not fit these credentials. Leave it out.")
-    return typed if typed and settings.username else login.mechanisms[0]
+    if typed and settings.username:
+        return typed
+    return login.mechanisms[0]
 
 
 def _check_token_settings(settings: KafkaConnection, networks: Sequence[str]) -> None:

@@ -64,7 +64,8 @@ class TokenEndpoint:
             if self._renew_at <= time.monotonic():
                 try:
                     self._token, self._renew_at = _read_response(await self._request())
-                    self._fetched_at, self._failure = time.monotonic(), ""
+                    self._fetched_at = time.monotonic()
+                    self._failure = ""
                 except RemoteFailed as error:
                     self._failure = f"The token endpoint gave no token. {error}"
                     self._renew_at = time.monotonic() + max(_FAILURE_SECONDS, error.retry_after_seconds)

@@ -39,7 +39,8 @@ class _Service(Webhook, frozen=True, kw_only=True):
             return notices.describe_test(
                 message["type"], self.id, self.name, message["timestamp"], reporter.link_to(None)
             )
-        stall, is_open = alert["stall"], alert["closed_at"] is None
+        stall = alert["stall"]
+        is_open = alert["closed_at"] is None
         return notices.Notice(
             state="problem" if is_open else "resolved",
             key=self.name_incident(alert["id"], reporter),
@@ -93,15 +94,16 @@ class PagerDuty(_Service, frozen=True, kw_only=True):
 
     def clean(self, networks: Sequence[str]) -> Self:
         """Require the key."""
-        url, key = notices.complete_pagerduty_url(self.url), notices.clean_routing_key(self.routing_key)
+        url = notices.complete_pagerduty_url(self.url)
+        key = notices.clean_routing_key(self.routing_key)
         return super(PagerDuty, msgspec.structs.replace(self, url=url, routing_key=key)).clean(networks)
 
     def describe_refusal(self, response: Response) -> str | None:
         """Name the usual cause."""
         refusal = super().describe_refusal(response)
-        return (
-            f"{refusal} Check the routing key and its region." if response.status == HTTPStatus.BAD_REQUEST else refusal
-        )
+        if response.status == HTTPStatus.BAD_REQUEST:
+            return f"{refusal} Check the routing key and its region."
+        return refusal
 
     async def probe(self, http_client: HttpClient) -> str:
         """Resolve the incident of a test, which pages nobody."""

@@ -73,8 +73,14 @@ class BadRequest(RemoteFailed):
 
 def refuse(status: int, text: str, retry_after_seconds: float = 0) -> RemoteFailed:
     """Return the error for a status, with the first error type in this text."""
-    kind = f" ({found[0]})" if (found := _ERROR_TYPE.search(text)) else ""
-    advice = _AWS_ADVICE if status == HTTPStatus.FORBIDDEN and _WRONG_AWS_KEY.search(text) else _ADVICE.get(status, "")
+    if found := _ERROR_TYPE.search(text):
+        kind = f" ({found[0]})"
+    else:
+        kind = ""
+    if status == HTTPStatus.FORBIDDEN and _WRONG_AWS_KEY.search(text):
+        advice = _AWS_ADVICE
+    else:
+        advice = _ADVICE.get(status, "")
     error = BadRequest if status == HTTPStatus.BAD_REQUEST else RemoteFailed
     return error(f"The search server responded with {status}{kind}.{advice}", retry_after_seconds=retry_after_seconds)
 
@@ -98,8 +104,16 @@ class SearchClient:
         """Return the answer to a route such as "POST _bulk". A body of bytes has a JSON value in each line."""
         method, path = route.split()
         target = self._target._replace(path=f"{self._target.path.rstrip('/')}/{path}")
-        kind = "application/x-ndjson" if isinstance(body, bytes) else "application/json"
-        content = body if isinstance(body, bytes) else b"" if body is None else msgspec.json.encode(body)
+        if isinstance(body, bytes):
+            kind = "application/x-ndjson"
+        else:
+            kind = "application/json"
+        if isinstance(body, bytes):
+            content = body
+        elif body is None:
+            content = b""
+        else:
+            content = msgspec.json.encode(body)
         headers = self._settings.authorize(method, target, content) | {
             "content-type": kind,
             "accept": "application/json",

@@ -42,7 +42,8 @@ class SearchExport(Export, frozen=True, kw_only=True, tag="search"):
 
     def needs_copy(self, earlier: Self) -> bool:
         """Other indices lack the earlier records, and so far none may have had the variables."""
-        new, old = self.destination, earlier.destination
+        new = self.destination
+        old = earlier.destination
         has_moved = (new.url, new.index_prefix) != (old.url, old.index_prefix)
         return has_moved or (self.includes_variables and not earlier.includes_variables)
 

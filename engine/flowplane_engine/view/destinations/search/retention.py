@@ -85,7 +85,8 @@ class SearchRetention:
         excess = sum(sizes.values()) - _SIZE_FACTOR * self._view.max_bytes
         for outcome, _ in _OUTCOMES:
             while excess > 0 and (found := await self._find_instances(outcome, "ended_at")):
-                sizes, count = await self._client.sum_bytes(_belongs_to(found), "instance", len(found)), 0
+                sizes = await self._client.sum_bytes(_belongs_to(found), "instance", len(found))
+                count = 0
                 while excess > 0 and count < len(found):
                     excess -= sizes.get(found[count], 0)
                     count += 1

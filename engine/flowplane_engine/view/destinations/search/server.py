@@ -87,7 +87,8 @@ class SearchServer(Destination[Record]):
 
     async def prepare(self) -> bool:
         """Store the template, and return whether it is new."""
-        client, path = self._client, f"_index_template/{self._prefix}"
+        client = self._client
+        path = f"_index_template/{self._prefix}"
         self._was_missing |= not await self._has_template()
         # Searches must find what was sent before a restart or a rebuild.
         await client.request(f"POST {client.indices}/_refresh", dict)
@@ -98,7 +99,8 @@ class SearchServer(Destination[Record]):
             await client.request(
                 f"PUT {path}", dict, make_template(client.indices, self._view.cluster, sets_shards=False)
             )
-        is_new, self._was_missing = self._was_missing, False
+        is_new = self._was_missing
+        self._was_missing = False
         return is_new
 
     async def send(self, records: Sequence[Record]) -> int:
@@ -130,13 +132,24 @@ class SearchServer(Destination[Record]):
         """Return the records of instances whose start a rebuild has lost. It decides which index has them."""
         partial = [record.members for record in records if record.members["is_partial"]]
         ids = {name(self._view.timeline, members) for members in partial for name in (name_instance, name_record)}
-        hits = await self._client.search({"ids": {"values": ids}}, ["started_at"], len(ids)) if ids else []
+        if ids:
+            hits = await self._client.search({"ids": {"values": ids}}, ["started_at"], len(ids))
+        else:
+            hits = []
         return {hit.id: hit for hit in hits}
 
     def _encode(self, record: Record, earlier: dict[str, Hit]) -> bytes:
-        timeline, members = self._view.timeline, record.members
-        name, instance = name_record(timeline, members), earlier.get(name_instance(timeline, members))
-        index = instance.index if instance else f"{self._prefix}.{record.instance_started_at:%Y-%m-%d}"
-        start = earlier[name].source.get("started_at") if name in earlier and "started_at" in members else None
+        timeline = self._view.timeline
+        members = record.members
+        name = name_record(timeline, members)
+        instance = earlier.get(name_instance(timeline, members))
+        if instance:
+            index = instance.index
+        else:
+            index = f"{self._prefix}.{record.instance_started_at:%Y-%m-%d}"
+        if name in earlier and "started_at" in members:
+            start = earlier[name].source.get("started_at")
+        else:
+            start = None
         action = msgspec.json.encode({"index": {"_index": index, "_id": name}})
         return b"%b\n%b\n" % (action, encode_record(timeline, members, start))

@@ -57,7 +57,8 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
 
     def list_targets(self) -> list[Target]:
         """Return where spans may go. Only trying tells: Grafana's /otlp is a base, and Splunk's /v2/trace/otlp not."""
-        target, usual = parse_url(self.url, allows_http=True), _DEFAULT_PATHS[self.format]
+        target = parse_url(self.url, allows_http=True)
+        usual = _DEFAULT_PATHS[self.format]
         path, mark, query = target.path.partition("?")
         completed = target._replace(path=path.rstrip("/").removesuffix(usual) + usual + mark + query)
         return list(dict.fromkeys((target, completed)))
@@ -87,4 +88,6 @@ class TracesDestination(msgspec.Struct, frozen=True, kw_only=True, forbid_unknow
 def _complete_url(url: str, default_path: str) -> str:
     parse_url(url, allows_http=True)
     parts = urlsplit(url)
-    return url if parts.path.strip("/") else parts._replace(path=default_path).geturl()
+    if parts.path.strip("/"):
+        return url
+    return parts._replace(path=default_path).geturl()

@@ -65,7 +65,12 @@ def read_spans(database: sqlite3.Connection, tracer: Tracer, last_number: int, s
     rows = database.execute(_SPAN, (last_number, since)).fetchall()
     for traceparent, parent, name, key, instance, started_at, ended_at, *values in rows:
         _, trace_id, caller_id, _ = traceparent.split("-")
-        parent_id = tracer.derive_span_id(parent) if parent else "" if caller_id == NO_PARENT else caller_id
+        if parent:
+            parent_id = tracer.derive_span_id(parent)
+        elif caller_id == NO_PARENT:
+            parent_id = ""
+        else:
+            parent_id = caller_id
         attributes = {name: value for name, value in zip(_ATTRIBUTES, values, strict=True) if value}
         events, error = _read_events(database, instance, key, ended_at)
         # The clock may have moved backwards.
@@ -75,7 +80,8 @@ def read_spans(database: sqlite3.Connection, tracer: Tracer, last_number: int, s
 
 
 def _read_events(database: sqlite3.Connection, instance: int, key: int, ended_at: int) -> tuple[list[SpanEvent], str]:
-    events, error = [], ""
+    events = []
+    error = ""
     for time, worker, retries in database.execute(_FAILURES, (instance, key)):
         events.append(SpanEvent(time, "failed_attempt", {"bpmn.job.worker": worker or "", "bpmn.job.retries": retries}))
     for time, incident, reason in database.execute(_INCIDENTS, (instance, key, ended_at)):

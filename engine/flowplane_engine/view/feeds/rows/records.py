@@ -92,13 +92,17 @@ class _PageReader:
     def _copy(self) -> None:
         position = self._position
         query = _NEXT_ROWS.format(table=SOURCES[position.source], instance="instance" if position.source else "key")
-        rows = self._database.execute(query, (position.row,)).fetchall() if self._is_wanted(position.source) else []
+        if self._is_wanted(position.source):
+            rows = self._database.execute(query, (position.row,)).fetchall()
+        else:
+            rows = []
         for row, instance, ended_at in rows:
             position.row = row
             if position.needs_copy(instance, ended_at) and self._add(position.source, row) > _PAGE_CHARACTERS:
                 return
         if len(rows) < PAGE_ROWS:
-            position.source, position.row = position.source + 1, 0
+            position.source = position.source + 1
+            position.row = 0
 
     def _is_wanted(self, source: int) -> bool:
         return self._includes_variables or SOURCES[source] != "variables"

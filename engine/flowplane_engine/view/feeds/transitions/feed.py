@@ -68,10 +68,14 @@ class TransitionFeed(Feed[Transition]):
         if position.source == _NOT_BEGUN:
             # The tables have all that was noted until now, such as the whole log after a rebuild.
             (last,) = self._database.execute("SELECT max(number) FROM transitions").fetchone()
-            page.position.source, page.position.change = _COPYING, last or position.change
+            page.position.source = _COPYING
+            page.position.change = last or position.change
             return page
         characters = 0
-        notes = self._copy(page.position) if position.is_copying else self._follow(page.position)
+        if position.is_copying:
+            notes = self._copy(page.position)
+        else:
+            notes = self._follow(page.position)
         for count, note in enumerate(notes, 1):
             if (transition := self._read(note)) is not None:
                 page.records.append(transition)
@@ -85,7 +89,9 @@ class TransitionFeed(Feed[Transition]):
         if note.change == "set" and not self._includes_variables:
             return None
         transition = read_transition(self._database, note)
-        return transition if transition and self._wants(transition) else None
+        if transition and self._wants(transition):
+            return transition
+        return None
 
     def _follow(self, position: Position) -> Iterator[Note]:
         """Yield notes, each after moving the position behind it."""
@@ -103,12 +109,16 @@ class TransitionFeed(Feed[Transition]):
                 yield from _finish_instance(position)
             position.row = key
         if len(instances) < self._limit:
-            position.source, position.row = COPIED, 0
+            position.source = COPIED
+            position.row = 0
 
     def _list_earlier(self, instance: int, restored_at: int | None, position: Position) -> list[Note]:
         later = set(self._database.execute(_LATER, (instance, position.change)))
         # What a snapshot has brought bears the snapshot's time, and may have happened before `since`.
-        since = max(self._since, restored_at + 1) if self._since and restored_at else self._since
+        if self._since and restored_at:
+            since = max(self._since, restored_at + 1)
+        else:
+            since = self._since
         history = list_history(self._database, instance, includes_variables=self._includes_variables)
         return [note for note in history if note.time >= since and (note.change, note.key, note.name) not in later]
 
@@ -118,4 +128,6 @@ def _finish_instance(position: Position) -> Iterator[Note]:
         position.offset += 1
         yield note
     if position.begun:
-        position.row, position.begun, position.offset = position.begun[0].instance, (), 0
+        position.row = position.begun[0].instance
+        position.begun = ()
+        position.offset = 0

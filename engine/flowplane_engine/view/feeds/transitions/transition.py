@@ -61,7 +61,12 @@ def read_transition(database: sqlite3.Connection, note: Note) -> Transition | No
 
 
 def _find_type(change: str, role: str) -> str | None:
-    of_role = {} if role == Role.HIDDEN else _OF_INSTANCE if role == Role.PROCESS else _OF_ELEMENT
+    if role == Role.HIDDEN:
+        of_role = {}
+    elif role == Role.PROCESS:
+        of_role = _OF_INSTANCE
+    else:
+        of_role = _OF_ELEMENT
     return of_role.get(change) or _OF_OTHERS.get(change)
 
 

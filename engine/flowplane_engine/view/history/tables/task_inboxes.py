@@ -50,7 +50,10 @@ def file_task(database: sqlite3.Connection, key: int) -> int:
     """Put a stored task on the lists where it now belongs, and return their number."""
     state, time, due, priority, assignee, *candidates = database.execute(_TASK, (key,)).fetchone()
     inboxes = _choose_inboxes(state, TaskPeople.of(assignee, *map(msgspec.json.decode, candidates)))
-    due_at = max(to_ms(datetime.fromisoformat(due)), 0) if due else _NEVER
+    if due:
+        due_at = max(to_ms(datetime.fromisoformat(due)), 0)
+    else:
+        due_at = _NEVER
     orders = (MAX_PRIORITY - priority) * 2 * _NEVER + due_at, due_at, -to_ms(datetime.fromisoformat(time))
     database.execute("DELETE FROM task_inboxes WHERE task = ?", (key,))
     database.executemany("INSERT INTO task_inboxes VALUES (?, ?, ?, ?, ?)", [(key, it, *orders) for it in inboxes])

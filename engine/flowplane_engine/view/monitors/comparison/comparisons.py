@@ -90,11 +90,9 @@ class Comparisons:
             started_at = time.monotonic()
             outcome = await _run_process(Job(comparison.model.content, cases))
         comparison.resting_until = time.monotonic() + _REST_FACTOR * (time.monotonic() - started_at)
-        comparison.outcome, comparison.computed_at, comparison.task = (
-            outcome or Outcome(failure=_BEYOND_LIMITS),
-            now,
-            None,
-        )
+        comparison.outcome = outcome or Outcome(failure=_BEYOND_LIMITS)
+        comparison.computed_at = now
+        comparison.task = None
         # A process that was killed may have been so by chance, so the same cases are tried again.
         comparison.digest = digest if outcome else b""
 

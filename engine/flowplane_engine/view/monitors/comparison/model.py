@@ -182,7 +182,10 @@ class _Reader:
             event = self._elements.get(_id(xml.getparent()))
             if event and event.kind in ("intermediateThrowEvent", "endEvent"):
                 named = handlers.get(document.reference(xml, "activityRef"))
-                event.undoes = {named: True} if named else dict.fromkeys(handlers.values(), False)
+                if named:
+                    event.undoes = {named: True}
+                else:
+                    event.undoes = dict.fromkeys(handlers.values(), False)
 
 
 def _connect_flows(parent: XmlElement, inside: dict[Element, XmlElement]) -> None:
@@ -223,7 +226,10 @@ def _connect(source: Element, flow: Flow) -> None:
 def _check(element: Element, xml: XmlElement) -> None:
     """Refuse what a Petri net could only approximate, because cases would be judged wrongly."""
     if element.kind in ("inclusiveGateway", "complexGateway"):
-        kind = "an inclusive" if element.kind == "inclusiveGateway" else "a complex"
+        if element.kind == "inclusiveGateway":
+            kind = "an inclusive"
+        else:
+            kind = "a complex"
         raise _refuse(element, f"is {kind} gateway, which cannot be compared. Use exclusive and parallel gateways")
     if element.children and element.kind == "adHocSubProcess":
         raise _refuse(element, "is an ad-hoc subprocess, which cannot be compared. Draw its tasks in a loop")

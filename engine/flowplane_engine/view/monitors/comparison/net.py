@@ -69,7 +69,9 @@ class Net:
 
     def add_region(self, parent: Region | None, capacity: int) -> Region:
         """Return a new region, which stops with its parent."""
-        unused, running, stopping = self.add_place(None), self._add_kept_place(parent), self.add_place(None)
+        unused = self.add_place(None)
+        running = self._add_kept_place(parent)
+        stopping = self.add_place(None)
         region = Region(parent, min(capacity, _MAX_TOKENS), unused, running, stopping)
         self.regions.append(region)
         if parent:
@@ -96,10 +98,14 @@ class Net:
         growth = Counter(self.owners[place] for place in gives)
         growth.subtract(self.owners[place] for place in takes)
         kept = [place for place in reads if place not in takes]
-        taken, given = Counter([*takes, *kept]), Counter([*gives, *kept])
+        taken = Counter([*takes, *kept])
+        given = Counter([*gives, *kept])
         for region in {*growth, if_empty}:
             if region:
-                taken[region.unused] = region.capacity if region is if_empty else max(growth[region], 0)
+                if region is if_empty:
+                    taken[region.unused] = region.capacity
+                else:
+                    taken[region.unused] = max(growth[region], 0)
                 given[region.unused] = taken[region.unused] - growth[region]
         self.transitions.append(Transition(+taken, +given, label, element))
 

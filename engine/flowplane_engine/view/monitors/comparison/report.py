@@ -63,7 +63,8 @@ def compare(model: Model, cases: Cases) -> _Json:
 
 class _Comparison:
     def __init__(self, model: Model, cases: Cases) -> None:
-        self._model, self._cases = model, cases
+        self._model = model
+        self._cases = cases
         self._partial_count = cases.partial_count
         matcher = Matcher(model.elements)
         self._elements = {key: _match(matcher, activity) for key, activity in cases.activities.items()}
@@ -98,7 +99,8 @@ class _Comparison:
         }
 
     def _align_variants(self) -> list[_Finding]:
-        findings, deadline = [], time.process_time() + _MAX_SECONDS
+        findings = []
+        deadline = time.process_time() + _MAX_SECONDS
         for variant in self._cases.variants:
             if time.process_time() > deadline:
                 break
@@ -122,7 +124,10 @@ class _Comparison:
     def _align(self, variant: Variant) -> _Finding:
         unknown = [key for key in variant.activities if self._is_unknown(key)]
         steps = self._merge_reports([key for key in variant.activities if self._elements[key]])
-        alignment = self._ended.align(steps) if variant.has_ended else self._running.align([*steps, SO_FAR])
+        if variant.has_ended:
+            alignment = self._ended.align(steps)
+        else:
+            alignment = self._running.align([*steps, SO_FAR])
         if variant.is_end_guessed and alignment.skipped:
             so_far = self._running.align([*steps, SO_FAR])
             # The model continues after the guessed end, so the steps that are missing may still come.
@@ -151,11 +156,22 @@ class _Comparison:
     def _describe_deviation(self, deviation: _Deviation, variants: list[Variant]) -> _Json:
         activities = self._cases.activities
         if isinstance(deviation, Element):
-            kind, problem, elements, keys = "skipped", "was skipped", [deviation], self._labels[deviation]
+            kind = "skipped"
+            problem = "was skipped"
+            elements = [deviation]
+            keys = self._labels[deviation]
         else:
-            kind, elements, keys = "unexpected", self._elements[deviation], [deviation]
-            problem = "happened where the model does not allow it" if elements else "is not in the model"
-        name = elements[0].title if elements else activities[keys[0]].name
+            kind = "unexpected"
+            elements = self._elements[deviation]
+            keys = [deviation]
+            if elements:
+                problem = "happened where the model does not allow it"
+            else:
+                problem = "is not in the model"
+        if elements:
+            name = elements[0].title
+        else:
+            name = activities[keys[0]].name
         return {
             "kind": kind,
             "name": name,

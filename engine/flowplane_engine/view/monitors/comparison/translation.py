@@ -28,7 +28,9 @@ def translate(model: Model, labels: Mapping[Element, Sequence[str]], *, is_runni
 
 class _Translation:
     def __init__(self, model: Model, labels: Mapping[Element, Sequence[str]]) -> None:
-        self._model, self._labels, self._net = model, labels, Net()
+        self._model = model
+        self._labels = labels
+        self._net = Net()
         self._receivers: dict[Element, list[Element]] = defaultdict(list)
         for element in model.elements:
             for sender in element.senders:
@@ -42,7 +44,8 @@ class _Translation:
         self._caught: set[Element] = set()
 
     def build(self, *, is_running: bool) -> Net:
-        net, whole = self._net, self._whole
+        net = self._net
+        whole = self._whole
         started = [entry for pool in self._model.pools for entry in self._add_pool(pool)]
         net.add([net.start], [whole.running, *started])
         net.add([whole.running], [net.end], if_empty=whole)
@@ -123,13 +126,17 @@ class _Translation:
                 self._add_step(boundary, region, [inner.running], [inner.running, self._entries[boundary]])
 
     def _add_event_subprocess(self, element: Element, container: Element, region: Region) -> None:
-        net, entry = self._net, self._entries[element]
+        net = self._net
+        entry = self._entries[element]
         starts = [child for child in element.children if child.kind == "startEvent"]
         causes = {start: self._find_causes(start, container) for start in starts}
         self._add_starts(element, self._add_contents(element, region, []))
         for start in starts:
             interrupts = start.interrupts and start.trigger != "compensate"
-            then = net.add_stop(region, [region.running, entry]) if interrupts else [region.running, entry]
+            if interrupts:
+                then = net.add_stop(region, [region.running, entry])
+            else:
+                then = [region.running, entry]
             for cause in causes[start]:
                 net.add([region.running, *cause], then, reads=region.guards)
 

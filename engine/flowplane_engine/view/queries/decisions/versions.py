@@ -62,7 +62,8 @@ async def try_decision(request: ViewRequest, body: schemas.DecisionInputs) -> sc
     """
     try:
         variables = decode_json(bytes(body.variables))
-        variables = decode_json(variables.encode()) if isinstance(variables, str) else variables
+        if isinstance(variables, str):
+            variables = decode_json(variables.encode())
     except EvaluationError as error:
         raise Refused(f"The variables are not valid: {error}.") from None
     if not isinstance(variables, dict):

@@ -61,7 +61,8 @@ route = Router[ViewRequest](Since("1.7.0", "keeps no earlier variables or attemp
 @route("GET", "instances/{instance_key}/step")
 def get_step(request: ViewRequest, query: schemas.ElementQuery) -> schemas.ElementDetail:
     """Read a step of an instance, with its variables, attempts and interventions."""
-    database, instance = request.database, find_instance(request)
+    database = request.database
+    instance = find_instance(request)
     keys = request.key, (key := _find_step(request, query))
     element: Element = read_rows(database, ELEMENT, (key,))[0]
     definition, xml, started_at = database.execute(_MODEL, (key,)).fetchone()

@@ -88,4 +88,6 @@ def _to_words(name: str) -> str:
 
 
 def _cut(text: str) -> str:
-    return f"{text[:_MAX_LENGTH]}…" if len(text) > _MAX_LENGTH else text
+    if len(text) > _MAX_LENGTH:
+        return f"{text[:_MAX_LENGTH]}…"
+    return text

@@ -84,13 +84,15 @@ class VariableHistory:
         seen = {scope: {} if self._is_whole else self._read_unchanged(scope, started_at) for scope in self._scope_names}
         latest: dict[int, dict[str, _Value]] = {scope: {} for scope in seen}
         changes: dict[int, list[tuple[_Write, str, _Value, _Value, bool]]] = {key: [], FROM_CLIENT: []}
-        is_complete, has_sources = self._is_whole, True
+        is_complete = self._is_whole
+        has_sources = True
         for write in self._read_writes(list(seen)):
             is_earlier = write.last_key < key
             is_later = ended_at and (write.written_at > ended_at or write.last_key > (end_key or write.last_key))
             if is_later and write.source != key:
                 continue
-            values, before = write.read_values(), latest[write.scope]
+            values = write.read_values()
+            before = latest[write.scope]
             has_sources &= is_earlier or write.source != UNKNOWN_SOURCE
             if not is_earlier and write.source in changes:
                 changes[write.source] += [
@@ -126,11 +128,14 @@ class VariableHistory:
         (start,) = self._execute(query, (instance,)).fetchone()
         write = next(iter(self._read_writes([instance])), None)
         if write and (write.last_key == instance or write.source == start):
-            values, is_complete = write.read_values(), True
+            values = write.read_values()
+            is_complete = True
         elif self._is_whole and not (write and write.source == UNKNOWN_SOURCE):
-            values, is_complete = {}, True
+            values = {}
+            is_complete = True
         else:
-            values, is_complete = self._read_unchanged(instance, self._started_at + 1), False
+            values = self._read_unchanged(instance, self._started_at + 1)
+            is_complete = False
         texts = {name: text for name, it in values.items() if (text := self._read_whole(name, it))}
         encoded = join({name: msgspec.Raw(text) for name, text in texts.items()}).decode()
         return {"document": encoded, "is_complete": is_complete and len(texts) == len(values)}

@@ -40,7 +40,8 @@ class Files(Part):
 
     def take_changed(self) -> set[str]:
         """See `Part`."""
-        changed, self._changed = self._changed, set()
+        changed = self._changed
+        self._changed = set()
         return changed
 
     def read(self, entry_id: str) -> bytes:
@@ -50,8 +51,12 @@ class Files(Part):
 
     def write(self, entry_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`."""
-        wanted = msgspec.msgpack.decode(content, type=dict[str, bytes]) if content else {}
-        present, folder = self._read_files(entry_id), self._find_folder(entry_id)
+        if content:
+            wanted = msgspec.msgpack.decode(content, type=dict[str, bytes])
+        else:
+            wanted = {}
+        present = self._read_files(entry_id)
+        folder = self._find_folder(entry_id)
         if origin is Origin.REPLICA:
             wanted |= present
         for name, text in wanted.items() - present.items():
@@ -73,7 +78,9 @@ class Files(Part):
         return [file for it in SETTINGS_FOLDERS for file in self._data.glob(f"{it}/*.json")]
 
     def _find_id(self, file: Path) -> str:
-        return file.stem.partition("-")[0] if file.parent == self._data else f"{file.parent.name}/{file.stem}"
+        if file.parent == self._data:
+            return file.stem.partition("-")[0]
+        return f"{file.parent.name}/{file.stem}"
 
     def _find_folder(self, entry_id: str) -> Path:
         return next((self._data / it for it in SETTINGS_FOLDERS if entry_id.startswith(f"{it}/")), self._data)

@@ -33,14 +33,23 @@ class Mirror:
     def can_take(self, replica: Replica) -> bool:
         """Return whether a bucket has all entries of this view's generation."""
         lease = replica.lease
-        return lease.generation == self._generation if lease else self.seen is not None and self.seen.id == replica.id
+        if lease:
+            return lease.generation == self._generation
+        return self.seen is not None and self.seen.id == replica.id
 
     def take(self, parts: Iterable[Part], replica: Replica) -> bool:
         """Return whether anything has changed. The replica must have all entries after `seen`. Raises `OSError`."""
-        after = self.seen.revision if self.seen and self.seen.id == replica.id else 0
-        entries, has_changed = {it.name: it for it in replica.entries if it.revision > after}, False
+        if self.seen and self.seen.id == replica.id:
+            after = self.seen.revision
+        else:
+            after = 0
+        entries = {it.name: it for it in replica.entries if it.revision > after}
+        has_changed = False
         for part in parts:
-            names = [] if after or replica.has_loss else [f"{part.kind}/{it}" for it in part.list_ids()]
+            if after or replica.has_loss:
+                names = []
+            else:
+                names = [f"{part.kind}/{it}" for it in part.list_ids()]
             deleted = [Entry(name, b"") for name in names if name not in entries]
             # What a failed attempt has written is no change to this one.
             was_interrupted = part.kind in self._interrupted

@@ -41,7 +41,8 @@ class Positions(Part):
 
     def take_changed(self) -> set[str]:
         """See `Part`."""
-        before, self._seen = self._seen, self._read_all()
+        before = self._seen
+        self._seen = self._read_all()
         return {owner_id for owner_id, _ in before ^ self._seen}
 
     def read(self, entry_id: str) -> bytes:

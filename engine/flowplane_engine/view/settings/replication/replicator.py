@@ -155,14 +155,16 @@ class Replicator:
 
     def _read_unwritten(self) -> dict[str, bytes]:
         """Return the next entries that differ from the log servers'."""
-        contents, size = {}, 0
+        contents = {}
+        size = 0
         for kind, part in self._parts.items():
             for name in sorted(it for it in self._unwritten if it.startswith(f"{kind}/")):
                 content = _pack(part.read(name.partition("/")[2]))
                 if _digest(content) == self._digests.get(name, b""):
                     self._unwritten.remove(name)
                     continue
-                contents[name], size = content, size + len(content)
+                contents[name] = content
+                size = size + len(content)
                 if size >= _BATCH_BYTES:
                     return contents
         return contents
@@ -192,7 +194,8 @@ class Replicator:
         if not self._has_merged and sum(self._merge(part, replica) for part in self._parts.values()):
             raise Outdated
         await self._check_lease(replica, head)
-        self._has_merged, self._has_loss = True, replica.has_loss
+        self._has_merged = True
+        self._has_loss = replica.has_loss
         self._digests = {it.name: None if it.has_old_key else _digest(it.content) for it in replica.entries}
         self._locked = {it.name for it in replica.entries if it.content is None}
         for kind, part in self._parts.items():
@@ -211,7 +214,10 @@ class Replicator:
         await self._write_lease(head)
 
     async def _write_lease(self, head: Mark) -> None:
-        content = msgspec.msgpack.encode(self._lease) if self._lease else b""
+        if self._lease:
+            content = msgspec.msgpack.encode(self._lease)
+        else:
+            content = b""
         if await self._ask(WriteEntries({LEASE: content}, head.revision)) is None:
             raise _Failed
         head.revision += 1

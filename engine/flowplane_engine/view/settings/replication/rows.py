@@ -41,7 +41,10 @@ class Rows(Part):
         self._changed: set[int] = set()
         self._in_entry = f"rowid BETWEEN ?1 * {table.span} AND (?1 + 1) * {table.span} - 1"
         database.create_function(f"note_{name}", 1, self._changed.add)
-        update = f"UPDATE OF {table.watched}" if table.watched else "UPDATE"
+        if table.watched:
+            update = f"UPDATE OF {table.watched}"
+        else:
+            update = "UPDATE"
         for number, (event, row) in enumerate((("INSERT", "new"), (update, "new"), ("DELETE", "old"))):
             database.execute(
                 f"CREATE TEMP TRIGGER replicate_{name}_{number} AFTER {event} ON {name} "
@@ -63,14 +66,22 @@ class Rows(Part):
         """See `Part`."""
         query = f"SELECT rowid, * FROM {self.kind} WHERE {self._in_entry} ORDER BY rowid"
         rows = self._database.execute(query, (int(entry_id),)).fetchall()
-        return msgspec.msgpack.encode((self._columns, rows)) if rows else b""
+        if rows:
+            return msgspec.msgpack.encode((self._columns, rows))
+        return b""
 
     def write(self, entry_id: str, content: bytes, origin: Origin) -> bool:
         """See `Part`. Another cluster's alerts and repairs are not this one's."""
-        present, database, number = self.read(entry_id), self._database, (int(entry_id),)
+        present = self.read(entry_id)
+        database = self._database
+        number = (int(entry_id),)
         if present == content or origin is Origin.OTHER_CLUSTER or (present and origin is Origin.REPLICA):
             return False
-        columns, rows = msgspec.msgpack.decode(content, type=tuple[list[str], list[Any]]) if content else ([], [])
+        if content:
+            columns, rows = msgspec.msgpack.decode(content, type=tuple[list[str], list[Any]])
+        else:
+            columns = []
+            rows = []
         known = ["rowid", *(column for column in self._columns if column in columns)]
         with transaction(database):
             database.execute(f"DELETE FROM {self.kind} WHERE {self._in_entry}", number)

@@ -76,7 +76,8 @@ async def _ship(request: ViewRequest, definition: int, order: _Order) -> None:
 
 
 async def _misspell(request: ViewRequest, definition: int, order: _Order) -> None:
-    execute, key = request.database.execute, order.id.lower()
+    execute = request.database.execute
+    key = order.id.lower()
     wait = execute(_WAIT, (order.id, definition, "message")).fetchone()
     if wait and order.outcome == "misspelt" and not execute(_WAS_LOST, (SAMPLE_MESSAGE, wait[1], key)).fetchone():
         await request.view.node.call(commands.publish_message({"name": SAMPLE_MESSAGE, "correlationKey": key}))
