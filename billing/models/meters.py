@@ -1,4 +1,4 @@
-"""What was used. Whoever writes a resource's rows calls `services.periods.lock_resource` first."""
+"""What was used. Whoever writes a resource's rows calls `services.usage.periods.lock_resource` first."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The one answer to "may this be done now?". Pure.
 
 Services, the reconciler, the console and the operator site all ask here. Each `*_refusal` function returns the error
-that says why not, or None. Rules on a request's arguments, such as a size or a name, are in `services.validation`.
+that says why not, or None. Rules on a request's arguments, such as a size or a name, are in `services.validating`.
 """
 
 from __future__ import annotations

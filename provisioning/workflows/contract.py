@@ -1,7 +1,7 @@
 """Reads the contract of the routes below a cluster's /view/v1, which `make contract` exports from the engine.
 
 It ships here, because a cluster may run an earlier release that cannot describe itself. The engine's
-`contract/types.py` explains the keywords.
+`protocol/types.py` explains the keywords.
 """
 
 from __future__ import annotations
