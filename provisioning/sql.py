@@ -308,7 +308,7 @@ END
 
 
 def catalogue_statement(columns: str) -> str:
-    """Return SQL that reads a new cluster's catalogue rows and locks its region; see `services.validating.region_choice`."""
+    """Return SQL that reads a new cluster's catalogue rows and locks its region, for `region_choice`."""
     return _CATALOGUE.format(columns=columns)
 
 

@@ -73,7 +73,8 @@ def _check_moment(field: dict[str, Any], value: Any, now_ms: int) -> Iterator[st
             return
         day = date.fromisoformat(value) if subtype == "date" else datetime.fromisoformat(value).date()
     except (TypeError, ValueError):
-        yield f"must be written like {_MOMENTS[subtype]}"
+        noun = "date and time" if subtype == "datetime" else subtype
+        yield f"must be a valid {noun}, written like {_MOMENTS[subtype]}"
         return
     # The person's day may have begun on the day before in UTC.
     earliest = datetime.fromtimestamp(now_ms / 1000, UTC).date() - timedelta(days=1)

@@ -50,7 +50,7 @@ def find_problem(components, given, **stored):
         (field("taglist", valuesExpression="=ways"), ["air"], ["air", "sea"], "options"),
         (field("checklist", values=OPTIONS), ["a"], "a", "must be a list"),
         (field("filepicker", validate=REQUIRED), [{"documentId": "a"}], [], "is required"),
-        (field("datetime", subtype="date"), "2030-02-28", "2030-02-31", "written like"),
+        (field("datetime", subtype="date"), "2030-02-28", "2030-02-31", "a valid date, written like"),
         (field("datetime", subtype="time"), "14:30+01:00", "25:00", "written like"),
         (field("datetime", subtype="datetime"), "2030-02-28T14:30Z", 5, "written like"),
         (field("datetime", subtype="date", disallowPassedDates=True), "2030-06-14", "2030-06-13", "past"),
