@@ -40,7 +40,7 @@ from flowplane_engine.core.tables.instances import (
     Job,
 )
 from flowplane_engine.core.tasks import user_tasks
-from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.output_collections import fits_in_job
 from flowplane_engine.core.variables.propagation import check_collections
 from flowplane_engine.core.waits.messages import Correlation
@@ -99,15 +99,18 @@ class Engine(EngineBase):
     def pause_process(self, process_id: str, max_format: int = LATEST_FORMAT, *, is_paused: bool = True) -> None:
         """Hold the jobs, timers and postponed steps of a process in all versions, or release them."""
         self._deployments.find_process(process_id, -1, 0)
-        paused = self.state.paused | {process_id} if is_paused else self.state.paused - {process_id}
+        if is_paused:
+            paused = self.state.paused | {process_id}
+        else:
+            paused = self.state.paused - {process_id}
         change_controls(self._tokens, replace(self.state.controls, paused=tuple(sorted(paused))), max_format)
 
     def set_limits(self, limits: Mapping[str, int], max_format: int = LATEST_FORMAT) -> None:
-        """Change some of `room.Limits`; 0 restores a default."""
+        """Change some of the `Limits` of `core.limits.memory_limits`. A value of 0 restores the default."""
         change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
     def change_freeze(self, seal: Freeze, max_format: int = LATEST_FORMAT) -> None:
-        """Record a seal or its lifting. The node runs no other command in between."""
+        """Record that the partition is frozen for a move, or no longer is. The node runs no other command between."""
         require_format(self._tokens, CONTROLS_FORMAT, max_format)
         self._tokens.emit(FreezeChanged(seal))
 
@@ -152,13 +155,13 @@ class Engine(EngineBase):
             )
         self._tokens.budgets.check_start(process.id)
         paths = [self._modifier.find_path(process.root, element_id) for element_id in start_at]
-        room = self._tokens.budgets.room
+        memory_limits = self._tokens.budgets.memory_limits
         if fingerprint:
-            self.state.start_keys.check_room(self.state.now, room.memory_bytes, self.state.message_partitions)
+            self.state.start_keys.check_room(self.state.now, memory_limits.memory_bytes, self.state.message_partitions)
         if ends_after:
             for element_id in ends_after:
                 find_element(process, element_id)
-            require_format(self._tokens, CONTROLS_FORMAT, room.find_common_format(), "Runtime instructions")
+            require_format(self._tokens, CONTROLS_FORMAT, memory_limits.find_common_format(), "Runtime instructions")
         traceparent = self._tokens.choose_traceparent(variables, traceparent)
         instance = self._tokens.start(
             process,
@@ -180,7 +183,11 @@ class Engine(EngineBase):
 
     def evaluate_conditions(self, variables: bytes, process_key: int = 0) -> list[ElementInstance]:
         """Start an instance for each conditional start event that holds, in one version or in all latest ones."""
-        processes = [self._deployments.find_process("", -1, process_key)] if process_key else self.state.latest.values()
+        processes: Collection[Process]
+        if process_key:
+            processes = [self._deployments.find_process("", -1, process_key)]
+        else:
+            processes = self.state.latest.values()
         instances = self._conditions.start_instances(processes, variables)
         self._execution.run()
         return instances
@@ -190,7 +197,7 @@ class Engine(EngineBase):
     ) -> None:
         """Activate elements of an ad hoc subprocess, given as (id, variables).
 
-        `key` is that of the subprocess, or of a process instance in which only one active one has these elements.
+        `key` names the subprocess, or a process instance in which only one active subprocess has these elements.
         `cancels_remaining` first terminates all that is active in it.
         """
         self._ad_hoc.activate(key, elements, cancels_remaining=cancels_remaining)
@@ -204,11 +211,12 @@ class Engine(EngineBase):
         self._execution.run()
 
     def cancel_instances(self, keys: MutableSequence[int]) -> int:
-        """Take some keys of top-level instances from a list, cancel those that run, and return how many they were."""
-        count, may_go_on = 0, start_slice(self._tokens)
+        """Take some keys of top-level instances from a list, cancel the running ones, and return their number."""
+        count = 0
+        may_go_on = start_slice(self._tokens)
         while keys and may_go_on():
             if instance := self.state.find_instance(keys.pop()):
-                # The second time, listeners without a worker must not keep a cluster full.
+                # A second cancellation skips the listeners: those without a worker must not keep a cluster full.
                 self._tokens.terminate(instance, skips_listeners=instance.is_cancelled)
                 self._execution.run()
                 count += 1
@@ -238,7 +246,7 @@ class Engine(EngineBase):
         """Write variables to this scope, or each to the nearest scope that has one of its name."""
         instance = find_element_instance(self.state, scope_key)
         check_room(self._tokens, instance, variables)
-        check_collections(self.state.documents, instance, variables, is_local=is_local)
+        check_collections(self.state.open_scopes, instance, variables, is_local=is_local)
         change = user_tasks.propose_variables(self._tokens, instance, variables, is_local=is_local)
         if change is None and is_local:
             self._tokens.write(scope_key, variables, FROM_CLIENT)
@@ -269,17 +277,19 @@ class Engine(EngineBase):
     def job_headers(self, job: Job) -> bytes:
         """Return the headers for a job's worker as JSON."""
         tracer = self._tokens.tracer
-        return job.headers if tracer is None else tracer.add_header(job)
+        if tracer is None:
+            return job.headers
+        return tracer.add_header(job)
 
     def job_variables(self, job: Job, names: Collection[str] = ()) -> bytes:
         """Return a job's variables as JSON: all of them, or those named."""
         if names:
-            visible = join(documents.select_visible(self.state.documents, job.owner, names))
+            visible = join(values.select_visible(self.state.open_scopes, job.owner, names))
         else:
-            visible = documents.visible_json(job.owner, fits_in_job)
+            visible = values.visible_json(job.owner, fits_in_job)
         if job.listener_event and (listening := job.owner.listening) and listening.variables != NO_VARIABLES:
-            # A task listener decides about these.
-            return merge(visible, documents.select(listening.variables, names))
+            # A task listener must see the variables that it is asked to accept or deny.
+            return merge(visible, values.select(listening.variables, names))
         return visible
 
     def complete_job(
@@ -366,7 +376,7 @@ class Engine(EngineBase):
         attachments.continue_upload(self._tokens, key, piece_key, content)
 
     def delete_attachments(self, names: MutableSequence[int | str]) -> int:
-        """Take some keys or ids from a list, delete what has them, and return how many that were."""
+        """Take some keys or ids from a list, delete their attachments, and return how many were deleted."""
         return attachments.delete_some(self._tokens, names)
 
     # Messages and signals -------------------------------------------------------------------------------------------
@@ -391,22 +401,24 @@ class Engine(EngineBase):
     def correlate_message(
         self, name: str, correlation_key: str, variables: bytes = NO_VARIABLES, traceparent: str = ""
     ) -> Correlation:
-        """Give a message to those on this partition who wait for it now. `deliver_message` reaches the others."""
+        """Give a message to the instances that wait for it here. `deliver_message` reaches other partitions."""
         correlation = self._messages.correlate_now(name, correlation_key, variables, traceparent)
         self._execution.run()
         return correlation
 
     def deliver_message(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
-        """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
+        """Give a message to a subscription. Return a list with its process instance's key, if it took the message."""
         instance_keys = self._messages.deliver(subscription_key, variables, message_key)
         self._execution.run()
         return instance_keys
 
     def delete_messages(self, keys: MutableSequence[int]) -> int:
-        """Take some keys from a list, delete those messages that are kept, and return how many they were."""
-        count, may_go_on = 0, start_slice(self._tokens)
+        """Take some keys from a list, delete their buffered messages, and return how many were deleted."""
+        count = 0
+        may_go_on = start_slice(self._tokens)
         while keys and may_go_on():
-            if self.state.find_message(key := keys.pop()):
+            key = keys.pop()
+            if self.state.find_message(key):
                 self._tokens.emit(MessageExpired(key, is_deleted=True))
                 count += 1
         return count

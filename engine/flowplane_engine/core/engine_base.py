@@ -1,4 +1,4 @@
-"""Puts the parts of an engine together, and does all that no client asks for. `core.engine` adds the commands."""
+"""Assembles an engine, and handles due items and other partitions' requests. `core.engine` adds the commands."""
 
 from __future__ import annotations
 
@@ -85,9 +85,9 @@ class EngineBase:
         """How many bytes of variables this engine has emitted."""
         return self._tokens.written_bytes
 
-    def take_over(self, room: MemoryLimits) -> None:
-        """Begin to lead. The node keeps `room` up to date."""
-        self._tokens.budgets.take_over(room)
+    def take_over(self, memory_limits: MemoryLimits) -> None:
+        """Begin to lead the partition. The node keeps `memory_limits` up to date."""
+        self._tokens.budgets.take_over(memory_limits)
 
     def set_tracer(self, tracer: Tracer | None) -> None:
         """Trace the instances that start from now on, or none."""
@@ -95,12 +95,14 @@ class EngineBase:
 
     def take_events(self) -> list[Event]:
         """Return and clear the events emitted since the last call."""
-        events, self._tokens.events = self._tokens.events, []
+        events = self._tokens.events
+        self._tokens.events = []
         return events
 
     def take_finished(self) -> list[FinishedInstance]:
         """Return the process instances that have ended since the last call."""
-        finished, self._tokens.finished = self._tokens.finished, []
+        finished = self._tokens.finished
+        self._tokens.finished = []
         return finished
 
     def apply_all(self, events: Iterable[Event]) -> None:
@@ -113,7 +115,8 @@ class EngineBase:
 
     def snapshot(self) -> bytes:
         """Return the whole state at once, which takes as much memory again."""
-        write_tables(self.list_tables(), file := BytesIO())
+        file = BytesIO()
+        write_tables(self.list_tables(), file)
         return file.getvalue()
 
     @classmethod
@@ -210,7 +213,7 @@ class EngineBase:
                 assert_never(request)
 
     def add_partition(self) -> None:
-        """Add the next partition to the cluster. Only the first one does this."""
+        """Add the next partition to the cluster. Only the first partition does this."""
         add_partition(self._tokens)
 
     def confirm_delivery(self, receiver: int, number: int) -> None:

@@ -8,7 +8,7 @@ from typing import Final
 # The upper bits of a key identify its partition.
 PARTITION_SHIFT: Final = 51
 MAX_PARTITIONS: Final = 32
-# It gives processes their keys and versions, and runs their timer and signal start events.
+# This partition gives processes their keys and versions, and runs their timer and signal start events.
 FIRST_PARTITION: Final = 1
 # As the receiver of a request: every partition but the sender.
 ALL_OTHERS: Final = 0

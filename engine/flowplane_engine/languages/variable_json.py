@@ -1,7 +1,7 @@
-"""The JSON document with a scope's variables. A large one is taken apart while it is in use.
+"""A scope's variables as one JSON object. A large object is taken apart while it is in use.
 
-A loop writes a counter beside its list of 10,000 items. With the document as one text, each write would cost as much as
-the list.
+A loop may write a counter beside its list of 10,000 items. With all variables in one text, each write of the counter
+would cost as much as writing the list.
 """
 
 from __future__ import annotations
@@ -22,32 +22,41 @@ LARGE_JSON_BYTES: Final = 1000
 # Only the top level is read: the values stay bytes.
 split = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 join = msgspec.json.Encoder().encode
+_split_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
 
 
-def merge(document: bytes, patch: bytes) -> bytes:
-    """Return the document with the patch's variables added or replaced."""
-    if document == NO_VARIABLES:
+def split_list(items: bytes | msgspec.Raw) -> list[bytes]:
+    """Return the items of a JSON list, each as it was written."""
+    return [bytes(item) for item in _split_list(items)]
+
+
+def merge(variables: bytes, patch: bytes) -> bytes:
+    """Return the variables with those of the patch added or replaced."""
+    if variables == NO_VARIABLES:
         return patch
-    return join(split(document) | split(patch))
+    return join(split(variables) | split(patch))
 
 
 def measure_growth(fields: Mapping[str, msgspec.Raw], patch: Mapping[str, msgspec.Raw]) -> int:
-    """Return by how many bytes a patch makes a document grow that is not empty."""
-    return sum(
-        len(value) - len(fields[name]) if name in fields else len(join(name)) + len(value) + len(":,")
-        for name, value in patch.items()
-    )
+    """Return by how many bytes a patch makes a JSON object grow. The object must not be empty."""
+    growth = 0
+    for name, value in patch.items():
+        if name in fields:
+            growth += len(value) - len(fields[name])
+        else:
+            growth += len(join(name)) + len(value) + len(":,")
+    return growth
 
 
 class OpenVariables:
-    """A document as its variables. It has the same bytes and length as the text would have after `merge`."""
+    """A scope's variables, taken apart by name. `bytes` and `len` give the same as the text would after `merge`."""
 
     __slots__ = ("_changed", "_size", "_unchanged", "_values", "fields")
 
-    def __init__(self, document: bytes) -> None:
-        self.fields = split(document)
-        self._unchanged = document
-        self._size = len(document)
+    def __init__(self, variables: bytes) -> None:
+        self.fields = split(variables)
+        self._unchanged = variables
+        self._size = len(variables)
         self._values: dict[str, Any] | None = None
         self._changed: dict[str, msgspec.Raw] = {}
 
@@ -63,7 +72,8 @@ class OpenVariables:
         new = {name: value.copy() for name, value in split(patch).items()}
         if self._unchanged or not self.fields:
             self.fields = {name: value.copy() for name, value in (self.fields | new).items()}
-            self._unchanged, self._size = b"", len(join(self.fields))
+            self._unchanged = b""
+            self._size = len(join(self.fields))
         else:
             self._size += measure_growth(self.fields, new)
             self.fields.update(new)
@@ -74,9 +84,11 @@ class OpenVariables:
         """Return the values, which must not be changed, and how many bytes had to be read for that."""
         text = b""
         if self._values is None:
-            self._values = decode_json(text := bytes(self))
+            text = bytes(self)
+            self._values = decode_json(text)
         elif self._changed:
-            self._values.update(decode_json(text := join(self._changed)))
+            text = join(self._changed)
+            self._values.update(decode_json(text))
             self._changed.clear()
         return self._values, len(text)
 

@@ -49,7 +49,7 @@ class TemporaryNode:
         self.clock = MovableClock()
         self.parts = connect_parts(settings, folder, log_server, self.clock, _ServerWithoutPort)
         self.partition = self.parts.node.replicas[FIRST_PARTITION].partition
-        self.partition.room.pause_ms = 0
+        self.partition.memory_limits.pause_ms = 0
         self.parts.keeper.child.start_process = views.start
         # Otherwise the view notices its log server late, which takes most of a purge.
         self.parts.keeper.log_poll_seconds = _POLL_SECONDS

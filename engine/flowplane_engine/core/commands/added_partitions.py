@@ -15,20 +15,24 @@ if TYPE_CHECKING:
 
 
 def add_partition(tokens: Tokens) -> None:
-    """Add the next partition. It learns that itself only after all definitions."""
+    """Add the next partition. The new partition receives this request only after all definitions."""
     request = make_addition(tokens.state, tokens.state.partitions + 1)
     adopt_partition(tokens, request)
     tokens.send(ALL_OTHERS, request)
 
 
 def make_addition(first: State, partition: int) -> AddPartition:
-    """Its keys begin where the first partition's are, so it also skips those that clients kept over a restore."""
+    """Return the request that adds a partition.
+
+    The new partition counts its keys from where the first partition has got to. It therefore also skips the keys that
+    clients still know from before a restore.
+    """
     return AddPartition(partition, first.last_key + ((partition - first.partition) << PARTITION_SHIFT))
 
 
 def adopt_partition(tokens: Tokens, request: AddPartition) -> None:
     """Exchange requests with another partition from now on."""
     if request.partition > tokens.state.partitions:
-        # Every node has a replica of it, which no earlier release would have.
+        # Every node has a replica of the new partition, so no node runs an earlier release.
         require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
         tokens.emit(PartitionAdded(request.partition, request.last_key))

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.attachment_rows import Attachment
 
-# What one command deletes at most, so that others do not wait for it.
+# One command deletes at most this much, so that other commands do not wait for it.
 _PIECES_AT_ONCE: Final = 2
 _ATTACHMENTS_AT_ONCE: Final = 32
 
@@ -32,8 +32,11 @@ def begin_upload(tokens: Tokens, new: Attachment) -> Attachment:
     earlier = state.attachments.find(new.id)
     if earlier and not earlier.missing_pieces and not 0 < earlier.expires_at <= state.now:
         raise CommandRejected(RejectionCode.ALREADY_EXISTS, f"A document with the id {new.id!r} exists already.")
-    _check_quota(tokens, 0 if earlier else 1, new.quota_bytes - (earlier.quota_bytes if earlier else 0))
-    require_format(tokens, CONTROLS_FORMAT, tokens.budgets.room.find_common_format(), "Documents")
+    if earlier:
+        _check_quota(tokens, 0, new.quota_bytes - earlier.quota_bytes)
+    else:
+        _check_quota(tokens, 1, new.quota_bytes)
+    require_format(tokens, CONTROLS_FORMAT, tokens.budgets.memory_limits.find_common_format(), "Documents")
     if earlier:
         _delete(tokens, earlier)
     begun = replace(new, key=state.next_key(), created_at=state.now, missing_pieces=len(new.piece_keys))
@@ -42,9 +45,11 @@ def begin_upload(tokens: Tokens, new: Attachment) -> Attachment:
 
 
 def _check_quota(tokens: Tokens, count: int, size: int) -> None:
-    table, limits = tokens.state.attachments, tokens.budgets.limits
+    table = tokens.state.attachments
+    limits = tokens.budgets.limits
     if table.count + count > limits.document_count:
-        name, reason = "document_count", f"The cluster has {table.count:,} documents"
+        name = "document_count"
+        reason = f"The cluster has {table.count:,} documents"
     elif table.size + size > limits.document_megabytes * MEGABYTE:
         name = "document_megabytes"
         reason = f"The cluster's documents take {table.size / MEGABYTE:,.1f} of {limits.document_megabytes:,} MB"
@@ -66,26 +71,34 @@ def continue_upload(tokens: Tokens, key: int, piece_key: int, content: bytes) ->
 
 
 def delete_some(tokens: Tokens, names: MutableSequence[int | str]) -> int:
-    """Take some keys or ids from a list, delete the attachments that have them, and return how many they were."""
-    table, count, size = tokens.state.attachments, 0, 0
+    """Take some keys or ids from a list, delete their attachments, and return how many were deleted."""
+    table = tokens.state.attachments
+    count = 0
+    size = 0
     for _ in range(_ATTACHMENTS_AT_ONCE):
         if not names or size >= PIECE_BYTES:
             break
-        if row := table.get(name) if isinstance(name := names.pop(), int) else table.find(name):
-            count, size = count + bool(row.id), size + row.size
+        name = names.pop()
+        if isinstance(name, int):
+            row = table.get(name)
+        else:
+            row = table.find(name)
+        if row:
+            count += bool(row.id)
+            size += row.size
             if _delete(tokens, row):
                 names.append(row.key)
     return count
 
 
 def delete_due(tokens: Tokens) -> None:
-    """Delete some of what has expired, or of what an interrupted deletion has left."""
+    """Delete the next expired attachment, or continue an interrupted deletion."""
     if (due := tokens.state.attachments.find_due()) and due[0] <= tokens.state.now:
         delete_some(tokens, [due[1]])
 
 
 def _delete(tokens: Tokens, row: Attachment) -> int:
-    """Return how many pieces are left."""
+    """Delete an attachment with its last few pieces, and return how many pieces are left."""
     kept = max(len(row.piece_keys) - row.missing_pieces - _PIECES_AT_ONCE, 0)
     tokens.emit(AttachmentDeleted(row.key, kept))
     return kept

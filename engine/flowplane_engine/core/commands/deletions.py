@@ -47,8 +47,12 @@ def delete_resource(tokens: Tokens, catcher: EventCatcher, key: int, max_format:
     check_unused(state, key)
     model_id, _ = state.catalogue.identify(key)
     is_latest = key in state.processes and state.latest[model_id].key == key
-    previous = state.catalogue.find_latest(ResourceKind.PROCESS, model_id, without=key) if is_latest else 0
-    waits = _plan_return(catcher, state.processes[previous], state.now) if previous else []
+    previous = 0
+    if is_latest:
+        previous = state.catalogue.find_latest(ResourceKind.PROCESS, model_id, without=key)
+    waits = []
+    if previous:
+        waits = _plan_return(catcher, state.processes[previous], state.now)
     require_format(tokens, CONTROLS_FORMAT, max_format, "Deletions of resources")
     for definition in filter(None, map(state.instances.get, (key, previous))):
         for wait in definition.waits:
@@ -63,7 +67,7 @@ def delete_resource(tokens: Tokens, catcher: EventCatcher, key: int, max_format:
 
 
 def adopt_deletion(tokens: Tokens, key: int) -> None:
-    """Follow the first partition, and free the models that earlier deletions had to leave."""
+    """Apply a deletion that the first partition has decided, and free deleted models that are no longer in use."""
     state = tokens.state
     if key not in state.catalogue.deployed:
         return
@@ -78,10 +82,15 @@ def _plan_return(catcher: EventCatcher, process: Process, now: int) -> list[Plan
     """Plan the timers and signals of a version that is the latest again."""
 
     def is_past(wait: PlannedWait) -> bool:
-        """Such a date has had its instance."""
-        return isinstance(event := wait(0, 0), TimerStarted) and not event.repetitions and event.due <= now
+        """Return whether a wait is a timer for a past date, which has started its instance already."""
+        event = wait(0, 0)
+        return isinstance(event, TimerStarted) and not event.repetitions and event.due <= now
 
-    starts = [it for it in process.start_events if it.event and it.event.type in (EventType.TIMER, EventType.SIGNAL)]
+    starts = [
+        start
+        for start in process.start_events
+        if start.event and start.event.type in (EventType.TIMER, EventType.SIGNAL)
+    ]
     try:
         return [wait for wait in catcher.plan_waits(starts, Context({}, now)) if not is_past(wait)]
     except (EvaluationError, CannotContinue) as error:

@@ -46,7 +46,7 @@ if TYPE_CHECKING:
 
 Model: TypeAlias = Process | DecisionFile | Form
 CheckedFiles: TypeAlias = dict[bytes, list[DecisionFile]]
-# An id from an expression binds a process to all others of its kind.
+# If an expression gives the called id, a process is bound to every model of that kind in its deployment.
 _MAX_BOUND_VERSIONS = 100_000
 _KINDS = {Process: "processes", DecisionFile: "DMN files", Form: "forms"}
 _STALE_PREVIEW = (
@@ -67,7 +67,7 @@ class Deployed:
 
 @dataclass(frozen=True, slots=True)
 class DeploymentPlan:
-    """What gets a new version, the start events of each such process, and the data format that they need."""
+    """The models that get a new version, the waits of their start events, and the data format that they need."""
 
     changed: list[tuple[str, Model]]
     waits: dict[str, list[PlannedWait]]
@@ -97,7 +97,7 @@ class Deployments:
             read += [(name, model) for model in checked.get(content) or _read_new(name, content, forms)]
         plan = self.plan(read, max_format)
         # A repeat of the same request finds nothing to change, and succeeds.
-        if preview_id and plan.changed and preview_id != identify_preview(self._state, [it for _, it in read]):
+        if preview_id and plan.changed and preview_id != identify_preview(self._state, [model for _, model in read]):
             raise CommandRejected(RejectionCode.INVALID_STATE, _STALE_PREVIEW)
         require_format(self._tokens, plan.format, max_format)
         last_key = self._state.last_key
@@ -113,29 +113,44 @@ class Deployments:
         changed = self._find_changed(read)
         models = [model for _, model in changed]
         _check_deployment(read, models)
-        waits = {it.id: self._plan_start_events(name, it) for name, it in changed if isinstance(it, Process)}
-        feature = next((it.recent_feature for it in models if not isinstance(it, Form) and it.recent_feature), "")
-        if any(isinstance(it, Process) and has_bound_calls(it) for it in models):
+        waits = {
+            model.id: self._plan_start_events(name, model) for name, model in changed if isinstance(model, Process)
+        }
+        feature = next(
+            (model.recent_feature for model in models if not isinstance(model, Form) and model.recent_feature), ""
+        )
+        if any(isinstance(model, Process) and has_bound_calls(model) for model in models):
             feature = "Bindings of processes and decisions"
-        needed = CONTROLS_FORMAT if feature else max(map(_format_of, models), default=1)
+        if feature:
+            needed = CONTROLS_FORMAT
+        else:
+            needed = max(map(_format_of, models), default=1)
         check_format(self._state, needed, max_format, feature)
         return DeploymentPlan(changed, waits, needed)
 
     def _describe(self, name: str, model: Model, last_key: int) -> Deployed:
         latest = self._find_latest(model)
-        of_forms = warn_of_forms(self._state, latest) if isinstance(latest, Process) else []
+        if isinstance(latest, Process):
+            of_forms = warn_of_forms(self._state, latest)
+        else:
+            of_forms = []
         return Deployed(latest, name, [*of_forms, *model.warnings], is_new=latest.key > last_key)
 
     def _find_changed(self, read: list[tuple[str, Model]]) -> list[tuple[str, Model]]:
-        """Return what gets a new version, and bind the processes. A new version of what one is bound to changes it."""
+        """Return the models that get a new version, and bind the processes to their targets.
+
+        An unchanged process also gets a new version if a model to which it is bound gets one.
+        """
         catalogue = self._state.catalogue
         versions: dict[str, int] = {}
         is_new = [not self._is_known(model) for _, model in read]
         for index, (_, model) in enumerate(read):
             if is_new[index]:
-                versions |= {name_target(*it): catalogue.next_version(*it) for it in _list_callable(model)}
+                for kind, model_id in _list_callable(model):
+                    versions[name_target(kind, model_id)] = catalogue.next_version(kind, model_id)
             else:
-                versions |= {name_target(*it[:2]): it[2] for it in catalogue.deployed[self._find_latest(model).key]}
+                for kind, model_id, version in catalogue.deployed[self._find_latest(model).key]:
+                    versions[name_target(kind, model_id)] = version
         users: dict[str, list[tuple[int, Process]]] = {}
         count = 0
         for index, (name, model) in enumerate(read):
@@ -148,10 +163,12 @@ class Deployments:
                 raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{reason} Deploy fewer at a time.")
         pending = list(users)
         while pending:
-            for index, process in users.get(target := pending.pop(), ()):
+            target = pending.pop()
+            for index, process in users.get(target, ()):
                 process.bound[target] = versions[target]
                 if not is_new[index] and self._state.latest[process.id].bound.get(target) != versions[target]:
-                    is_new[index], own = True, name_target(ResourceKind.PROCESS, process.id)
+                    is_new[index] = True
+                    own = name_target(ResourceKind.PROCESS, process.id)
                     versions[own] = catalogue.next_version(ResourceKind.PROCESS, process.id)
                     pending.append(own)
         return list(compress(read, is_new))
@@ -178,7 +195,8 @@ class Deployments:
         return _content_of(latest) == _content_of(model)
 
     def _install_resource(self, name: str, model: DecisionFile | Form) -> None:
-        next_version, key = self._state.catalogue.next_version, self._state.next_key()
+        next_version = self._state.catalogue.next_version
+        key = self._state.next_key()
         resource: AddResource
         if isinstance(model, Form):
             resource = AddForm(key, next_version(ResourceKind.FORM, model.id), model.content, model.id)
@@ -204,9 +222,15 @@ class Deployments:
             CommandRejected: there is none.
         """
         deployed = self._state.resources
-        decision = deployed.find_decision(decision_key) if decision_key else deployed.latest_decisions.get(decision_id)
+        if decision_key:
+            decision = deployed.find_decision(decision_key)
+        else:
+            decision = deployed.latest_decisions.get(decision_id)
         if decision is None:
-            description = f"key {decision_key}" if decision_key else f"id {decision_id!r}"
+            if decision_key:
+                description = f"key {decision_key}"
+            else:
+                description = f"id {decision_id!r}"
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No decision with the {description} is deployed.")
         return decision
 
@@ -217,7 +241,7 @@ class Deployments:
         for start in process.start_events:
             assert start.event is not None
             if start.condition is not None:
-                # A client has it evaluated, on any partition.
+                # A conditional start event needs no wait: a client asks for its evaluation, on any partition.
                 continue
             refusal = f"The start event {start.id!r}"
             try:
@@ -239,7 +263,8 @@ class Deployments:
         if previous is not None:
             for wait in state.instances[previous.key].waits:
                 self._tokens.emit(WaitEnded(wait.key))
-        key, version = state.next_key(), state.catalogue.next_version(ResourceKind.PROCESS, process.id)
+        key = state.next_key()
+        version = state.catalogue.next_version(ResourceKind.PROCESS, process.id)
         request = AddProcess(
             key,
             version,
@@ -273,7 +298,10 @@ class Deployments:
         """
         state = self._state
         if process_key:
-            process = None if process_key in state.catalogue.deleted else state.processes.get(process_key)
+            if process_key in state.catalogue.deleted:
+                process = None
+            else:
+                process = state.processes.get(process_key)
             description = f"with the key {process_key}"
         elif version < 1:
             process = state.latest.get(process_id)
@@ -290,14 +318,19 @@ def kind_of(model: Model | AddForm) -> ResourceKind:
     """Return under which kind the catalogue lists a model."""
     if isinstance(model, Process):
         return ResourceKind.PROCESS
-    return ResourceKind.DMN_FILE if isinstance(model, DecisionFile) else ResourceKind.FORM
+    if isinstance(model, DecisionFile):
+        return ResourceKind.DMN_FILE
+    return ResourceKind.FORM
 
 
 def identify_preview(state: State, models: Sequence[Model]) -> str:
     """Return a text that changes with the models' files, and with the versions that they would replace."""
-    names = {name for it in models for name in ((kind_of(it), it.id), *_list_callable(it))}
+    names = set()
+    for model in models:
+        names.add((kind_of(model), model.id))
+        names.update(_list_callable(model))
     keys = sorted(state.catalogue.find_latest(*name) for name in names)
-    files = sorted(hashlib.sha256(it).hexdigest() for it in set(map(_content_of, models)))
+    files = sorted(hashlib.sha256(content).hexdigest() for content in set(map(_content_of, models)))
     return hashlib.sha256(repr((keys, files)).encode()).hexdigest()[:32]
 
 
@@ -308,7 +341,9 @@ def list_checked(state: State) -> CheckedFiles:
 
 def check_decisions(resources: Sequence[tuple[str, bytes]]) -> CheckedFiles:
     """Check DMN files ahead of their deployment, in any thread. Raises `CommandRejected`."""
-    checked = {xml: [it for it in _read_new(name, xml) if isinstance(it, DecisionFile)] for name, xml in resources}
+    checked: CheckedFiles = {}
+    for name, xml in resources:
+        checked[xml] = [model for model in _read_new(name, xml) if isinstance(model, DecisionFile)]
     for xml in filter(checked.get, checked):
         prepare_file(xml)
     return checked
@@ -323,12 +358,14 @@ def _read_new(name: str, content: bytes, deployed_forms: Sequence[bytes] = ()) -
 
 def _list_callable(model: Model) -> list[tuple[ResourceKind, str]]:
     if isinstance(model, DecisionFile):
-        return [(ResourceKind.DECISION, it.id) for it in model.decisions]
-    return [(ResourceKind.FORM if isinstance(model, Form) else ResourceKind.PROCESS, model.id)]
+        return [(ResourceKind.DECISION, decision.id) for decision in model.decisions]
+    return [(kind_of(model), model.id)]
 
 
 def _content_of(model: Model | AddForm) -> bytes:
-    return model.content if isinstance(model, Form | AddForm) else model.xml
+    if isinstance(model, Form | AddForm):
+        return model.content
+    return model.xml
 
 
 def _format_of(model: Model) -> int:
@@ -343,7 +380,9 @@ def _format_of_element(element: Element) -> int:
         return CONDITIONS_FORMAT
     event = element.event
     has_cron = event is not None and event.timer.is_constant and is_cron(event.timer.text)
-    return DECISIONS_FORMAT if has_cron or element.decision is not None else 1
+    if has_cron or element.decision is not None:
+        return DECISIONS_FORMAT
+    return 1
 
 
 def _check_deployment(read: list[tuple[str, Model]], changed: list[Model]) -> None:
@@ -356,13 +395,16 @@ def _check_deployment(read: list[tuple[str, Model]], changed: list[Model]) -> No
     files: dict[tuple[str, str], list[str]] = {}
     for name, model in read:
         files.setdefault((_KINDS[type(model)], model.id), []).append(name)
-        for decision in model.decisions if isinstance(model, DecisionFile) else ():
-            files.setdefault(("decisions", decision.id), []).append(name)
+        if isinstance(model, DecisionFile):
+            for decision in model.decisions:
+                files.setdefault(("decisions", decision.id), []).append(name)
     if not read:
         problem = "The deployment has no files."
     elif repeated := [(*key, names) for key, names in files.items() if len(names) > 1]:
         kind = repeated[0][0]
-        ids = ", ".join(f"{it} (in {names[0]} and {names[1]})" for other, it, names in repeated if other == kind)
+        ids = ", ".join(
+            f"{model_id} (in {names[0]} and {names[1]})" for other, model_id, names in repeated if other == kind
+        )
         problem = f"Two {kind} of the deployment have the same id: {ids}."
     elif sum(len(_content_of(model)) for model in changed) > MAX_DEPLOYED_BYTES:
         problem = (

@@ -33,7 +33,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.waits.messages import MessageBroker
 
 _RETRY_MS = 1000
-# Stands for the next receivers of a postponed signal.
+# This key stands for the next receivers of a postponed signal, which have no key in common.
 _SIGNAL_KEY = 0
 
 
@@ -46,7 +46,7 @@ class DueItemFailed(Exception):
 
 
 class DueItems:
-    """An item that must wait leaves the queue, and is put back when its reason is over."""
+    """Processes due items. An item that must wait leaves the queue, and is put back when it can continue."""
 
     def __init__(
         self,
@@ -78,32 +78,39 @@ class DueItems:
         first = self._state.due.first
         if expiry := self._state.attachments.find_due():
             first = min(first or expiry[0], expiry[0])
-        return min(first or self._retry_at, self._retry_at) if self._refused_starts else first
+        if self._refused_starts:
+            return min(first or self._retry_at, self._retry_at)
+        return first
 
     def process(self) -> None:
         """Process some items. Raises `DueItemFailed`."""
-        state, may_go_on = self._state, start_slice(self._tokens)
-        if self._waits_for_memory and self._tokens.budgets.room.max_growth is None:
+        state = self._state
+        may_go_on = start_slice(self._tokens)
+        if self._waits_for_memory and self._tokens.budgets.memory_limits.max_growth is None:
             self._waits_for_memory = False
             state.due.rebuild()
         while self._refused_starts:
             if (timer := state.waits.get(self._refused_starts.pop())) is not None:
                 state.due.schedule(timer, timer.due)
-        has_room = self._tokens.budgets.room.max_growth is None
-        # Those that must wait make no events.
+        has_room = self._tokens.budgets.memory_limits.max_growth is None
+        # Items that must wait emit no events, so `may_go_on` alone would not bound this loop.
         for _ in range(10 * MAX_DUE_EVENTS):
-            if not may_go_on() or (item := state.due.take(state.now, loads_timers=has_room)) is None:
+            if not may_go_on():
+                break
+            item = state.due.take(state.now, loads_timers=has_room)
+            if item is None:
                 break
             self._run(*item)
         delete_due(self._tokens)
-        for key in self._messages.backlogs.list_ready() if state.backlogs and has_room else ():
-            if key in state.backlogs:
-                self._run(0, key)
-            if not may_go_on():
-                break
+        if state.backlogs and has_room:
+            for key in self._messages.backlogs.list_ready():
+                if key in state.backlogs:
+                    self._run(0, key)
+                if not may_go_on():
+                    break
         while state.signals:
             self._run(0, _SIGNAL_KEY)
-            # Small ones must not pile up behind a large one, which gets one portion at a time.
+            # Signals with few receivers must not pile up behind one with many, which gets one portion for each call.
             if not may_go_on() or (state.signals and state.signals[0].after):
                 break
         if not self._waits_for_memory:
@@ -131,7 +138,7 @@ class DueItems:
         if not isinstance(wait, Job):
             if self._state.is_held(wait.owner) or self._is_refused_start(wait):
                 return
-            if self._tokens.budgets.room.max_growth is not None:
+            if self._tokens.budgets.memory_limits.max_growth is not None:
                 self._waits_for_memory = True
                 return
             self._tokens.chains.resume(wait.owner, due)
@@ -156,9 +163,9 @@ class DueItems:
     def _is_refused_start(self, wait: Wait) -> bool:
         if wait.owner.key in self._state.processes:
             try:
-                # Full memory would never stop these, and they would fill the disk.
+                # With paging, the instances that a timer starts never fill the memory, and would fill the disk.
                 if self._state.pages.totals.pages:
-                    self._tokens.budgets.room.check_new_work()
+                    self._tokens.budgets.memory_limits.check_new_work()
                 self._tokens.budgets.check_start(wait.owner.element.id)
             except CommandRejected:
                 self._refused_starts.add(wait.key)
@@ -169,9 +176,11 @@ class DueItems:
     def set_aside(self, key: int) -> None:
         """Turn an item that always fails into an incident."""
         if key == _SIGNAL_KEY and self._state.signals:
-            for it in self._catcher.take_receivers():
-                reason = f"The engine failed unexpectedly at the signal {it.name!r}. Send it again."
-                self._tokens.raise_incident(it.owner, IncidentReason.INTERNAL, reason, Step.CONTINUE, it.key)
+            for receiver in self._catcher.take_receivers():
+                reason = f"The engine failed unexpectedly at the signal {receiver.name!r}. Send it again."
+                self._tokens.raise_incident(
+                    receiver.owner, IncidentReason.INTERNAL, reason, Step.CONTINUE, receiver.key
+                )
         # Another partition's instance gets no incident, as for a request that is skipped.
         self._messages.backlogs.end(key)
         wait = self._state.find_wait(key)

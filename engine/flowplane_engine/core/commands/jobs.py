@@ -48,7 +48,9 @@ class Jobs:
         """Activate up to `limit` jobs for a worker, oldest first."""
         if (queue := self._state.ready_jobs.get(type_)) is None:
             return []
-        jobs = queue.list_first(self._state.pages.load_jobs(type_, limit) if queue.paged else limit)
+        if queue.paged:
+            limit = self._state.pages.load_jobs(type_, limit)
+        jobs = queue.list_first(limit)
         for job in jobs:
             self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
         return jobs
@@ -85,7 +87,10 @@ class Jobs:
         if variables != NO_VARIABLES:
             self._tokens.write(job.owner.key, variables, job.owner.key)
         retries = max(retries, 0)
-        retry_at = self._state.now + retry_back_off_ms if retries and retry_back_off_ms > 0 else 0
+        if retries and retry_back_off_ms > 0:
+            retry_at = self._state.now + retry_back_off_ms
+        else:
+            retry_at = 0
         self._tokens.emit(JobFailed(key, retries, retry_at, message))
         if not retries:
             reason = message or "The worker has failed, and no retries are left."
@@ -105,7 +110,10 @@ class Jobs:
                 self._tokens.emit(WaitEnded(key, cause))
             self._catcher.trigger(*catcher, variables)
             return
-        reason = f"Nothing catches the error {code!r}" + (f": {message}" if message else ".")
+        if message:
+            reason = f"Nothing catches the error {code!r}: {message}"
+        else:
+            reason = f"Nothing catches the error {code!r}."
         # The error's variables are dropped. As local variables, they would absorb the results of the next attempt.
         self._tokens.emit(JobFailed(key, 0, 0, reason, cause))
         self._tokens.raise_incident(job.owner, IncidentReason.UNCAUGHT_ERROR, reason, Step.BEGIN, key)

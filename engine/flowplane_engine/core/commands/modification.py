@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from flowplane_engine.core.flow.cancelling import end_cancelled
-from flowplane_engine.core.flow.command_limits import MAX_TOKENS_IN_A_SCOPE, MAX_WRITTEN_BYTES, check_room
+from flowplane_engine.core.flow.command_limits import MAX_WRITTEN_BYTES, check_room
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.records.events import (
     LoopItemCompleted,
@@ -15,7 +15,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.variables.propagation import check_collections
-from flowplane_engine.core.variables.scopes import ancestors_of, list_scopes
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE, ancestors_of, list_scopes
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.problems import shorten
 
@@ -31,7 +31,7 @@ class Activation:
     """An element to enter.
 
     Attributes:
-        variables: for scopes around it, as (scope's id, document); "" is the process instance.
+        variables: the variables for the scopes around the element, as (scope's id, JSON). "" is the process instance.
         ancestor_key: the scope instance to enter it in, with new instances of the scopes between. With 0, it is entered
             in the scopes that are active.
     """
@@ -63,7 +63,7 @@ class Modification:
 
 @dataclass(frozen=True, slots=True)
 class _Entry:
-    """An activation, and its way down from an active scope."""
+    """An activation, and the path of elements from an active scope down to its target."""
 
     activation: Activation
     ancestor: ElementInstance
@@ -104,7 +104,10 @@ class Modifier:
         """Put a token at the end of a path, entering the scopes on the way that have no instance to reuse."""
         for element in path[:-1]:
             reusable = _list_reusable(scope, element, may_reuse)
-            scope = reusable[0] if reusable else self._tokens.enter(scope, element)
+            if reusable:
+                scope = reusable[0]
+            else:
+                scope = self._tokens.enter(scope, element)
         return self._tokens.enter(scope, path[-1])
 
     def modify(self, process_instance: ElementInstance, modification: Modification) -> None:
@@ -116,7 +119,7 @@ class Modifier:
         if (
             not has_new_token
             and len(cancelled) < (len(ends) or 1)
-            and all(it.child_count or it in ending or it.is_cancelled for it in process_instance.walk())
+            and all(active.child_count or active in ending or active.is_cancelled for active in process_instance.walk())
         ):
             check_can_end(process_instance)
 
@@ -140,18 +143,22 @@ class Modifier:
             if instance not in cancelled:
                 self._end(instance, remaining)
             elif instance.key in self._state.instances:
-                # Terminating it once more, by its key, skips its listeners.
+                # Terminating a cancelled instance once more, by its key, skips its listeners.
                 end_cancelled(self._tokens, instance)
 
     def _check_entry(self, entry: _Entry, may_reuse: Callable[[ElementInstance], bool]) -> None:
         """Check that the active scopes on an activation's way are unambiguous, and can take its variables."""
         scope = entry.ancestor
-        for element in () if entry.activation.ancestor_key else entry.path[:-1]:
+        # Below an ancestor that the caller has named, all scopes are new.
+        reused_path: Sequence[Element] = ()
+        if not entry.activation.ancestor_key:
+            reused_path = entry.path[:-1]
+        for element in reused_path:
             reusable = _list_reusable(scope, element, may_reuse)
             if not reusable:
                 break
             if len(reusable) > 1:
-                keys = shorten(", ".join(str(it.key) for it in reusable), 500)
+                keys = shorten(", ".join(str(instance.key) for instance in reusable), 500)
                 raise _invalid(
                     f"The element {entry.activation.element_id!r} is inside {element.id!r}, which has "
                     f"{len(reusable):,} active instances. Name one of them as the ancestor: {keys}."
@@ -159,8 +166,9 @@ class Modifier:
             scope = reusable[0]
             _check_not_listening(scope)
         for scope_id, variables in entry.activation.variables:
-            if receiver := next((it for it in ancestors_of(scope) if it.element.id == scope_id), None):
-                check_collections(self._state.documents, receiver, variables, is_local=True)
+            receiver = next((around for around in ancestors_of(scope) if around.element.id == scope_id), None)
+            if receiver is not None:
+                check_collections(self._state.open_scopes, receiver, variables, is_local=True)
 
     def _plan(
         self, process_instance: ElementInstance, modification: Modification
@@ -182,11 +190,19 @@ class Modifier:
         if len(modification.activations) + sum(len(sources) for _, sources in moves) > MAX_TOKENS_IN_A_SCOPE:
             raise _invalid(f"A modification can activate and move at most {MAX_TOKENS_IN_A_SCOPE:,} tokens.")
         entries = [self._plan_entry(process_instance, activation) for activation in modification.activations]
-        entries += [self._plan_entry(process_instance, target, it) for target, sources in moves for it in sources]
-        if sum(len(document) for entry in entries for _, document in entry.activation.variables) > MAX_WRITTEN_BYTES:
+        for target, sources in moves:
+            entries += [self._plan_entry(process_instance, target, source) for source in sources]
+        written_bytes = 0
+        for entry in entries:
+            written_bytes += sum(len(variables) for _, variables in entry.activation.variables)
+        if written_bytes > MAX_WRITTEN_BYTES:
             raise _invalid("The modification writes too many variables. Move fewer tokens at a time.")
-        ends = [end for name in dict.fromkeys(modification.terminations) for end in find(name)]
-        return entries, list(dict.fromkeys([*ends, *(source for _, sources in moves for source in sources)]))
+        ends = []
+        for name in dict.fromkeys(modification.terminations):
+            ends += find(name)
+        for _, sources in moves:
+            ends += sources
+        return entries, list(dict.fromkeys(ends))
 
     def _find_by_key(self, process_instance: ElementInstance, key: int) -> ElementInstance:
         instance = find_element_instance(self._state, key)
@@ -198,14 +214,19 @@ class Modifier:
         self, process_instance: ElementInstance, activation: Activation, source: ElementInstance | None = None
     ) -> _Entry:
         target = find_element(process_instance.element.process, activation.element_id)
-        scopes, ancestor = list_scopes(target), process_instance
+        scopes = list_scopes(target)
+        ancestor = process_instance
         if activation.ancestor_key:
             ancestor = self._find_by_key(process_instance, activation.ancestor_key)
         elif source is not None:
-            ancestor = next((it for it in ancestors_of(source) if it is not source and it.element in scopes), ancestor)
+            shared_scopes = (scope for scope in ancestors_of(source) if scope is not source and scope.element in scopes)
+            ancestor = next(shared_scopes, ancestor)
         if ancestor.is_compensating:
             raise _invalid(f"No element can be activated in {ancestor.element.id!r}, which is being compensated.")
-        _check_not_listening(source if source is not None and source.is_cancelled else ancestor)
+        if source is not None and source.is_cancelled:
+            _check_not_listening(source)
+        else:
+            _check_not_listening(ancestor)
         around = {"", target.id, *(scope.id for scope in scopes)}
         for scope_id, variables in activation.variables:
             check_room(self._tokens, ancestor, variables)
@@ -216,7 +237,8 @@ class Modifier:
     def _end(self, instance: ElementInstance, remaining: dict[ElementInstance, list[ElementInstance]]) -> None:
         """Terminate an instance and any enclosing scopes that become empty.
 
-        `remaining` has the children of scopes that may still run, so that thousands are not searched for each end.
+        `remaining` caches the children of each scope that may still be active. Without it, each termination would
+        search thousands of siblings.
         """
         current: ElementInstance | None = instance
         while current is not None and current.key in self._state.instances and not current.is_cancelled:
@@ -251,7 +273,9 @@ def _list_reusable(
         # Each activation in an ad hoc subprocess has its own variables and result.
         return []
     active = scope.group_children().get(element)
-    return list(filter(may_reuse, active.values())) if active else []
+    if active:
+        return list(filter(may_reuse, active.values()))
+    return []
 
 
 def find_element_instance(state: State, key: int) -> ElementInstance:

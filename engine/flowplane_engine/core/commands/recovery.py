@@ -24,7 +24,7 @@ def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
     """
     if sender.partition == FIRST_PARTITION:
         yield from sender.list_definitions()
-        yield from (make_addition(sender, it + 1) for it in range(sender.message_partitions, sender.partitions))
-    for it in list_waits(sender):
-        if isinstance(it, MessageSubscription) and sender.find_remote_home(it.correlation_key) == receiver:
-            yield Subscribe(it.key, it.name, it.correlation_key, it.process_id, it.is_once)
+        yield from (make_addition(sender, count + 1) for count in range(sender.message_partitions, sender.partitions))
+    for wait in list_waits(sender):
+        if isinstance(wait, MessageSubscription) and sender.find_remote_home(wait.correlation_key) == receiver:
+            yield Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)

@@ -1,4 +1,7 @@
-"""What members do to user tasks of both kinds. A check and its change are one command, so nothing comes between."""
+"""Members' commands on user tasks, both Camunda user tasks and those for job workers.
+
+The check of a permission and the change are one command, so no other command can come between them.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +37,7 @@ class TaskAction(StrEnum):
 
 
 class TaskWork(msgspec.Struct, frozen=True):
-    """A caller's command. With an `expected_assignee`, which may be "", any other assignee refuses it."""
+    """A caller's command. It is refused if `expected_assignee` is set, even to "", and the task has another one."""
 
     caller: TaskCaller
     action: TaskAction
@@ -47,18 +50,22 @@ class TaskWork(msgspec.Struct, frozen=True):
 
 def find_task_for(state: State, key: int, work: TaskWork) -> Job:
     """Return an open task to which the caller may do this. Raises `CommandRejected`."""
-    task, caller = state.find_wait(key), work.caller
+    task = state.find_wait(key)
+    caller = work.caller
     if not isinstance(task, Job) or task.type not in TASK_TYPES or task.kind:
         raise _not_found()
     headers = decode_headers(task.headers)
     people = TaskPeople.in_headers(headers)
     if not caller.may_see(people):
         raise _not_found()
-    is_allowed = caller.may_change(people) if work.action is TaskAction.CHANGE else caller.may_complete(people)
+    if work.action is TaskAction.CHANGE:
+        is_allowed = caller.may_change(people)
+    else:
+        is_allowed = caller.may_complete(people)
     if (expected := work.expected_assignee) is not None:
-        # The second one lets a repetition succeed.
+        # The new assignee is accepted too, so that a repeated request succeeds.
         names = expected, work.changes.get("assignee", expected)
-        is_allowed &= people.assignee in (it and name_digest("user", it) for it in names)
+        is_allowed &= people.assignee in (name_digest("user", name) if name else "" for name in names)
     if not is_allowed and work.action is not TaskAction.READ:
         assignee = shorten(read_attribute(headers, "assignee") or "nobody", 254)
         raise CommandRejected(RejectionCode.INVALID_STATE, f"This task is now assigned to {assignee}.")
@@ -67,14 +74,18 @@ def find_task_for(state: State, key: int, work: TaskWork) -> Job:
 
 def work_on_task(tokens: Tokens, jobs: Jobs, key: int, work: TaskWork, max_format: int) -> PendingChange | None:
     """Claim, change or complete a task, now or after its listeners. Raises `CommandRejected`."""
-    task, is_claim = find_task_for(tokens.state, key, work), work.action is TaskAction.CLAIM
+    task = find_task_for(tokens.state, key, work)
+    is_claim = work.action is TaskAction.CLAIM
     if work.action is TaskAction.COMPLETE:
         return jobs.complete(key, work.variables, NO_RESULT, "")
     assignee = read_attribute(decode_headers(task.headers), "assignee") or ""
     # A repetition must not run the listeners again.
     if (is_claim and assignee) or work.changes == {"assignee": assignee}:
         return None
-    changes = {"assignee": work.caller.address} if is_claim else work.changes
+    if is_claim:
+        changes = {"assignee": work.caller.address}
+    else:
+        changes = work.changes
     return change_user_task(tokens, task, changes, max_format, only_if_unassigned=is_claim, action="")
 
 

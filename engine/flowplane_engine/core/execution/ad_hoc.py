@@ -16,7 +16,6 @@ import msgspec
 
 from flowplane_engine.core.flow.command_limits import (
     BYTES_FOR_EACH_FLOW,
-    MAX_TOKENS_IN_A_SCOPE,
     MAX_WRITTEN_BYTES,
     check_room,
     require_room,
@@ -35,6 +34,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.tasks.listeners import create_job
 from flowplane_engine.core.variables.output_collections import list_results, plan_replacement
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from flowplane_engine.core.waits.catching import is_interrupted
 from flowplane_engine.core.waits.conditions import holds
 from flowplane_engine.languages.bpmn.graph import Behavior
@@ -67,8 +67,11 @@ class AdHocSubprocesses:
 
     def plan(self, instance: ElementInstance, element: Element, context: Context) -> Callable[[], None]:
         """Evaluate which elements to activate, and return an action that does so."""
-        # An operator who enters it from within has chosen the elements.
-        element_ids = [] if instance.entered_children else _settings(instance).element_ids.evaluate(context, "list")
+        # An operator who has activated an element inside the subprocess has chosen the elements already.
+        if instance.entered_children:
+            element_ids = []
+        else:
+            element_ids = _settings(instance).element_ids.evaluate(context, "list")
         if problem := _find_problem(instance, element_ids, len(element_ids)):
             raise CannotContinue(IncidentReason.EVALUATION, problem)
         variables = _encode_own_variables(instance, _settings(instance))
@@ -102,14 +105,15 @@ class AdHocSubprocesses:
 
     def collect(self, instance: ElementInstance, flow: ElementInstance, outputs: dict[str, Any]) -> None:
         """Add the result of a flow or an event subprocess that is about to complete with these mapped outputs."""
-        tokens, settings = self._tokens, _settings(instance)
+        tokens = self._tokens
+        settings = _settings(instance)
         if not settings.results_name:
             return
         if (condition := flow.element.condition) is not None and settings.results_name in condition.variable_names:
             # Its own result would start this event subprocess again, without an end.
             return
         context = tokens.context_of(flow)
-        if settings.own_result_name and settings.own_result_name not in self._state.documents.read_fields(flow):
+        if settings.own_result_name and settings.own_result_name not in self._state.open_scopes.read_fields(flow):
             # Like a flow, an event subprocess without a result must not report an outer variable.
             outputs = {settings.own_result_name: None, **outputs}
         context.variables = {**context.variables, **outputs}
@@ -122,8 +126,9 @@ class AdHocSubprocesses:
 
     def continue_after(self, parent: ElementInstance, completed: Element) -> None:
         """Continue after an element has completed in an ad hoc subprocess, or in one of its flows."""
-        steps, has_condition = self._tokens.steps, _settings(parent).completion_condition is not None
-        # The completion condition comes first, so that nothing that it cancels can do another step.
+        steps = self._tokens.steps
+        has_condition = _settings(parent).completion_condition is not None
+        # The completion condition is checked first, so that an element that it cancels does no further step.
         if parent.element.behavior is Behavior.AD_HOC:
             self._tokens.cancel_jobs(parent, JobKind.AD_HOC_SUB_PROCESS)
             if completed is parent.element.body:
@@ -141,10 +146,12 @@ class AdHocSubprocesses:
 
     def advance(self, instance: ElementInstance) -> None:
         """Ask the worker or the completion condition, and finish if nothing is left to wait for."""
-        tokens, settings = self._tokens, _settings(instance)
+        tokens = self._tokens
+        settings = _settings(instance)
         if not _is_completing(instance):
             has_job = any(isinstance(wait, Job) for wait in instance.waits)
-            if (job := settings.worker) is not None and not has_job and not is_interrupted(instance):
+            job = settings.worker
+            if job is not None and not has_job and not is_interrupted(instance):
                 create_job(tokens, instance, job, job.headers, JobKind.AD_HOC_SUB_PROCESS, ListenerEvent.UNSPECIFIED)
             condition = settings.completion_condition
             if condition is None or is_interrupted(instance) or not holds(condition, tokens.context_of(instance)):
@@ -191,14 +198,21 @@ class AdHocSubprocesses:
 
     def complete_job(self, job: Job, variables: bytes, result: JobResult) -> None:
         """Do what the worker of a subprocess has decided. Raises `CommandRejected`."""
-        tokens, instance = self._tokens, job.owner
+        tokens = self._tokens
+        instance = job.owner
         if result.is_fulfilled and result.elements:
             reason = "A result can activate elements or fulfil the completion condition, but not both."
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
         self._check_elements(instance, result.elements, cancels_remaining=result.cancels_remaining)
         name = _settings(instance).results_name
-        results = split(variables).get(name) if name else None
-        replacement = [] if results is None else plan_replacement(instance, results)
+        if name:
+            results = split(variables).get(name)
+        else:
+            results = None
+        if results is None:
+            replacement = []
+        else:
+            replacement = plan_replacement(instance, results)
         tokens.emit(WaitEnded(job.key))
         for event in replacement:
             tokens.emit(event)
@@ -215,7 +229,9 @@ class AdHocSubprocesses:
     def _check_elements(
         self, instance: ElementInstance, elements: Sequence[tuple[str, bytes]], *, cancels_remaining: bool
     ) -> None:
-        flows = len(elements) + (0 if cancels_remaining else instance.child_count)
+        flows = len(elements)
+        if not cancels_remaining:
+            flows += instance.child_count
         if problem := _find_problem(instance, [element_id for element_id, _ in elements], flows):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, problem)
         for _, variables in elements:
@@ -227,15 +243,21 @@ class AdHocSubprocesses:
             return instance
         if instance is None or not instance.is_process_instance:
             raise CommandRejected(RejectionCode.NOT_FOUND, f"No active ad hoc subprocess has the key {key}.")
-        active = [it for it in instance.walk() if _is_subprocess(it) and it.process_instance is instance]
-        # With a single one, a wrong id gets the more helpful message.
-        found = active if len(active) == 1 else [it for it in active if _settings(it).elements.keys() >= element_ids]
+        active = [scope for scope in instance.walk() if _is_subprocess(scope) and scope.process_instance is instance]
+        # With a single subprocess, the later check of the ids gives a more helpful message than the one below.
+        if len(active) == 1:
+            found = active
+        else:
+            found = [scope for scope in active if _settings(scope).elements.keys() >= element_ids]
         if not found:
             reason = f"The process instance {key} has no active ad hoc subprocess with these elements."
             raise CommandRejected(RejectionCode.NOT_FOUND, reason)
         if len(found) > 1:
-            keys = shorten(", ".join(str(it.key) for it in found), 500)
-            reason = f"The process instance {key} has {len(found):,} such ad hoc subprocesses. Use one's key: {keys}."
+            keys = shorten(", ".join(str(scope.key) for scope in found), 500)
+            reason = (
+                f"The process instance {key} has {len(found):,} such ad hoc subprocesses. "
+                f"Name one of them by its key: {keys}."
+            )
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         return found[0]
 
@@ -246,11 +268,13 @@ def plan_migrated_variables(targets: Iterable[tuple[ElementInstance, Element]]) 
     Raises:
         CommandRejected: they are too large for one command.
     """
-    writes, size = [], 0
+    writes = []
+    size = 0
     for instance, target in targets:
         if target.ad_hoc is None or instance.loop is None:
             continue
-        old, new = _settings(instance), target.ad_hoc
+        old = _settings(instance)
+        new = target.ad_hoc
         if (old.description, old.results_name) != (new.description, new.results_name):
             variables = _encode_own_variables(instance, new)
             writes.append((instance.key, variables))
@@ -290,7 +314,7 @@ def _has_flow(instance: ElementInstance) -> bool:
 
 
 def _find_problem(instance: ElementInstance, element_ids: Sequence[Any], flows: int) -> str:
-    """Return why these elements cannot be activated, or "". `flows` would be active then."""
+    """Return why these elements cannot be activated, or "". `flows` is the number of active flows afterwards."""
     name = f"The ad hoc subprocess {instance.element.id!r}"
     if flows > MAX_TOKENS_IN_A_SCOPE:
         return f"{name} can have at most {MAX_TOKENS_IN_A_SCOPE:,} active elements."

@@ -35,7 +35,7 @@ from flowplane_engine.core.tables.instances import PostponedStep
 from flowplane_engine.core.tasks.listeners import end_start_listeners, is_entered_from_within, reset_start, take_step
 from flowplane_engine.core.tasks.task_listeners import plan_creation
 from flowplane_engine.core.tasks.user_tasks import evaluate_attributes, prepare_headers
-from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.output_collections import is_copied_to, name_collection
 from flowplane_engine.core.variables.scopes import scopes_of
 from flowplane_engine.core.waits.backlogs import Portion
@@ -51,7 +51,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.instances import ElementInstance
-    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.core.waits.catching import EventCatcher, PlannedWait
     from flowplane_engine.core.waits.conditions import Conditions
     from flowplane_engine.core.waits.messages import MessageBroker
     from flowplane_engine.languages.bpmn.graph import Element
@@ -101,11 +101,16 @@ class Execution:
     def run(self, *, is_due: bool = False) -> None:
         """Run all queued steps and the steps that they queue. `is_due` means that no client has caused them."""
         tokens = self._tokens
-        steps, instances, unchecked = tokens.steps, self._state.instances, tokens.changes.unchecked
-        done, last_byte = 0, self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
+        steps = tokens.steps
+        instances = self._state.instances
+        unchecked = tokens.changes.unchecked
+        done = 0
+        last_byte = self._bytes_of_earlier_commands + MAX_WRITTEN_BYTES
         last_effort = self._effort + MAX_EFFORT
-        budgets, stopped = tokens.budgets, tokens.budgets.just_stopped
-        watched_bytes, portion = budgets.begin_run(is_due=is_due), None
+        budgets = tokens.budgets
+        stopped = tokens.budgets.just_stopped
+        watched_bytes = budgets.begin_run(is_due=is_due)
+        portion = None
         while True:
             while steps or unchecked or tokens.ending:
                 if tokens.ending:
@@ -120,7 +125,7 @@ class Execution:
                 done += 1
                 if done > MAX_STEPS or tokens.written_bytes > last_byte or self._effort > last_effort:
                     self._postpone(instance, step)
-                    tokens.chains.put_off(instance, self._state.now + budgets.room.pause_ms)
+                    tokens.chains.put_off(instance, self._state.now + budgets.memory_limits.pause_ms)
                     continue
                 may_be_held = stopped or (instance.top or instance).tree_size > watched_bytes
                 if may_be_held and budgets.holds(instance):
@@ -136,7 +141,8 @@ class Execution:
                     is_costly = tokens.written_bytes > last_byte or self._effort > last_effort
                     tokens.chains.end_run(MAX_STEPS if is_costly else min(done, MAX_STEPS))
                 return
-            self._messages.correlate_buffered_messages(portion := portion or Portion())
+            portion = portion or Portion()
+            self._messages.correlate_buffered_messages(portion)
 
     def _check_conditions(self, steps_left: int, last_effort: float) -> int:
         """Check the conditions whose variables have changed, and return how many there were."""
@@ -152,7 +158,7 @@ class Execution:
 
     def _postpone(self, instance: ElementInstance, step: Step) -> None:
         if not any(isinstance(wait, PostponedStep) and wait.step is step for wait in instance.waits):
-            due = self._state.now + self._tokens.budgets.room.pause_ms
+            due = self._state.now + self._tokens.budgets.memory_limits.pause_ms
             self._tokens.emit(StepPostponed(self._state.next_key(), instance.key, step, due))
 
     def _do(self, instance: ElementInstance, step: Step) -> None:
@@ -166,7 +172,10 @@ class Execution:
             else:
                 self._continue(instance)
         except (EvaluationError, CannotContinue) as error:
-            reason = error.reason if isinstance(error, CannotContinue) else IncidentReason.EVALUATION
+            if isinstance(error, CannotContinue):
+                reason = error.reason
+            else:
+                reason = IncidentReason.EVALUATION
             self._tokens.raise_incident(instance, reason, str(error), step)
             if step is Step.BEGIN:
                 reset_start(self._tokens, instance)
@@ -180,25 +189,31 @@ class Execution:
         if instance.is_compensating:
             self._compensate(instance)
             return
-        context, document = self._constants, NO_VARIABLES
+        context = self._constants
+        variables = NO_VARIABLES
         has_listened = instance.rare_fields and instance.listening
         if element.reads_variables:
-            inputs = element.inputs[element.mapped_inputs :] if has_listened else element.inputs
+            if has_listened:
+                inputs = element.inputs[element.mapped_inputs :]
+            else:
+                inputs = element.inputs
             if is_entered_from_within(instance):
                 inputs = []
             context = self._tokens.context_of(instance)
-            document = documents.encode(apply_mappings(inputs, context))
-            require_room(self._tokens, instance, document)
+            variables = values.encode(apply_mappings(inputs, context))
+            require_room(self._tokens, instance, variables)
             # A conditional boundary event may be there to prevent the script, so it is checked first.
             if element.script is not None and element.inputs and not element.has_conditions:
-                self._check_script(instance, element.script, document)
+                self._check_script(instance, element.script, variables)
         elif element.catches:
             context = Context({}, self._state.now)
         action = self._planners[element.behavior](instance, element, context)
-        waits = self._catcher.plan_waits(element.catches, context) if element.catches else ()
+        waits: Sequence[PlannedWait] = ()
+        if element.catches:
+            waits = self._catcher.plan_waits(element.catches, context)
         # Evaluation is complete. State changes start here.
-        if document != NO_VARIABLES:
-            self._tokens.write(instance.key, document)
+        if variables != NO_VARIABLES:
+            self._tokens.write(instance.key, variables)
         if action is not None:
             action()
         if has_listened:
@@ -207,7 +222,11 @@ class Execution:
             self._catcher.open_waits(instance, waits)
 
     def _check_script(self, instance: ElementInstance, script: Expression, inputs: bytes) -> None:
-        """Let a script fail before its inputs are written, so that resolving the incident maps them again."""
+        """Let a script fail before its inputs are written, so that resolving the incident maps them again.
+
+        The element's last step evaluates the script again for its result. That step cannot reuse this value: other
+        tokens may change variables in between, and the step may be postponed beyond a restart.
+        """
         context = self._tokens.context_of(instance)
         context.variables = {**context.variables, **decode_json(inputs)}
         script.evaluate(context)
@@ -222,7 +241,8 @@ class Execution:
         """Evaluate an element's job, and return what creates it. In a migration, the element is the target."""
         job = element.job
         assert job is not None
-        type_, retries = read_job_type(job.type, context), read_retries(job.retries, context)
+        type_ = read_job_type(job.type, context)
+        retries = read_retries(job.retries, context)
         listening = None
         headers = b""
         if job.computed_headers:
@@ -270,16 +290,17 @@ class Execution:
         return complete
 
     def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
-        start, first = element.start, instance.first_child
+        start = element.start
+        first = instance.first_child
         if first is not None and (first.element is start or first.element in element.process.start_events):
             return lambda: self._finish_start_event(instance, first)
         if instance.entered_children or start is None:
-            # Its start event is over, or an operator has entered it from within.
+            # The scope's start event is over, or an operator has activated an element inside the scope.
             return None
         return lambda: self._enter_quietly(instance, start)
 
     def _finish_start_event(self, scope: ElementInstance, start: ElementInstance) -> None:
-        if scope.element.event is not None and not start.element.outputs and start.document != NO_VARIABLES:
+        if scope.element.event is not None and not start.element.outputs and start.stored_variables != NO_VARIABLES:
             # This part of the payload has waited for the local variables that the input mappings create.
             self._tokens.distribute(scope, start.variables, start.key)
         self._finish_next(start)
@@ -308,23 +329,32 @@ class Execution:
             )
         is_copied = partial(is_copied_to, process)
         if call.passes_all_variables:
-            bodies = [it for it in scopes_of(instance) if it.element.loop and name_collection(it) and is_copied(it)]
-            collected_bytes = sum(it.loop.size_of_list for it in bodies if it.loop)
-            self._tokens.budgets.require_growth(instance, documents.visible_size(instance) + collected_bytes)
+            bodies = [
+                scope
+                for scope in scopes_of(instance)
+                if scope.element.loop and name_collection(scope) and is_copied(scope)
+            ]
+            collected_bytes = sum(body.loop.size_of_list for body in bodies if body.loop)
+            self._tokens.budgets.require_growth(instance, values.visible_size(instance) + collected_bytes)
 
         def start() -> None:
-            variables = documents.visible_json(instance, is_copied) if call.passes_all_variables else instance.variables
+            if call.passes_all_variables:
+                variables = values.visible_json(instance, is_copied)
+            else:
+                variables = instance.variables
             traceparent = instance.process_instance.traceparent
             self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
 
         return start
 
     def _count_calls(self, instance: ElementInstance) -> int:
-        """Return how many calls lead to a call activity. A recursion counts on from the last one."""
+        """Return how many calls lead to a call activity. The last count is cached, so deep recursion stays cheap."""
         last_key, last_depth = self._last_call
-        depth, caller = 0, instance.process_instance.parent
+        depth = 0
+        caller = instance.process_instance.parent
         while caller is not None and caller.key != last_key:
-            depth, caller = depth + 1, caller.process_instance.parent
+            depth += 1
+            caller = caller.process_instance.parent
         if caller is not None:
             depth += 1 + last_depth
         self._last_call = instance.key, depth
@@ -333,7 +363,9 @@ class Execution:
     def _plan_throw(self, instance: ElementInstance, element: Element, context: Context) -> Action:
         event = element.event
         assert event is not None
-        name: str = event.name.evaluate(context, "string") if event.name.text else ""
+        name = ""
+        if event.name.text:
+            name = event.name.evaluate(context, "string")
         if event.type is EventType.COMPENSATION:
             return lambda: self._reactivate(instance, _compensated_scopes(instance), name)
         if event.type is EventType.ERROR and self._catcher.find_catcher(instance, event.type, name) is None:
@@ -369,7 +401,7 @@ class Execution:
             if last is None:
                 self._finish_next(instance)
             elif last.is_compensating:
-                # Sequentially, in reverse order.
+                # Activities are compensated one after the other, in the reverse order of their completion.
                 self._tokens.steps.append((last, Step.BEGIN))
         else:
             self._loops.advance(instance)
@@ -386,7 +418,8 @@ class Execution:
 
     def _compensate(self, instance: ElementInstance) -> None:
         if instance.child_count or instance.entered_children:
-            # Its compensation is already running, and an operator terminated one that was still queued.
+            # This activity is being compensated already. The step came again because an operator terminated another
+            # activity that was still waiting for its compensation.
             return
         handler = instance.element.compensation_handler
         if handler is not None:
@@ -401,4 +434,6 @@ def _compensated_scopes(instance: ElementInstance) -> list[ElementInstance]:
     assert scope is not None
     if scope.element.behavior is Behavior.AD_HOC_FLOW:
         return _compensated_scopes(scope)
-    return [scope] if scope.element.event is None else [*_compensated_scopes(scope), scope]
+    if scope.element.event is None:
+        return [scope]
+    return [*_compensated_scopes(scope), scope]

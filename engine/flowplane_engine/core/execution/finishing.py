@@ -9,7 +9,6 @@ import msgspec
 
 from flowplane_engine.core.execution.loops import Loops
 from flowplane_engine.core.flow.command_limits import (
-    MAX_TOKENS_IN_A_SCOPE,
     require_room,
 )
 from flowplane_engine.core.flow.joins import take_flow
@@ -23,6 +22,7 @@ from flowplane_engine.core.records.events import (
 )
 from flowplane_engine.core.tasks.listeners import begin_end_listeners
 from flowplane_engine.core.variables.output_collections import list_results
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.languages.feel import decode_json, encode_json
@@ -47,11 +47,13 @@ class Finisher:
         self._ad_hoc = ad_hoc
 
     def finish(self, instance: ElementInstance) -> None:
-        """Do the step. Raises what any step may."""
+        """Do an instance's last step. Raises `EvaluationError`, `CannotContinue` or `StepHeld`."""
         if instance.child_count:
             # An event subprocess has begun since this step was queued. The step comes again when that ends.
             return
-        tokens, element, parent = self._tokens, instance.element, instance.parent
+        tokens = self._tokens
+        element = instance.element
+        parent = instance.parent
         is_mapped = instance.rare_fields and instance.listening and instance.listening.event is ListenerEvent.END
         if element.listeners and ListenerEvent.END in element.listeners and not (is_mapped or instance.is_compensating):
             begin_end_listeners(tokens, instance, encode_json(self._evaluate_outputs(instance, element)))
@@ -59,20 +61,26 @@ class Finisher:
         flows: Sequence[SequenceFlow] = ()
         ends_loop = False
         if parent is not None and not instance.is_compensating:
-            results = {} if is_mapped else self._evaluate_outputs(instance, element)
+            if is_mapped:
+                results = {}
+            else:
+                results = self._evaluate_outputs(instance, element)
             if parent.element.body is element and parent.element.loop is not None:
                 ends_loop = self._loops.collect(parent, instance, results)
-            flows = element.outgoing if element.is_unconditional else self._choose_flows(instance, results)
+            if element.is_unconditional:
+                flows = element.outgoing
+            else:
+                flows = self._choose_flows(instance, results)
             if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
                 reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
                 raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")
             if results:
-                document = encode_json(results)
-                require_room(self._tokens, parent, document)
+                variables = encode_json(results)
+                require_room(self._tokens, parent, variables)
             if parent.element.ad_hoc is not None and parent.element.body is not None and not parent.is_compensating:
                 self._ad_hoc.collect(parent, instance, results)
             if results:
-                tokens.distribute(parent, document, instance.key)
+                tokens.distribute(parent, variables, instance.key)
         is_kept = (
             (element.compensation_handler is not None or bool(instance.kept))
             and element.scope is not None
@@ -108,11 +116,12 @@ class Finisher:
         return results
 
     def _read_target(self, instance: ElementInstance, name: str) -> Any:
-        """Return a variable as the scope has it that receives an instance's output."""
+        """Return a variable's present value in the scope that receives an instance's output."""
         parent = instance.parent
         assert parent is not None
         if parent.element.body is instance.element and (loop := parent.element.loop) is not None:
-            # These two stay with the item. A task's result of the same name has replaced the item's variable.
+            # The input element and the output element are local to the item. A task's result may have overwritten the
+            # input element, so the original comes from the loop.
             if name == loop.item_name and parent.loop is not None and instance.element.behavior is not Behavior.SCOPE:
                 return decode_json(parent.loop.items[instance.position])
             if name in (loop.item_name, loop.own_result_name):
@@ -121,8 +130,10 @@ class Finisher:
 
     def _return_from_call(self, caller: ElementInstance, called: ElementInstance) -> None:
         call = caller.element.call
-        returns = call is not None and (call.returns_all_variables or bool(caller.element.outputs))
-        self._tokens.complete(caller, called.variables if returns else NO_VARIABLES)
+        if call is not None and (call.returns_all_variables or caller.element.outputs):
+            self._tokens.complete(caller, called.variables)
+        else:
+            self._tokens.complete(caller, NO_VARIABLES)
 
     def _choose_flows(self, instance: ElementInstance, results: dict[str, Any]) -> Sequence[SequenceFlow]:
         """Return the flows whose condition holds, else the default flow."""

@@ -47,7 +47,9 @@ class Loops:
 
     def advance(self, instance: ElementInstance) -> None:
         """Start the next items, or finish if none are left or active."""
-        loop, progress, body = instance.element.loop, instance.loop, instance.element.body
+        loop = instance.element.loop
+        progress = instance.loop
+        body = instance.element.body
         assert loop is not None
         assert progress is not None
         assert body is not None
@@ -56,8 +58,14 @@ class Loops:
                 # The last of the cancelled items has waited for listeners.
                 self._tokens.steps.append((instance, Step.FINISH))
             return
-        first, count = instance.entered_children, len(progress.items)
-        at_once = ITEMS_AT_ONCE if not loop.is_sequential else 0 if instance.child_count else 1
+        first = instance.entered_children
+        count = len(progress.items)
+        if not loop.is_sequential:
+            at_once = ITEMS_AT_ONCE
+        elif instance.child_count:
+            at_once = 0
+        else:
+            at_once = 1
         last = min(first + at_once, count)
         self._tokens.budgets.require_growth(instance, ELEMENT_BYTES * (last - first))
         self._tokens.chains.note_items(count)
@@ -76,18 +84,22 @@ class Loops:
 
     def collect(self, loop_instance: ElementInstance, instance: ElementInstance, results: dict[str, Any]) -> bool:
         """Store one item's result and return whether the completion condition is met."""
-        loop, progress = loop_instance.element.loop, loop_instance.loop
+        loop = loop_instance.element.loop
+        progress = loop_instance.loop
         assert loop is not None
         assert progress is not None
         mapped = dict(results)
-        # What output mappings write to the item's own variables stays with it.
+        # Output mappings to the item's own variables do not leave the item.
         for name in (loop.own_result_name, loop.item_name):
             results.pop(name, None)
         if not loop.results_name and loop.completion_condition is None:
             return False
         context = self._tokens.context_of(instance)
         variables = context.variables = {**context.variables, **mapped}
-        result = encode_json(loop.result.evaluate(context)) if loop.results_name else b""
+        if loop.results_name:
+            result = encode_json(loop.result.evaluate(context))
+        else:
+            result = b""
         if result and progress.size_of_results + len(result) > MAX_VISIBLE_BYTES:
             raise CannotContinue(
                 IncidentReason.LIMIT,

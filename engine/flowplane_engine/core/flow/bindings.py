@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.graph import Process
     from flowplane_engine.languages.bpmn.warnings import ModelWarning
     from flowplane_engine.languages.dmn.model import Decision
-    from flowplane_engine.languages.feel import Context
+    from flowplane_engine.languages.feel import Context, Expression
 
 
 class _Link(NamedTuple):
@@ -46,11 +46,14 @@ def list_targets(resource_name: str, process: Process, included: Mapping[str, ob
     """Return the names in a deployment that a process may ask for.
 
     Raises:
-        CommandRejected: a process or decision is missing. A form may be, as in earlier releases.
+        CommandRejected: a process or decision is missing. A missing form is allowed, as in earlier releases.
     """
-    links = [it for it in _list_links(process) if it.binding.tag is None]
-    computed = tuple({name_target(it.kind, "") for it in links if it.target is None})
-    targets = {it for it in included if it.startswith(computed)} if computed else set()
+    links = [link for link in _list_links(process) if link.binding.tag is None]
+    computed = tuple({name_target(link.kind, "") for link in links if link.target is None})
+    if computed:
+        targets = {name for name in included if name.startswith(computed)}
+    else:
+        targets = set()
     for element, kind, target, _ in links:
         if target is not None and name_target(kind, target) in included:
             targets.add(name_target(kind, target))
@@ -66,33 +69,44 @@ def warn_of_forms(state: State, process: Process) -> list[ModelWarning]:
     for element, kind, target, binding in _list_references(process):
         if kind is not ResourceKind.FORM or not target:
             continue
-        tag = None if binding is None or binding.tag is None else binding.tag.text
+        if binding is None or binding.tag is None:
+            tag = None
+        else:
+            tag = binding.tag.text
         if binding is None and not state.catalogue.list_keys(kind, target):
             message = f"The form {target!r} of {element.id!r} is not deployed. No form is shown until you deploy it."
             warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
         elif binding is not None and not _find_key(state, process, kind, target, tag):
-            lack = "is not in this deployment" if tag is None else f"has no version with the tag {tag!r} yet"
+            if tag is None:
+                lack = "is not in this deployment"
+            else:
+                lack = f"has no version with the tag {tag!r} yet"
             message = f"The form {target!r} of {element.id!r} {lack}, so its latest version is used."
             warnings.add_message(element.id, WarningCode.IGNORED_SETTING, message)
     return warnings.take()
 
 
 def has_bound_calls(process: Process) -> bool:
-    """Return whether an earlier release would run another version. It may show another form, as it always did."""
-    return any(it.kind is not ResourceKind.FORM for it in _list_links(process))
+    """Return whether a process binds a call or a decision, of which an earlier release would run another version.
+
+    Bound forms do not count: earlier releases have always accepted them, and may show another version.
+    """
+    return any(link.kind is not ResourceKind.FORM for link in _list_links(process))
 
 
 def warn_of_missing(state: State, process: Process, included: Mapping[str, str]) -> list[ModelWarning]:
-    """Warn of what a process would not find. `included` has the version tag of each name in its deployment."""
+    """Warn of the models that a process would not find. `included` maps its deployment's names to version tags."""
     warnings = Warnings()
     for element, kind, target, binding in _list_references(process):
         if not target:
             continue
-        name, lack = name_target(kind, target), ""
+        name = name_target(kind, target)
+        lack = ""
         if name not in included and not state.catalogue.list_keys(kind, target):
             lack = "is neither deployed nor among these files"
         elif binding and binding.tag is None:
-            lack = "" if name in included else "is not in this deployment"
+            if name not in included:
+                lack = "is not in this deployment"
         elif binding and binding.tag is not None and binding.tag.is_constant:
             tag = binding.tag.text
             if included.get(name) != tag and not _find_key(state, process, kind, target, tag):
@@ -104,21 +118,27 @@ def warn_of_missing(state: State, process: Process, included: Mapping[str, str])
 
 
 def _list_links(process: Process) -> Iterator[_Link]:
-    return (_Link(it, kind, target, binding) for it, kind, target, binding in _list_references(process) if binding)
+    for element, kind, target, binding in _list_references(process):
+        if binding:
+            yield _Link(element, kind, target, binding)
 
 
 def _list_references(process: Process) -> Iterator[tuple[Element, ResourceKind, str | None, Binding | None]]:
     if process.root.start:
         yield process.root.start, ResourceKind.FORM, process.start_form_id, process.start_form_binding
-    for it in filter(None, process.elements):
-        if it.job:
-            yield it, ResourceKind.FORM, it.job.form_id, it.job.form_binding
-        if it.call:
-            target = it.call.process_id
-            yield it, ResourceKind.PROCESS, target.text if target.is_constant else None, it.call.binding
-        elif it.decision:
-            target = it.decision.decision_id
-            yield it, ResourceKind.DECISION, target.text if target.is_constant else None, it.decision.binding
+    for element in filter(None, process.elements):
+        if element.job:
+            yield element, ResourceKind.FORM, element.job.form_id, element.job.form_binding
+        if element.call:
+            yield element, ResourceKind.PROCESS, _read_constant(element.call.process_id), element.call.binding
+        elif element.decision:
+            yield element, ResourceKind.DECISION, _read_constant(element.decision.decision_id), element.decision.binding
+
+
+def _read_constant(expression: Expression) -> str | None:
+    if expression.is_constant:
+        return expression.text
+    return None
 
 
 # In an instance -------------------------------------------------------------------------------------------------------
@@ -142,21 +162,32 @@ def choose_decision(state: State, element: Element, decision_id: str, context: C
 def choose_form(state: State, process: Process, form_id: str, binding: Binding | None) -> AddForm | None:
     """Return the bound version, or else the latest: models of earlier releases rely on that."""
     if binding is not None:
-        tag = None if binding.tag is None else binding.tag.text
+        if binding.tag is None:
+            tag = None
+        else:
+            tag = binding.tag.text
         if key := _find_key(state, process, ResourceKind.FORM, form_id, tag):
             return state.resources.forms[str(key)]
     return state.resources.latest_forms.get(form_id)
 
 
 def _read_tag(binding: Binding, context: Context) -> str | None:
-    return None if binding.tag is None else str(binding.tag.evaluate(context, "string"))
+    if binding.tag is None:
+        return None
+    return str(binding.tag.evaluate(context, "string"))
 
 
 def _require_key(state: State, element: Element, kind: ResourceKind, target: str, tag: str | None) -> int:
     if key := _find_key(state, element.process, kind, target, tag):
         return key
-    lack = "is left of the deployment of this version" if tag is None else f"and the version tag {tag!r} is deployed"
-    reason = IncidentReason.PROCESS_NOT_FOUND if kind is ResourceKind.PROCESS else IncidentReason.DECISION_NOT_FOUND
+    if tag is None:
+        lack = "is left of the deployment of this version"
+    else:
+        lack = f"and the version tag {tag!r} is deployed"
+    if kind is ResourceKind.PROCESS:
+        reason = IncidentReason.PROCESS_NOT_FOUND
+    else:
+        reason = IncidentReason.DECISION_NOT_FOUND
     raise CannotContinue(reason, f"No {kind} with the id {target!r} {lack}.")
 
 
@@ -164,9 +195,13 @@ def _find_key(state: State, process: Process, kind: ResourceKind, target: str, t
     keys = state.catalogue.list_keys(kind, target)
     if tag is None:
         return keys.get(process.bound.get(name_target(kind, target), 0), 0)
-    for key in sorted(keys.values(), reverse=True) if tag else ():
-        if tag == (
-            state.processes.read_tag(key) if kind is ResourceKind.PROCESS else state.resources.tags[key][target]
-        ):
+    if not tag:
+        return 0
+    for key in sorted(keys.values(), reverse=True):
+        if kind is ResourceKind.PROCESS:
+            deployed_tag = state.processes.read_tag(key)
+        else:
+            deployed_tag = state.resources.tags[key][target]
+        if deployed_tag == tag:
             return key
     return 0

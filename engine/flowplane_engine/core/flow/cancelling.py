@@ -28,20 +28,23 @@ def hold_boundary_event(tokens: Tokens, event: ElementInstance, cancelled: Eleme
 
 
 def hold_event_subprocess(tokens: Tokens, subprocess: ElementInstance) -> None:
-    """Let an event subprocess wait for the end of all that came before it in its scope."""
+    """Let an event subprocess wait until the elements that it has interrupted have ended."""
     tokens.emit(ListeningChanged(subprocess.key, Listening(ListenerEvent.UNSPECIFIED)))
 
 
 def end_cancelled(tokens: Tokens, instance: ElementInstance) -> None:
     """End a cancelled instance without any further listener, and continue what has waited for that."""
-    parent, listening = instance.parent, instance.listening
+    parent = instance.parent
+    listening = instance.listening
     assert listening is not None
     tokens.terminate(instance, ends_scope=parent is not None and parent.is_cancelled, skips_listeners=True)
     if parent is None:
         return
-    if (event := tokens.state.instances.get(listening.successor)) is not None:
+    event = tokens.state.instances.get(listening.successor)
+    first = parent.first_child
+    if event is not None:
         tokens.listen(event, None, Step.FINISH)
-    elif (first := parent.first_child) is not None and first.listening == Listening(ListenerEvent.UNSPECIFIED):
+    elif first is not None and first.listening == Listening(ListenerEvent.UNSPECIFIED):
         tokens.listen(first, None, Step.BEGIN)
     elif not parent.child_count or parent.element.ad_hoc is None or parent.is_compensating:
         tokens.steps.append((parent, Step.CONTINUE))

@@ -24,28 +24,28 @@ if TYPE_CHECKING:
 # After this many steps or bytes of variables, the rest of a command is postponed so that other commands can run.
 MAX_STEPS = 2_000
 MAX_WRITTEN_BYTES = 8 * MEGABYTE
-# The same for expression work, as a share of one step's budget.
+# The rest of a command is also postponed after this much expression work, as a share of one step's budget.
 MAX_EFFORT = 0.5
-# The same for the conditions of all start events together. One command cannot postpone them, and is rejected instead.
+# The conditions of all start events together may take this much. They cannot be postponed, so the command is rejected.
 MAX_START_EFFORT = 2.0
 # After this many events, the remaining due items are postponed.
 MAX_DUE_EVENTS = 10_000
-# The same for pages from the disk. Each takes up to a millisecond, and a node must not be silent for a second.
+# Due items are also postponed after this many pages from the disk. Each page takes up to a millisecond, and a node must
+# not be unresponsive for a second.
 MAX_LOADED_PAGES = 250
-# Everything that an element instance can see.
+# The size of all variables that one element instance can see.
 MAX_VISIBLE_BYTES = 8 * MEGABYTE
 # All variables that one message or signal writes, plus the approximate event overhead per receiver.
 MAX_DELIVERED_BYTES = 16 * MEGABYTE
 BYTES_FOR_EACH_RECEIVER = 100
 # The approximate size of the events that start a flow of an ad hoc subprocess. One step can start thousands.
 BYTES_FOR_EACH_FLOW = 400
-# The same file is stored with each of its processes.
+# The size of one deployment, in which a file counts once for each of its processes, because it is stored with each.
 MAX_DEPLOYED_BYTES = 24 * MEGABYTE
 # Stops infinite recursion of a process.
 MAX_CALL_DEPTH = 1_000
-# Stops runaway token growth: parallel tokens in one scope, and all active elements of a process instance including
-# called processes. The latter are only counted periodically.
-MAX_TOKENS_IN_A_SCOPE = 10_000
+# Stops runaway token growth in a process instance, including called processes. The elements are only counted
+# periodically. `core.variables.scopes` has the limit for one scope.
 MAX_ACTIVE_ELEMENTS = 100_000
 
 
@@ -64,7 +64,8 @@ class InstanceSizes:
         if total <= MAX_ACTIVE_ELEMENTS:
             return ""
         if abs(total - self._total) + len(self._sizes) > MAX_ACTIVE_ELEMENTS // 10:
-            self._total, self._sizes = total, {}
+            self._total = total
+            self._sizes = {}
         instance = instance.root
         if instance.key not in self._sizes:
             self._sizes[instance.key] = sum(1 for _ in instance.walk())
@@ -86,12 +87,12 @@ def require_room(tokens: Tokens, instance: ElementInstance, variables: bytes) ->
     """Check that an instance can get variables that it has produced itself.
 
     Raises:
-        CannotContinue: it cannot.
-        StepHeld: it cannot now.
+        CannotContinue: the variables exceed the instance's size limit.
+        StepHeld: the node's memory is full for now.
     """
     if not has_room(instance, variables):
         raise CannotContinue(IncidentReason.LIMIT, _describe_lack_of_room(instance))
-    if not tokens.budgets.room.allows(len(variables) - len(NO_VARIABLES)):
+    if not tokens.budgets.memory_limits.allows(len(variables) - len(NO_VARIABLES)):
         raise StepHeld
 
 
@@ -99,14 +100,15 @@ def check_room(tokens: Tokens, instance: ElementInstance, variables: bytes) -> N
     """Check that an instance can get variables that a client has sent.
 
     Raises:
-        CommandRejected: it cannot.
+        CommandRejected: the variables exceed the instance's size limit, or the node's memory is full.
     """
     if not has_room(instance, variables):
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, _describe_lack_of_room(instance))
-    if not (room := tokens.budgets.room).allows(len(variables)):
-        # Many workers send back all variables.
+    memory_limits = tokens.budgets.memory_limits
+    if not memory_limits.allows(len(variables)):
+        # Many workers send back all variables, so only the growth counts.
         patch = split(variables)
-        room.check_growth(measure_growth(select_visible(tokens.state.documents, instance, patch), patch))
+        memory_limits.check_growth(measure_growth(select_visible(tokens.state.open_scopes, instance, patch), patch))
 
 
 def _describe_lack_of_room(instance: ElementInstance) -> str:
@@ -128,9 +130,11 @@ def find_excess(variables: bytes, receivers: int) -> str:
 
 def start_slice(tokens: Tokens) -> Callable[[], bool]:
     """Return a function that tells whether a call may take on one more item."""
-    last_event, last_byte = len(tokens.events) + MAX_DUE_EVENTS, tokens.written_bytes + MAX_WRITTEN_BYTES
+    last_event = len(tokens.events) + MAX_DUE_EVENTS
+    last_byte = tokens.written_bytes + MAX_WRITTEN_BYTES
     last_effort = tokens.count_effort() + MAX_EFFORT
-    last_loaded = (pages := tokens.state.pages).loaded_bytes + MAX_LOADED_BYTES
+    pages = tokens.state.pages
+    last_loaded = pages.loaded_bytes + MAX_LOADED_BYTES
     last_page = pages.loaded_pages + MAX_LOADED_PAGES
     return lambda: (
         len(tokens.events) <= last_event

@@ -14,10 +14,11 @@ if TYPE_CHECKING:
 
 
 def record_evaluation(tokens: Tokens, owner_key: int, decision: Decision, evaluation: Evaluation) -> int:
-    """Log an evaluation and return its key. In a shortage, that of a client is only answered, with the key 0."""
-    if not owner_key and tokens.budgets.room.refusal:
+    """Log an evaluation and return its key. During a shortage, a client's evaluation is not logged and gets 0."""
+    if not owner_key and tokens.budgets.memory_limits.refusal:
         return 0
-    key, recorder = tokens.state.next_key(), EvaluationRecorder()
+    key = tokens.state.next_key()
+    recorder = EvaluationRecorder()
     tokens.emit(SignalBroadcast(key, "", recorder.record(owner_key, decision, evaluation)))
     tokens.written_bytes += recorder.size
     return key

@@ -13,12 +13,15 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class JobResult:
-    """The first three are for task listeners, the next three for ad hoc subprocesses. Other jobs ignore them.
+    """A worker's decision: a task listener's denial or corrections, or how an ad hoc subprocess continues.
+
+    Other jobs ignore the result.
 
     Attributes:
         corrections: attributes of the user task (`languages.bpmn.assignments`); "" removes one.
-        elements: those to activate, as (id, variables).
-        problem: why it cannot be read. Only a job that would use it is refused, as earlier releases ignored any result.
+        elements: the elements to activate, as (id, variables).
+        problem: why the result cannot be read. Only a job that would use the result is refused, because earlier
+            releases ignored any result.
     """
 
     is_denied: bool = False
@@ -42,6 +45,7 @@ class PendingChange:
         self.notify: Callable[[], None] = lambda: None
 
     def end(self, rejection: CommandRejected | None = None) -> None:
-        """Tell the client. What has ended it is not on disk yet."""
-        self.is_over, self.rejection = True, rejection
+        """Notify the waiting client. The events that have ended the change are not on disk yet."""
+        self.is_over = True
+        self.rejection = rejection
         self.notify()

@@ -40,34 +40,44 @@ def finish_complete_join(tokens: Tokens, instance: ElementInstance) -> None:
     if not upstream:
         _report_missing_token(tokens, instance)
         return
-    groups = (
-        group
-        for element, group in instance.parent.group_children().items()
-        if element in upstream and _leads_to_missing_flow(instance, element)
-    )
-    if not any(_waits_for(instance, other) for group in groups for other in group.values()):
-        tokens.steps.append((instance, Step.FINISH))
+    for element, group in instance.parent.group_children().items():
+        can_arrive = element in upstream and _leads_to_missing_flow(instance, element)
+        if can_arrive and any(_waits_for(instance, other) for other in group.values()):
+            return
+    tokens.steps.append((instance, Step.FINISH))
 
 
 def list_incoming(gateway: Element) -> list[SequenceFlow]:
     """Return the flows that lead to a gateway."""
-    return [flow for element in gateway.process.by_id.values() for flow in element.outgoing if flow.target is gateway]
+    incoming = []
+    for element in gateway.process.by_id.values():
+        for flow in element.outgoing:
+            if flow.target is gateway:
+                incoming.append(flow)
+    return incoming
 
 
 def find_open_flows(gateway: Element, active: Iterable[Element]) -> set[int]:
     """Return the incoming flows of a gateway that the tokens at other elements can still reach."""
-    return {index for element in active if element is not gateway for index in find_flows_into(gateway, element)}
+    flows: set[int] = set()
+    for element in active:
+        if element is not gateway:
+            flows.update(find_flows_into(gateway, element))
+    return flows
 
 
 def describe_missing_token(gateway: Element, reached: Container[int]) -> str:
     """Name a flow for which a parallel gateway waits in vain."""
-    flow = next(it for it in list_incoming(gateway) if it.index not in reached)
+    flow = next(flow for flow in list_incoming(gateway) if flow.index not in reached)
     return f"The gateway {gateway.id!r} needs a token on the sequence flow {flow.id!r}, which no token can reach."
 
 
 def find_blocked_joins(scope: Element, active: Collection[Element]) -> dict[Element, set[int]]:
-    """Return the parallel gateways without a token of whose flows tokens can reach only some, with these flows."""
-    reached = {it: find_open_flows(it, active) for it in _list_parallel_joins(scope) if it not in active}
+    """Return the parallel gateways that have no token yet and can never get all of theirs.
+
+    Each comes with the incoming flows that tokens can still reach. A gateway that no token can reach is left out.
+    """
+    reached = {join: find_open_flows(join, active) for join in _list_parallel_joins(scope) if join not in active}
     return {gateway: flows for gateway, flows in reached.items() if 0 < len(flows) < gateway.incoming}
 
 
@@ -102,7 +112,11 @@ def is_about_blocked_join(wait: Wait) -> bool:
 @lru_cache(maxsize=100)
 def _list_parallel_joins(scope: Element) -> tuple[Element, ...]:
     elements = scope.process.by_id.values()
-    return tuple(it for it in elements if it.scope is scope and it.behavior is Behavior.JOIN and not it.upstream)
+    return tuple(
+        element
+        for element in elements
+        if element.scope is scope and element.behavior is Behavior.JOIN and not element.upstream
+    )
 
 
 def _report_missing_token(tokens: Tokens, join: ElementInstance) -> None:
@@ -118,7 +132,7 @@ def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | 
     """Return the oldest instance of a flow's gateway that lacks its token. All newer ones lack it too."""
 
     def lacks_token(join: ElementInstance) -> bool:
-        # One whose listeners run has stopped waiting.
+        # A gateway whose listeners are running has stopped waiting.
         return bool(join.arrived_flows) and flow.index not in join.arrived_flows and join.listening is None
 
     joins = scope.group_children().get(flow.target)
@@ -129,9 +143,10 @@ def _find_join(scope: ElementInstance, flow: SequenceFlow) -> ElementInstance | 
     newest = next(newest_first, None)
     if newest is None or not lacks_token(newest):
         return None
-    if lacks_token(oldest := next(iter(joins.values()))):
+    oldest = next(iter(joins.values()))
+    if lacks_token(oldest):
         return oldest
-    # With three flows, thousands of instances may have this token and wait for another.
+    # With three flows, thousands of instances may have this token and wait for another, so the search is cached.
     found = scope.open_joins = scope.open_joins or {}
     keys = found.setdefault((flow.target, flow.index), [])
     while keys and not (keys[-1] in joins and lacks_token(joins[keys[-1]])):

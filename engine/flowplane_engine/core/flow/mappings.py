@@ -45,7 +45,9 @@ def apply_mappings(
         elif read_target is None:
             results[name] = visible[name] = _with_property(results.get(name), path, value)
         else:
-            results[name] = _with_property(results[name] if name in results else read_target(name), path, value)
+            if name not in results:
+                results[name] = read_target(name)
+            results[name] = _with_property(results[name], path, value)
             # The element may have an `a` of its own, from which the next mapping takes another property.
             visible[name] = _with_property(visible.get(name), path, value)
     return results
@@ -59,18 +61,29 @@ def _count_size(mapping: Mapping, value: Any, context: Context) -> None:
         raise CannotContinue(IncidentReason.LIMIT, reason) from None
 
 
-def _with_property(document: Any, path: Sequence[str], value: Any) -> dict[str, Any]:
-    """Return a copy of the document in which the property at `path` has the value."""
-    copy = dict(document) if isinstance(document, dict) else {}
+def _with_property(original: Any, path: Sequence[str], value: Any) -> dict[str, Any]:
+    """Return a copy of an object in which the property at `path` has the value."""
+    if isinstance(original, dict):
+        copy = dict(original)
+    else:
+        copy = {}
     first, *rest = path
-    copy[first] = _with_property(copy.get(first), rest, value) if rest else value
+    if rest:
+        copy[first] = _with_property(copy.get(first), rest, value)
+    else:
+        copy[first] = value
     return copy
 
 
 def describe(value: Any) -> str:
     """Return a value's type, and the value itself when it is short."""
-    text = as_text(value) if isinstance(value, (str, int, Decimal)) and not isinstance(value, bool) else ""
-    return f"the {type_name(value)} {text!r}" if 0 < len(text) < MAX_EXAMPLE_LENGTH else type_name(value)
+    if isinstance(value, (str, int, Decimal)) and not isinstance(value, bool):
+        text = as_text(value)
+    else:
+        text = ""
+    if 0 < len(text) < MAX_EXAMPLE_LENGTH:
+        return f"the {type_name(value)} {text!r}"
+    return type_name(value)
 
 
 def read_job_type(expression: Expression, context: Context) -> str:
@@ -90,7 +103,12 @@ def read_retries(expression: Expression, context: Context) -> int:
     """
     value = expression.evaluate(context)
     try:
-        retries = int(value if type(value) is int else as_text(value)) if isinstance(value, str | int | Decimal) else -1
+        if type(value) is int:
+            retries = value
+        elif isinstance(value, str | int | Decimal):
+            retries = int(as_text(value))
+        else:
+            retries = -1
     except ValueError:
         retries = -1
     if not 0 <= retries <= MAX_RETRIES:

@@ -35,7 +35,7 @@ from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import Unsubscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.tables.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
-from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.output_collections import list_results, name_collection, plan_replacement
 from flowplane_engine.core.variables.propagation import distribute
 from flowplane_engine.languages.bpmn.graph import Behavior
@@ -89,15 +89,15 @@ class Tokens:
         self.released_keys: deque[tuple[str, str]] = deque()
         # The instances that a runtime instruction terminates before the next step.
         self.ending: list[ElementInstance] = []
-        # By the keys of their element instances.
+        # The commands on user tasks that wait for listeners, by the keys of their element instances.
         self.pending_changes: WeakValueDictionary[int, PendingChange] = WeakValueDictionary()
         self.changes = VariableChanges(state)
         self.budgets = Budgets(state, self.raise_incident)
         self.chains = Chains(state, self.budgets)
-        # The variables in all events so far: what a command writes is limited.
+        # The bytes of variables in all events so far. They are counted because one command may write only so much.
         self.written_bytes = 0
         self.sent_requests = 0
-        self._reader = documents.VariableReader(state.documents)
+        self._reader = values.VariableReader(state.open_scopes)
         # The contexts created since the effort was last counted.
         self.contexts: list[Context] = []
         self._effort = 0.0
@@ -127,8 +127,8 @@ class Tokens:
     def write(self, scope_key: int, variables: bytes, source: int = FROM_INPUT) -> None:
         """Set variables of one scope. For `source`, see `VariablesSet`."""
         self.written_bytes += len(variables)
-        if source == FROM_CLIENT and name_collection(scope := self.state.instances[scope_key]):
-            variables = self._correct_collection(scope, variables)
+        if source == FROM_CLIENT and name_collection(self.state.instances[scope_key]):
+            variables = self._correct_collection(self.state.instances[scope_key], variables)
             if variables == NO_VARIABLES:
                 return
         if scope_key in self.state.condition_subscriptions:
@@ -137,7 +137,8 @@ class Tokens:
 
     def _correct_collection(self, scope: ElementInstance, variables: bytes) -> bytes:
         """Apply a client's value of a scope's output collection, and return the variables that are left to write."""
-        fields, name = split(variables), name_collection(scope)
+        fields = split(variables)
+        name = name_collection(scope)
         if name not in fields:
             return variables
         # The value was checked when it came. Only a migration while task listeners held it can have made it invalid.
@@ -161,17 +162,19 @@ class Tokens:
         """Return the total expression work so far, where 1 is the budget of one step."""
         while self.contexts:
             self._effort += self.contexts.pop().used_share
-        return self._effort + self.changes.effort + self._reader.read_bytes / documents.BYTES_OF_FULL_EFFORT
+        return self._effort + self.changes.effort + self._reader.read_bytes / values.BYTES_OF_FULL_EFFORT
 
     def can_use_format(self, needed: int) -> bool:
         """Return whether the data has a format already, or all nodes read it."""
-        return max(self.state.format, self.budgets.room.find_common_format()) >= needed
+        return max(self.state.format, self.budgets.memory_limits.find_common_format()) >= needed
 
     # Instances ------------------------------------------------------------------------------------------------------
 
     def choose_traceparent(self, variables: bytes, header: str) -> str:
         """Return the `traceparent` of the top-level instance that starts next."""
-        return "" if self.tracer is None else self.tracer.choose_traceparent(self.state.next_key(), variables, header)
+        if self.tracer is None:
+            return ""
+        return self.tracer.choose_traceparent(self.state.next_key(), variables, header)
 
     def start(
         self,
@@ -237,7 +240,8 @@ class Tokens:
             for wait in instance.waits:
                 self._unsubscribe(wait)
         self.emit(ElementLeft(instance.key, how))
-        if (root := instance.top) is not None and root.rare_fields and instance.element.id in root.ends_after:
+        root = instance.top
+        if root is not None and root.rare_fields and instance.element.id in root.ends_after:
             self._follow_instruction(root, instance)
         if instance.element.scope is None:
             if parent is None:
@@ -247,11 +251,14 @@ class Tokens:
             if instance.correlation_key:
                 self.released_keys.append((instance.element.process.id, instance.correlation_key))
         elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
-            # Its token may have been the last that such a gateway waited for.
+            # The instance's token may have been the last one that an inclusive gateway waited for.
             self.check_inclusive_joins(parent)
 
     def check_inclusive_joins(self, scope: ElementInstance) -> None:
-        """Queue a check of each inclusive gateway's oldest waiting instance. One with running listeners has fired."""
+        """Queue a check of each inclusive gateway's oldest waiting instance.
+
+        An instance whose listeners are running has fired already.
+        """
         oldest: list[tuple[int, ElementInstance]] = []
         for element, joins in scope.group_children().items():
             if element.upstream:
@@ -260,14 +267,19 @@ class Tokens:
         self.steps.extend((join, Step.CONTINUE) for _, join in sorted(oldest))
 
     def _follow_instruction(self, root: ElementInstance, left: ElementInstance) -> None:
-        """The items of a multi-instance activity have the same id, and so may an element of a called process."""
+        """Queue the termination of a process instance if a runtime instruction names the element that has ended.
+
+        An equal id is not enough: the items of a multi-instance activity share it, and so may an element of a called
+        process.
+        """
         if left.process_instance is root and left.element is root.element.process.by_id.get(left.element.id):
             self.ending.append(root)
 
     def terminate_ending(self) -> None:
-        """Do what runtime instructions ask for."""
+        """Terminate the process instances that runtime instructions have ended."""
         while self.ending:
-            if (root := self.ending.pop()).key in self.state.instances:
+            root = self.ending.pop()
+            if root.key in self.state.instances:
                 self.terminate(root)
 
     def terminate(self, instance: ElementInstance, *, ends_scope: bool = False, skips_listeners: bool = False) -> None:
@@ -275,10 +287,10 @@ class Tokens:
 
         With listeners, some of them end later (`core.flow.cancelling`).
         """
-        for it in reversed(list(instance.walk())):
-            may_stay = it.child_count or it.element.listeners or it.rare_fields
-            if skips_listeners or not (may_stay and self._delay_end(it)):
-                self.leave(it, Exit.TERMINATED, ends_scope=ends_scope or it is not instance)
+        for inner in reversed(list(instance.walk())):
+            may_stay = inner.child_count or inner.element.listeners or inner.rare_fields
+            if skips_listeners or not (may_stay and self._delay_end(inner)):
+                self.leave(inner, Exit.TERMINATED, ends_scope=ends_scope or inner is not instance)
 
     def cancel_jobs(self, instance: ElementInstance, *kinds: JobKind) -> None:
         """End an instance's jobs of some kinds, and their incidents. A user task stays."""
@@ -290,13 +302,19 @@ class Tokens:
                 self.emit(JobCancelled(job.key))
 
     def _delay_end(self, instance: ElementInstance) -> bool:
-        """Return whether a terminated instance must stay, and if so, prepare that. Its children come first."""
+        """Return whether a terminated instance must stay for listeners, and if so, end its other waits.
+
+        Call this for the instance's children first.
+        """
         if instance.is_cancelled:
             return True
         if instance.listening is not None and (change := self.pending_changes.pop(instance.key, None)):
             change.end(CommandRejected(RejectionCode.NOT_FOUND, "The user task was cancelled while its listeners ran."))
         task = find_task(instance)
-        event = ListenerEvent.CANCEL if task is None else ListenerEvent.CANCELING
+        if task is None:
+            event = ListenerEvent.CANCEL
+        else:
+            event = ListenerEvent.CANCELING
         if not instance.child_count and event not in instance.element.listeners:
             return False
         self.cancel_jobs(instance, *JobKind)
@@ -323,14 +341,14 @@ class Tokens:
         if results != NO_VARIABLES:
             self.take_results(instance, results)
             if instance.element.listeners and _is_collected_late(instance.element):
-                # Until then, other items may overwrite the shared variables.
+                # Until the item's result is collected, other items may overwrite the shared variables.
                 self.write(instance.key, results, instance.key)
         self.steps.append((instance, Step.FINISH))
 
     def take_results(self, instance: ElementInstance, results: bytes) -> None:
         """Write variables from outside. With output mappings they stay here, and only what is mapped leaves."""
         if not instance.element.outputs:
-            writes = list(distribute(self.state.documents, instance, results, instance.key, self.changes.differs))
+            writes = list(distribute(self.state.open_scopes, instance, results, instance.key, self.changes.differs))
             for scope, patch in writes:
                 self.write(scope.key, patch, instance.key)
         elif results != NO_VARIABLES:
@@ -338,7 +356,7 @@ class Tokens:
 
     def distribute(self, instance: ElementInstance, variables: bytes, source: int) -> None:
         """Write each variable to the nearest scope that has one of its name, else to the process instance."""
-        for scope, patch in list(distribute(self.state.documents, instance, variables, source)):
+        for scope, patch in list(distribute(self.state.open_scopes, instance, variables, source)):
             self.write(scope.key, patch, source)
 
     def raise_incident(

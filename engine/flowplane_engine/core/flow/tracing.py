@@ -39,7 +39,11 @@ def is_sampled(traceparent: str) -> bool:
 
 
 class Tracer:
-    """Derives ids from keys. Another cluster uses the same keys, and a restored instance runs again with its own."""
+    """Derives the ids of traces and spans from keys.
+
+    The ids also depend on the cluster and the timeline, because other clusters use the same keys, and a restored
+    instance runs again under its old key.
+    """
 
     def __init__(self, cluster: str, timeline: int, sampling: float) -> None:
         """`sampling` is the share of the instances without a caller's context that are sampled."""
@@ -51,7 +55,10 @@ class Tracer:
         return blake2b(b"%b%d" % (self._origin, key), digest_size=8).hexdigest()
 
     def choose_traceparent(self, key: int, variables: bytes, header: str) -> str:
-        """Return what a new top-level instance stores. The variable wins, because clients send the header unasked."""
+        """Return a new top-level instance's `traceparent`.
+
+        A variable of that name takes precedence over the header, which clients send automatically.
+        """
         if b'"traceparent"' in variables:
             variable = bytes(split(variables).get("traceparent", b""))
             if given := clean_traceparent(variable.decode().strip('"')):
@@ -59,15 +66,18 @@ class Tracer:
         if header and (given := clean_traceparent(header)):
             return given
         trace_id = self._derive_trace_id(key)
-        # As the ratio sampler of OpenTelemetry's Python SDK decides.
-        return f"00-{trace_id}-{NO_PARENT}-01" if int(trace_id[16:], 16) < self._bound else ""
+        # The ratio sampler of OpenTelemetry's Python SDK decides in the same way.
+        if int(trace_id[16:], 16) < self._bound:
+            return f"00-{trace_id}-{NO_PARENT}-01"
+        return ""
 
     def add_header(self, job: Job) -> bytes:
         """Return a job's headers with the `traceparent` that names the span of its element."""
         if stored := job.process_instance.traceparent:
             _, trace_id, _, flags = stored.split("-")
         else:
-            trace_id, flags = self._derive_trace_id(job.owner.root.key), "00"
+            trace_id = self._derive_trace_id(job.owner.root.key)
+            flags = "00"
         header = f'{{"traceparent":"00-{trace_id}-{self.derive_span_id(job.owner.key)}-{flags}"}}'
         return merge(job.headers, header.encode())
 

@@ -43,7 +43,7 @@ class VariableChanges:
         self.effort += len(watched) / SUBSCRIPTIONS_OF_FULL_EFFORT
         if not written:
             return
-        before = self._state.documents.read_fields(scope)
+        before = self._state.open_scopes.read_fields(scope)
         created = written.keys() - before.keys()
         updated = {name for name in written.keys() - created if self.differs(before[name], written[name])}
         self._note(scope, created, updated)
@@ -59,7 +59,7 @@ class VariableChanges:
             if names := _select_names(condition, created, updated):
                 self.effort += len(subscriptions) / SUBSCRIPTIONS_OF_FULL_EFFORT
                 for subscription in subscriptions.values():
-                    # One that is due has a postponed check, which will see this change too.
+                    # A subscription that is due has a postponed check, which will see this change too.
                     if not subscription.due and self._sees_any(subscription.owner, scope, names, own_names):
                         self.unchecked[subscription.key] = subscription
 
@@ -81,12 +81,16 @@ class VariableChanges:
             if inner is scope or not names:
                 return bool(names)
             if inner.key not in own_names:
-                self.effort += len(inner.document) / BYTES_OF_FULL_EFFORT
-                own_names[inner.key] = {*self._state.documents.read_fields(inner), name_collection(inner)}
+                self.effort += len(inner.stored_variables) / BYTES_OF_FULL_EFFORT
+                own_names[inner.key] = {*self._state.open_scopes.read_fields(inner), name_collection(inner)}
             names = names - own_names[inner.key]
         return False
 
 
 def _select_names(condition: Condition, created: set[str], updated: set[str]) -> set[str]:
-    names = created & condition.variable_names if condition.sees_creation else set()
-    return names | (updated & condition.variable_names) if condition.sees_update else names
+    names: set[str] = set()
+    if condition.sees_creation:
+        names |= created & condition.variable_names
+    if condition.sees_update:
+        names |= updated & condition.variable_names
+    return names

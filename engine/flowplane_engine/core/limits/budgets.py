@@ -4,7 +4,8 @@ The tree's root gets one incident. Its jobs, timers and remaining steps then wai
 module has the budget of bytes, and `core.limits.chains` that of steps.
 
 A stopped tree keeps its memory, and a faulty model is seldom started only once. So once memory is tight, the large
-trees of all partitions share one budget, and the processes that have exceeded it leave the rest to the others.
+trees of all partitions share one budget. The processes that exceed it are stopped, which leaves the remaining memory to
+other processes.
 """
 
 from __future__ import annotations
@@ -23,13 +24,15 @@ if TYPE_CHECKING:
 
 # Results that workers still deliver may take a stopped tree this far beyond its budget.
 _TOLERANCE = 1.25
-# One request can bring this much. Many smaller trees are ordinary load, which a shortage slows without incidents.
+# A tree counts as large beyond this size, which one request can bring. Many smaller trees are ordinary load, which a
+# shortage slows without incidents.
 LARGE_BYTES = 4 * MEGABYTE
-# On the smallest size, a whole budget leaves hardly anything before a shortage.
+# Several large trees together get this share of one budget. On the smallest cluster size, a whole budget would leave
+# hardly any memory before a shortage.
 _SHARE_OF_SEVERAL = 0.75
 # A process is to blame for tight memory only if its own large trees take this share of the budget.
 _BLAMED_SHARE = 0.125
-# Its model may still add this much to a tree after each command of a client, so that sound work goes on.
+# A blamed process may still add this much to a tree after each command of a client, so that ordinary work goes on.
 _SLACK_BYTES = MEGABYTE
 _COPIES = "Look for large variables that are copied to each item or called process."
 _RENEWAL = "Cancel it, or resolve this incident to allow as much again, if the node has room."
@@ -41,7 +44,7 @@ class StepHeld(Exception):
 
 
 class Budgets:
-    """A leader's limits.
+    """Enforces the limits of instance trees on a partition's leader.
 
     Attributes:
         just_stopped: the trees that the present run of steps has stopped.
@@ -50,9 +53,9 @@ class Budgets:
     def __init__(
         self, state: State, raise_incident: Callable[[ElementInstance, IncidentReason, str, Step, int], None]
     ) -> None:
-        self.room = MemoryLimits()
+        self.memory_limits = MemoryLimits()
         self.just_stopped: set[int] = set()
-        # By the keys of trees: their own budgets, and their sizes at which the shared one is checked next.
+        # By the keys of trees: their own budgets, and the sizes at which the shared budget is checked next.
         self._allowed_bytes: dict[int, int] = {}
         self._check_at: dict[int, int] = {}
         self._stopped_at_shared_budget: set[int] = set()
@@ -61,29 +64,35 @@ class Budgets:
         self.read_limits()
 
     def read_limits(self) -> None:
-        """Follow the state's controls."""
-        self.limits = self.room.find_limits(self._state.controls)
+        """Read the limits again from the state's controls."""
+        self.limits = self.memory_limits.find_limits(self._state.controls)
         self.instance_bytes = self.limits.instance_megabytes * MEGABYTE
 
-    def take_over(self, room: MemoryLimits) -> None:
+    def take_over(self, memory_limits: MemoryLimits) -> None:
         """Begin to lead. A large tree gets a new budget: an earlier release or a person may have allowed its size."""
-        self.room = room
+        self.memory_limits = memory_limits
         self.read_limits()
-        budget, state = self.instance_bytes, self._state
-        large = (it for it in state.instances.values() if it.tree_size > budget // 2 and it.key not in state.stopped)
-        self._allowed_bytes = {it.key: it.tree_size + budget for it in large}
+        budget = self.instance_bytes
+        state = self._state
+        large = (
+            root for root in state.instances.values() if root.tree_size > budget // 2 and root.key not in state.stopped
+        )
+        self._allowed_bytes = {root.key: root.tree_size + budget for root in large}
 
     def begin_run(self, *, is_due: bool) -> int:
         """Begin a run of steps. Return the size beyond which a tree must ask `holds` before each step."""
         self.just_stopped.clear()
-        if not (is_due and self.room.is_tight):
+        if not (is_due and self.memory_limits.is_tight):
             self._check_at.clear()
-        return _SLACK_BYTES if self.room.is_tight else self.instance_bytes
+        if self.memory_limits.is_tight:
+            return _SLACK_BYTES
+        return self.instance_bytes
 
     def holds(self, instance: ElementInstance, growth: int = 0) -> bool:
         """Return whether an instance must wait. Stop its tree if that would be too large with these bytes."""
         root = instance.root
-        size, allowed = root.tree_size + growth, max(self._allowed_bytes.get(root.key, 0), self.instance_bytes)
+        size = root.tree_size + growth
+        allowed = max(self._allowed_bytes.get(root.key, 0), self.instance_bytes)
         if root.key in self._state.stopped:
             return (
                 root.key in self.just_stopped or size > _TOLERANCE * allowed or self._exceeds_shared_budget(root, size)
@@ -98,28 +107,35 @@ class Budgets:
         return root.key in self.just_stopped
 
     def _exceeds_shared_budget(self, root: ElementInstance, size: int) -> bool:
-        if not self.room.is_tight or size <= _SLACK_BYTES:
+        if not self.memory_limits.is_tight or size <= _SLACK_BYTES:
             return False
         if size <= self._check_at.setdefault(root.key, root.tree_size + _SLACK_BYTES):
             return False
-        states = self._state, *self.room.list_others()
-        large = [it for state in states for it in state.instances.values() if it.tree_size > LARGE_BYTES]
-        shared = self.instance_bytes * (1 if large == [root] else _SHARE_OF_SEVERAL)
-        own = sum(it.tree_size for it in large if it.element.id == root.element.id)
-        if sum(it.tree_size for it in large) > shared and own > _BLAMED_SHARE * self.instance_bytes:
+        states = self._state, *self.memory_limits.list_others()
+        large = []
+        for state in states:
+            large += [tree for tree in state.instances.values() if tree.tree_size > LARGE_BYTES]
+        shared: float = self.instance_bytes
+        if large != [root]:
+            shared *= _SHARE_OF_SEVERAL
+        own = sum(tree.tree_size for tree in large if tree.element.id == root.element.id)
+        if sum(tree.tree_size for tree in large) > shared and own > _BLAMED_SHARE * self.instance_bytes:
             return True
-        # Counting reads all instances.
+        # This check reads all instances, so it is repeated only after the tree has grown further.
         self._check_at[root.key] = size + LARGE_BYTES // 2
         return False
 
     def check_start(self, *process_ids: str) -> None:
-        """Raise `CommandRejected` while memory is tight, if the stopped trees of each of these take much of it."""
-        if not (self.room.is_tight and process_ids):
+        """Raise `CommandRejected` if memory is tight, and each of these processes has large stopped trees."""
+        if not (self.memory_limits.is_tight and process_ids):
             return
-        stopped = [state.instances[key] for state in (self._state, *self.room.list_others()) for key in state.stopped]
-        size, process_id = min(
-            (sum(it.tree_size for it in stopped if it.element.id == id_), id_) for id_ in process_ids
-        )
+        stopped_bytes = dict.fromkeys(process_ids, 0)
+        for state in (self._state, *self.memory_limits.list_others()):
+            for key in state.stopped:
+                root = state.instances[key]
+                if root.element.id in stopped_bytes:
+                    stopped_bytes[root.element.id] += root.tree_size
+        size, process_id = min((size, process_id) for process_id, size in stopped_bytes.items())
         if size > _BLAMED_SHARE * self.instance_bytes:
             raise CommandRejected(
                 RejectionCode.NO_ROOM,
@@ -129,13 +145,16 @@ class Budgets:
 
     def require_growth(self, instance: ElementInstance, size: int) -> None:
         """Raise `StepHeld` unless a step may add this many bytes."""
-        if self.holds(instance, size) or not self.room.allows(size):
+        if self.holds(instance, size) or not self.memory_limits.allows(size):
             raise StepHeld
 
     def stop(self, instance: ElementInstance, excess: str, advice: str, remedy: str = _RENEWAL) -> None:
         """Stop the tree around an instance."""
-        root, process_id = instance.root, instance.element.process.id
-        place = f"{instance.element.id!r}{'' if process_id == root.element.id else f' of {process_id!r}'}"
+        root = instance.root
+        process_id = instance.element.process.id
+        place = repr(instance.element.id)
+        if process_id != root.element.id:
+            place += f" of {process_id!r}"
         message = f"An instance of {root.element.id!r} {excess}.\nIt was stopped near {place}. {advice} {remedy}"
         self.just_stopped.add(root.key)
         self._raise_incident(root, IncidentReason.LIMIT, message, Step.CONTINUE, root.key)
@@ -143,7 +162,7 @@ class Budgets:
     def renew(self, root: ElementInstance) -> None:
         """Give a tree another budget, because a person lets it continue."""
         if root.key in self._stopped_at_shared_budget:
-            # It has not used up its own.
+            # The tree has not used up its own budget.
             self._stopped_at_shared_budget.remove(root.key)
             return
         before = self._allowed_bytes.get(root.key, self.instance_bytes)

@@ -1,8 +1,9 @@
 """Counts the steps that follow from one outside cause: a client's command, or a timer that has really waited.
 
-An endless chain must keep putting work off, by postponed steps or timers without a wait, or keep throwing signals. Only
-these are counted, so ordinary work costs nothing here. Each instance tree continues the count of the one that has set
-it going, but by itself, so a signal can wake any number of them. A new leader counts from zero.
+These steps are called a chain. An endless chain must keep putting work off, by postponed steps or timers without a
+wait, or keep throwing signals. Only such chains are counted, so ordinary work costs nothing here. Each instance tree
+continues its own copy of the count of the tree that has started or woken it, so a signal can wake any number of trees.
+A new leader counts from zero.
 """
 
 from __future__ import annotations
@@ -22,13 +23,13 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.instances import ElementInstance
 
-# A multi-instance activity ends, so a chain's largest one adds a budget for this many items.
+# A multi-instance activity is finite. So a chain gets one more budget for each this many items of its largest one.
 _ITEMS_FOR_A_BUDGET: Final = 5000
 # Instances are billed and take memory, so a model may not start as many as it may do steps.
 _STEPS_OF_A_START: Final = 20
 # A signal that leads to itself can multiply, so its repetitions count for all trees together.
 _STEPS_OF_A_REPETITION: Final = 200
-# Names may be computed, and never repeat.
+# A chain remembers this many names of signals. Computed names may never repeat, so further ones count as repetitions.
 _MAX_CAUSES: Final = 16
 # The least memory of an instance.
 _BYTES_OF_A_START: Final = 600
@@ -40,7 +41,7 @@ _MAX_RECEIVED_CHAINS: Final = 1000
 
 @dataclass(slots=True)
 class _Signals:
-    """The signals of one chain on this partition. `causes` has those that have led to each tree, by its key."""
+    """The signals of one chain on this partition. `causes` maps a tree's key to the signals that have led to it."""
 
     chain: int
     is_received: bool = False
@@ -51,7 +52,7 @@ class _Signals:
 
 @dataclass(slots=True)
 class _Count:
-    """How far a chain has got in one tree, whose work is put off `until` then."""
+    """How far a chain has got in one tree. `until` is the time to which the tree's work is put off."""
 
     steps: int = 0
     items: int = 0
@@ -64,7 +65,7 @@ class Chains:
     """Follows chains from one run of steps to the next.
 
     Attributes:
-        current: the count of the present run, once it needs one. `end_run` must follow then.
+        current: the count of the present run of steps, or None. Once it is set, the run must call `end_run`.
     """
 
     def __init__(self, state: State, budgets: Budgets) -> None:
@@ -78,9 +79,10 @@ class Chains:
         self._put_off: dict[int, int] = {}
 
     def resume(self, instance: ElementInstance, due: int) -> None:
-        """Begin a run with what was due at this time."""
+        """Begin a run with a due item. The run continues its tree's chain if that chain has put the item off."""
         if (count := self._counts.get(instance.root.key)) is not None and due <= count.until:
-            self.current, self._resumed = count, instance
+            self.current = count
+            self._resumed = instance
 
     def put_off(self, instance: ElementInstance, due: int) -> None:
         """Note that an instance continues the chain at this time."""
@@ -94,20 +96,38 @@ class Chains:
 
     def end_run(self, steps: int) -> None:
         """Pass the count on to the trees that continue, and stop the one that has gone on for too long."""
-        count, resumed, put_off, has_thrown = self._count(), self._resumed, self._put_off, self._has_thrown
-        self.current, self._resumed, self._put_off, self._has_thrown = None, None, {}, False
+        count = self._count()
+        resumed = self._resumed
+        put_off = self._put_off
+        has_thrown = self._has_thrown
+        self.current = None
+        self._resumed = None
+        self._put_off = {}
+        self._has_thrown = False
         if not put_off:
             return
-        credit = 0 if resumed or count.signals else int(_CREDIT_OF_A_CAUSE * self._budgets.limits.chain_steps)
+        if resumed or count.signals:
+            credit = 0
+        else:
+            credit = int(_CREDIT_OF_A_CAUSE * self._budgets.limits.chain_steps)
         count.steps += steps
         count.own_steps += steps
         for key, due in put_off.items():
-            own = self._counts.pop(key) if key in self._counts else replace(count, until=0, own_steps=0)
-            own.steps, own.own_steps = max(own.steps - credit, count.steps), max(own.own_steps - credit, 0)
-            own.items, own.until = max(own.items, count.items), max(own.until, due)
-            own.signals, self._counts[key] = own.signals or count.signals, own
+            if key in self._counts:
+                own = self._counts.pop(key)
+            else:
+                own = replace(count, until=0, own_steps=0)
+            own.steps = max(own.steps - credit, count.steps)
+            own.own_steps = max(own.own_steps - credit, 0)
+            own.items = max(own.items, count.items)
+            own.until = max(own.until, due)
+            own.signals = own.signals or count.signals
+            self._counts[key] = own
         # A tree is to blame for the steps of others only if it passes the chain on.
-        done = count.steps if has_thrown else count.own_steps
+        if has_thrown:
+            done = count.steps
+        else:
+            done = count.own_steps
         if resumed is not None and done > self._find_budget(count) and resumed.root.key in self._state.instances:
             excess = f"has done more than {self._find_budget(count):,} steps without waiting for anything"
             self._budgets.stop(resumed, excess, "Look for a loop that never ends.")
@@ -117,7 +137,7 @@ class Chains:
         self._counts.pop(root.key, None)
 
     def forget_before(self, due: int | None) -> None:
-        """Drop the counts of trees that have nothing due from this time on, or all."""
+        """Drop the counts of the trees that have nothing due from this time on. With None, drop all counts."""
         while self._counts and (due is None or next(iter(self._counts.values())).until < due):
             self._counts.popitem(last=False)
 
@@ -136,7 +156,8 @@ class Chains:
         """Count a signal that starts this many instances, and return it. Raises `StepHeld`."""
         count = self._count()
         signals = count.signals = count.signals or _Signals(instance.key)
-        causes, cause = signals.causes.get(instance.root.key, ()), name[:_MAX_NAME_LENGTH]
+        causes = signals.causes.get(instance.root.key, ())
+        cause = name[:_MAX_NAME_LENGTH]
         if cause not in causes and len(causes) < _MAX_CAUSES:
             causes += (cause,)
             count.steps += starts * _STEPS_OF_A_START
@@ -154,7 +175,7 @@ class Chains:
             )
             self._budgets.stop(instance, excess, "Look for a loop around it, or give it fewer variables.")
             raise StepHeld
-        signals.started_bytes += starts * (_BYTES_OF_A_START + len(instance.document))
+        signals.started_bytes += starts * (_BYTES_OF_A_START + len(instance.stored_variables))
         self._has_thrown = True
         return DeliverSignal(name, instance.variables, signals.chain, count.steps, causes)
 

@@ -1,7 +1,7 @@
-"""Decides what is paged out: of each kind, what has been in memory for the longest time, beyond a budget.
+"""Decides what is paged out. When a kind of row exceeds its budget, those longest in memory go to disk.
 
-Large and stopped trees stay, because `core.limits.budgets` limits them by the memory that they take. Attachments never
-stay.
+Large and stopped trees stay in memory, because `core.limits.budgets` limits them by the memory that they take.
+Attachments are always paged out.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 T = TypeVar("T")
 
-# Such a tree takes milliseconds to move, and may have thousands of jobs. It stays for much longer.
+# A tree beyond this size takes milliseconds to page, and may have thousands of jobs. It stays in memory much longer.
 _HEAVY_BYTES: Final = 256 * 1024
 # Once paging has begun, each checkpoint writes what is in memory. So the budget shrinks to this share, step by step.
 _FINAL_SHARE: Final = 0.125
@@ -42,11 +42,14 @@ class Eviction:
         self.is_urgent = False
         self._state = state
         self._full = budget
-        self._budget = int(_FINAL_SHARE * budget) if state.pages.totals.pages else budget
+        if state.pages.totals.pages:
+            self._budget = int(_FINAL_SHARE * budget)
+        else:
+            self._budget = budget
         self._written_bytes = self._loaded_before = self._harmless_bytes = 0
 
     def note(self, written_bytes: int) -> bool:
-        """Count the bytes of events or rows, and return whether `trim` is due. That looks at all that is in memory."""
+        """Count written bytes, and return whether `trim` is due. It reads all rows in memory, so it runs seldom."""
         state = self._state
         self._written_bytes += written_bytes
         growth = self._written_bytes + (state.pages.loaded_bytes - self._loaded_before) // _EXPANSION
@@ -62,31 +65,40 @@ class Eviction:
 
     def trim(self) -> None:
         """Page out what exceeds the budget. No command may be running."""
-        state, pages = self._state, self._state.pages
-        self._written_bytes, self._loaded_before = 0, pages.loaded_bytes
+        state = self._state
+        pages = state.pages
+        self._written_bytes = 0
+        self._loaded_before = pages.loaded_bytes
         if state.attachments.needs_paging:
             state.attachments.page_out()
-        if (used := self._measure()) <= self._harmless_bytes and not self.is_shrinking:
+        used = self._measure()
+        if used <= self._harmless_bytes and not self.is_shrinking:
             self._harmless_bytes = min(self._harmless_bytes, used + self._budget // 8)
             return
         final = int(_FINAL_SHARE * self._full)
-        self._budget = max(self._budget - _STEP_BYTES, final) if pages.totals.pages else self._full
+        if pages.totals.pages:
+            self._budget = max(self._budget - _STEP_BYTES, final)
+        else:
+            self._budget = self._full
         # Only a root has a size.
         roots = [
-            it
-            for it in filter(_read_size, state.instances.values())
-            if it.key != it.element.process.key and it.key not in state.stopped and it.key not in pages.pinned
+            root
+            for root in filter(_read_size, state.instances.values())
+            if root.key != root.element.process.key and root.key not in state.stopped and root.key not in pages.pinned
         ]
-        _evict([it for it in roots if it.tree_size <= _HEAVY_BYTES], _read_size, self._budget, pages.store_tree)
-        heavy = [it for it in roots if _HEAVY_BYTES < it.tree_size <= LARGE_BYTES]
+        _evict([root for root in roots if root.tree_size <= _HEAVY_BYTES], _read_size, self._budget, pages.store_tree)
+        heavy = [root for root in roots if _HEAVY_BYTES < root.tree_size <= LARGE_BYTES]
         _evict(heavy, _read_size, 2 * self._full, pages.store_tree)
         _evict(list(state.messages.values()), measure_message, self._budget // 2, pages.store_message)
-        remote = [next(iter(it.values())) for it in state.remote_subscriptions.values() if len(it) == 1]
+        remote = [next(iter(by_key.values())) for by_key in state.remote_subscriptions.values() if len(by_key) == 1]
         _evict(remote, lambda _: MESSAGE_BYTES, self._budget // 4, pages.store_remote)
         self._harmless_bytes = self._measure() + self._budget // 8
 
     def _measure(self) -> int:
-        """This is ten times as fast as choosing what to page out, and under steady load it is all that is needed."""
+        """Return the bytes of the rows in memory.
+
+        Measuring is ten times as fast as choosing what to page out, and under steady load nothing more is needed.
+        """
         state = self._state
         messages = sum(map(measure_message, state.messages.values())) + MESSAGE_BYTES * len(state.remote_subscriptions)
         return messages + int(sum(map(_read_size, state.instances.values())))

@@ -15,11 +15,12 @@ if TYPE_CHECKING:
     from flowplane_engine.core.state.state import State
 
 MEGABYTE: Final = 1024 * 1024
-# What a further token or instance counts while memory is full. Unlike the end of a wait, those can come for ever.
+# While memory is full, a new token or instance counts as this many bytes. Only so many waits can end, whereas new
+# tokens and instances can keep coming.
 BYTES_OF_NEW_WORK: Final = 4096
 # The delay of postponed steps. An endless loop in a model must leave time for other work.
 PAUSE_MS: Final = 10
-# A loop uses these up in about a quarter of a minute.
+# An endless loop does this many steps in about a quarter of a minute.
 _DEFAULT_STEPS: Final = 1_000_000
 _MIN_DEFAULT_MEGABYTES: Final = 48
 _DEFAULT_MEGABYTES_WITHOUT_LIMIT: Final = 512
@@ -42,7 +43,7 @@ class Limits(NamedTuple):
 
 @dataclass(slots=True)
 class MemoryLimits:
-    """Only a leader's decisions depend on this, so nodes need not agree on it.
+    """The node's memory and its shortages. Only a leader's decisions depend on these, so nodes need not agree.
 
     Attributes:
         memory_bytes: the node's limit, or 0.
@@ -64,14 +65,18 @@ class MemoryLimits:
 
     @property
     def default_limits(self) -> Limits:
-        """A third of the memory is far above real work, and leaves the node room for everything else."""
-        third = max(self.memory_bytes // MEGABYTE // 3, _MIN_DEFAULT_MEGABYTES)
-        megabytes = third if self.memory_bytes else _DEFAULT_MEGABYTES_WITHOUT_LIMIT
+        """The limits unless people adjust them.
+
+        A third of the memory is far more than real work needs, and leaves the node enough for everything else.
+        """
+        if not self.memory_bytes:
+            return Limits(_DEFAULT_MEGABYTES_WITHOUT_LIMIT, _DEFAULT_STEPS, _DEFAULT_MEGABYTES_WITHOUT_LIMIT)
+        megabytes = max(self.memory_bytes // MEGABYTE // 3, _MIN_DEFAULT_MEGABYTES)
         # Messages are paged to disk. A large instance stays in memory, so it must stop before new work is rejected.
         free = int(LOW_MEMORY_SHARE * self.memory_bytes) // MEGABYTE - _NODE_MEGABYTES
         # A limit that the node almost uses up by itself must still let ordinary instances run.
         sixth = self.memory_bytes // MEGABYTE // 6
-        for_instance = max(min(megabytes, free), sixth, 1) if self.memory_bytes else megabytes
+        for_instance = max(min(megabytes, free), sixth, 1)
         return Limits(for_instance, _DEFAULT_STEPS, megabytes)
 
     def find_limits(self, controls: Controls) -> Limits:

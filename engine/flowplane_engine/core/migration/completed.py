@@ -28,7 +28,7 @@ def plan_completed(mapping: ElementMapping, scope: ElementInstance) -> list[Even
         if activity.element.compensation_handler is not None and not has_handler:
             _notice_lost_handler(mapping, activity)
         events += [CompensationStarted(activity.key, scope.key, scope.key, is_migration=True), *inner]
-        if target is not None and (has_handler or any(isinstance(it, ElementMigrated) for it in inner)):
+        if target is not None and (has_handler or any(isinstance(event, ElementMigrated) for event in inner)):
             events.append(ElementMigrated(activity.key, mapping.target.key, target.index))
             events.append(ElementLeft(activity.key, Exit.KEPT))
         else:
@@ -37,14 +37,19 @@ def plan_completed(mapping: ElementMapping, scope: ElementInstance) -> list[Even
 
 
 def _find_by_handler(mapping: ElementMapping, activity: Element) -> Element | None:
-    """Without mappings, a completed activity whose id is gone continues as the only one that has its handler."""
+    """Return the target's only activity with the same compensation handler.
+
+    This applies only to a migration without mappings, and to an activity whose id the target version lacks.
+    """
     if mapping.ids or activity.compensation_handler is None or mapping.find_anywhere(activity) is not None:
         return None
     handler = mapping.find(activity.compensation_handler)
     if handler is None:
         return None
-    found = {it for it in mapping.target.compensated.values() if it.compensation_handler is handler}
-    return found.pop() if len(found) == 1 else None
+    found = {other for other in mapping.target.compensated.values() if other.compensation_handler is handler}
+    if len(found) == 1:
+        return found.pop()
+    return None
 
 
 def _notice_lost_handler(mapping: ElementMapping, activity: ElementInstance) -> None:

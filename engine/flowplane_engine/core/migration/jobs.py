@@ -41,7 +41,7 @@ class JobMigrator:
         self._execution = execution
 
     def plan(self, mapping: ElementMapping, instance: ElementInstance, target: Element) -> Iterator[Action]:
-        """Yield the changes to an instance's jobs. Raises `CommandRejected`, and as steps do."""
+        """Yield the changes to an instance's jobs. Raises `CommandRejected`, `EvaluationError` or `CannotContinue`."""
         for job in instance.waits:
             if not isinstance(job, Job) or job.type == NATIVE_USER_TASK_TYPE:
                 continue
@@ -55,7 +55,7 @@ class JobMigrator:
 
     def _plan_replacement(self, job: Job, target: Element) -> Action:
         tokens = self._tokens
-        max_format = tokens.budgets.room.find_common_format()
+        max_format = tokens.budgets.memory_limits.find_common_format()
         check_format(tokens.state, CONTROLS_FORMAT, max_format, "Migrations that replace a job")
         create = self._plan_creation(job, target)
 
@@ -77,29 +77,38 @@ class JobMigrator:
         return lambda: tokens.emit(JobCreated(tokens.state.next_key(), job.owner.key, *details))
 
     def _plan_listener(self, mapping: ElementMapping, job: Job, target: Element) -> Iterator[Action]:
-        """The state counts listeners, so an added or removed one would make another run twice, or not at all."""
+        """Yield the correction of an instance's position among its listeners.
+
+        The state only counts completed listeners. Without a correction, an added or removed listener would make another
+        one run twice, or not at all.
+        """
         instance = job.owner
         assert instance.listening is not None
         position = instance.listening.done
-        old = [it.type.text for it in instance.element.listeners.get(job.listener_event, ())]
-        new = [it.type.text for it in target.listeners.get(job.listener_event, ())]
+        old = [listener.type.text for listener in instance.element.listeners.get(job.listener_event, ())]
+        new = [listener.type.text for listener in target.listeners.get(job.listener_event, ())]
         if old[: position + 1] == new[: position + 1]:
             return
-        running = old[position] if position < len(old) else job.type
+        if position < len(old):
+            running = old[position]
+        else:
+            running = job.type
         if running in new:
             yield partial(self._tokens.emit, ListenersAdvanced(instance.key, new.index(running)))
             return
         element_id = instance.element.id
         message = describe_kept(element_id, f"the job of its listener {running!r}", "no such listener")
         mapping.notices.add(Notice(NoticeKind.JOB_TYPE, element_id, message))
-        following = [new.index(it) for it in old[position + 1 :] if it in new]
+        following = [new.index(job_type) for job_type in old[position + 1 :] if job_type in new]
         if following and min(following) <= position:
-            # Completing the job counts one further.
+            # Completing the running job adds one to the position.
             yield partial(self._tokens.emit, ListenersAdvanced(instance.key, min(following) - 1))
 
 
 def _find_definition(element: Element) -> graph.Job | None:
-    return element.job if element.ad_hoc is None else element.ad_hoc.worker
+    if element.ad_hoc is None:
+        return element.job
+    return element.ad_hoc.worker
 
 
 def _is_renewed(mapping: ElementMapping, job: Job, target: Element) -> bool:
@@ -110,7 +119,10 @@ def _is_renewed(mapping: ElementMapping, job: Job, target: Element) -> bool:
     if old is None or new is None:
         return False
     # An earlier migration may have kept a type that neither model has.
-    old_type = job.type if old.type.is_constant else old.type.text
+    if old.type.is_constant:
+        old_type = job.type
+    else:
+        old_type = old.type.text
     if new.type.text in (old_type, job.type):
         return False
     message = describe_kept(source.id, f"the job type {old_type!r}", f"the job type {new.type.text!r}")
@@ -129,7 +141,7 @@ def _is_renewed(mapping: ElementMapping, job: Job, target: Element) -> bool:
 
 
 def _list_inputs(element: Element) -> list[tuple[tuple[str, ...], str]]:
-    return [(it.target, it.source.text) for it in element.inputs]
+    return [(mapping.target, mapping.source.text) for mapping in element.inputs]
 
 
 def _define_converted_task(job: Job, target: graph.Job) -> graph.Job:
@@ -141,8 +153,10 @@ def _define_converted_task(job: Job, target: graph.Job) -> graph.Job:
     if not form_key or form_key.startswith(EMBEDDED_PREFIX):
         from_target |= {FORM_KEY_HEADER, _EXTERNAL_FORM_HEADER}
         form_id = target.form_id
+    elif form_key.isdecimal():
+        headers[FORM_KEY_HEADER] = form_key
     else:
-        headers[FORM_KEY_HEADER if form_key.isdecimal() else _EXTERNAL_FORM_HEADER] = form_key
+        headers[_EXTERNAL_FORM_HEADER] = form_key
     kept = {name: text for name, text in headers.items() if name not in from_target}
     computed = {name: value for name, value in target.computed_headers.items() if name in from_target}
     return replace(target, headers=msgspec.json.encode(kept), computed_headers=computed, form_id=form_id)

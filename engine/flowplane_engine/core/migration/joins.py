@@ -47,7 +47,7 @@ class JoinPlan:
 
     @property
     def is_replaced(self) -> bool:
-        """Whether new instances take the place of these. No event moves a token to another flow."""
+        """Whether the gateway's instances must be replaced, because no event moves a token to another flow."""
         return any(old != new for old, new in self.flows.items())
 
 
@@ -55,8 +55,8 @@ def plan_joins(mapping: ElementMapping, scope: ElementInstance) -> Iterator[Join
     """Yield a plan for each gateway in a scope at which tokens wait. Raises `CommandRejected`."""
     targets = set()
     for gateway, group in scope.group_children().items():
-        # One whose listeners run has stopped waiting.
-        instances = [it for it in group.values() if it.arrived_flows and it.listening is None]
+        # A gateway whose listeners are running has stopped waiting.
+        instances = [join for join in group.values() if join.arrived_flows and join.listening is None]
         if not instances:
             continue
         target = mapping.require(gateway)
@@ -65,7 +65,9 @@ def plan_joins(mapping: ElementMapping, scope: ElementInstance) -> Iterator[Join
         targets.add(target)
         if target.incoming < gateway.incoming:
             raise refuse(f"Tokens wait at {gateway.id!r}, which has fewer incoming flows in the target version.")
-        taken = {index for instance in instances for index in instance.arrived_flows}
+        taken: set[int] = set()
+        for instance in instances:
+            taken.update(instance.arrived_flows)
         plan = JoinPlan(scope, instances, target, _match_flows(mapping, gateway, target, taken))
         if not target.upstream and not _has_fired(instances[0]):
             _check_missing_tokens(mapping, gateway, plan)
@@ -76,7 +78,10 @@ def plan_joins(mapping: ElementMapping, scope: ElementInstance) -> Iterator[Join
 
 def move_tokens(tokens: Tokens, plan: JoinPlan) -> None:
     """Carry out a plan once the rest of its scope has migrated."""
-    instances = [_replace(tokens, it, plan) for it in plan.instances] if plan.is_replaced else plan.instances
+    if plan.is_replaced:
+        instances = [_replace(tokens, join, plan) for join in plan.instances]
+    else:
+        instances = plan.instances
     oldest = instances[0]
     if _has_fired(oldest):
         return
@@ -90,15 +95,17 @@ def move_tokens(tokens: Tokens, plan: JoinPlan) -> None:
 
 
 def notice_joins_ahead(mapping: ElementMapping, scope: ElementInstance) -> None:
-    """Note the parallel gateways without a token so far, of whose flows the scope's tokens can reach only some."""
+    """Add a notice for each parallel gateway ahead of a scope's tokens that can get only some of its tokens."""
     for gateway, reached in _find_blocked_in_target(mapping, scope).items():
         mapping.notices.add(Notice(NoticeKind.JOIN, gateway.id, describe_missing_token(gateway, reached)))
 
 
 def blocks_join_ahead(mapping: ElementMapping, scope: ElementInstance) -> bool:
-    """Return whether the migration is the reason that a parallel gateway ahead of a scope's tokens will lack one."""
+    """Return whether the migration causes a parallel gateway ahead of a scope's tokens to lack a token."""
     blocked = _find_blocked_in_target(mapping, scope)
-    blocked_before = find_blocked_joins(scope.element, scope.group_children()) if blocked else {}
+    if not blocked:
+        return False
+    blocked_before = find_blocked_joins(scope.element, scope.group_children())
     return bool(blocked.keys() - map(mapping.find, blocked_before))
 
 
@@ -168,16 +175,18 @@ def _match_flows(mapping: ElementMapping, gateway: Element, target: Element, tak
 def _match_flow(mapping: ElementMapping, flow: SequenceFlow, candidates: list[SequenceFlow]) -> SequenceFlow | None:
     """Return a flow's counterpart: by its mapping, or else the only one that its source leads to, or else by its id."""
     if flow.id in mapping.ids:
-        return next((it for it in candidates if it.id == mapping.ids[flow.id]), None)
-    same_id = next((it for it in candidates if it.id and it.id == flow.id), None)
+        return next((new for new in candidates if new.id == mapping.ids[flow.id]), None)
+    same_id = next((new for new in candidates if new.id and new.id == flow.id), None)
     source = mapping.find(flow.source)
     if source is None or (same_id is not None and same_id.source is source):
         return same_id
-    fitting = [it for it in candidates if it.source is source]
+    fitting = [new for new in candidates if new.source is source]
     if not fitting:
         reached = find_flows_into(candidates[0].target, source)
-        fitting = [it for it in candidates if it.index in reached]
-    return fitting[0] if len(fitting) == 1 else same_id
+        fitting = [new for new in candidates if new.index in reached]
+    if len(fitting) == 1:
+        return fitting[0]
+    return same_id
 
 
 def _check_shared_flows(mapping: ElementMapping, gateway: Element, plan: JoinPlan) -> None:
@@ -200,7 +209,10 @@ def _check_missing_tokens(mapping: ElementMapping, gateway: Element, plan: JoinP
     active = plan.scope.group_children()
     reached = find_open_flows(plan.target, map(mapping.require, active)).union(plan.flows.values())
     reached_before = find_open_flows(gateway, active).union(plan.flows)
-    missing_before = 0 if gateway.upstream else gateway.incoming - len(reached_before)
+    if gateway.upstream:
+        missing_before = 0
+    else:
+        missing_before = gateway.incoming - len(reached_before)
     if plan.target.incoming - len(reached) <= missing_before:
         return
     message = describe_missing_token(plan.target, reached)

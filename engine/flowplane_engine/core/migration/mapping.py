@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class ElementMapping:
-    """The instructions for one instance. What they leave out matches by its id.
+    """The instructions for one instance. An element that they do not mention matches the one with the same id.
 
     Attributes:
         ids: the mappings of elements and sequence flows.
@@ -63,7 +63,9 @@ class ElementMapping:
         if element.scope.body is element:
             return scope.body
         target = self.find_anywhere(element)
-        return target if target is not None and target.scope is scope else None
+        if target is not None and target.scope is scope:
+            return target
+        return None
 
     def require(self, element: Element) -> Element:
         """Return the counterpart of an active element. Raises `CommandRejected`."""
@@ -98,7 +100,7 @@ def _classify(process: Process, part_id: str) -> str:
 
 
 def _pair_compensated(source: Process, target: Process, ids: Mapping[str, str]) -> dict[str, str]:
-    """Return the ids of the activities that follow their compensation events, which callers often map alone."""
+    """Map the ids of activities as their compensation events are mapped. Callers often map only the events."""
     pairs = {}
     for event_id, activity in source.compensated.items():
         if event_id in ids:
@@ -109,7 +111,9 @@ def _pair_compensated(source: Process, target: Process, ids: Mapping[str, str]) 
 
 
 def _job_type_of(element: Element) -> str:
-    return "" if element.job is None else element.job.type.text
+    if element.job is None:
+        return ""
+    return element.job.type.text
 
 
 def _describe_work(element: Element) -> str:
@@ -119,7 +123,9 @@ def _describe_work(element: Element) -> str:
     if is_event_subprocess(element):
         return "is started by an event"
     if element.loop is not None:
-        return "repeats in sequence" if element.loop.is_sequential else "repeats in parallel"
+        if element.loop.is_sequential:
+            return "repeats in sequence"
+        return "repeats in parallel"
     if element.behavior is Behavior.AD_HOC and element.ad_hoc is not None and element.ad_hoc.worker is not None:
         return "runs the elements that a worker chooses"
     if element.behavior is Behavior.CATCH and element.event is None:

@@ -11,6 +11,7 @@ from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.migration.completed import plan_completed
 from flowplane_engine.core.migration.jobs import JobMigrator
 from flowplane_engine.core.migration.joins import (
+    JoinPlan,
     blocks_join_ahead,
     move_tokens,
     notice_joins_ahead,
@@ -74,8 +75,14 @@ class Migrator:
         tokens = self._tokens
         self._check_process(process_instance, mapping)
         targets = {instance: mapping.require(instance.element) for instance in _list_moving(process_instance)}
-        joins = [plan for scope in targets if scope.child_count for plan in plan_joins(mapping, scope)]
-        replaced = {instance for plan in joins if plan.is_replaced for instance in plan.instances}
+        joins: list[JoinPlan] = []
+        for scope in targets:
+            if scope.child_count:
+                joins += plan_joins(mapping, scope)
+        replaced = set()
+        for plan in joins:
+            if plan.is_replaced:
+                replaced.update(plan.instances)
         actions: list[Action] = []
         for instance, target in targets.items():
             if instance not in replaced:
@@ -120,7 +127,7 @@ class Migrator:
 
 def _list_moving(process_instance: ElementInstance) -> list[ElementInstance]:
     """Return the active element instances from the outside in. A called process keeps its own version."""
-    return [it for it in process_instance.walk() if it.process_instance is process_instance]
+    return [instance for instance in process_instance.walk() if instance.process_instance is process_instance]
 
 
 def _notice_called_process(mapping: ElementMapping, element: Element) -> None:

@@ -45,7 +45,7 @@ class SubscriptionPlan:
 def plan_subscriptions(
     tokens: Tokens, catcher: EventCatcher, mapping: ElementMapping, instance: ElementInstance, target: Element
 ) -> SubscriptionPlan:
-    """Plan all timers and subscriptions of an instance. Raises `CommandRejected`, and as steps do."""
+    """Plan an instance's timers and subscriptions. Raises `CommandRejected`, `EvaluationError` or `CannotContinue`."""
     plan = SubscriptionPlan()
     predecessors = _match_events(mapping, instance.element, target)
     open_waits = {wait.element: wait for wait in instance.waits if isinstance(wait, Subscription)}
@@ -88,7 +88,10 @@ def replace_subscriptions(
 
 def _match_events(mapping: ElementMapping, source: Element, target: Element) -> dict[Element, Element]:
     """Return the old event that each of the target's events continues. A mapping goes before an equal id."""
-    candidates = {name: element for element in target.catches for name in (element.id, _event_id(element))}
+    candidates = {}
+    for element in target.catches:
+        candidates[element.id] = element
+        candidates[_event_id(element)] = element
     predecessors: dict[Element, Element] = {}
     unmapped = []
     for old in source.catches:
@@ -102,7 +105,7 @@ def _match_events(mapping: ElementMapping, source: Element, target: Element) -> 
             raise refuse(f"The event {old_id!r} is mapped to {new_id!r}, which waits for another type of event.")
         if predecessors.setdefault(new, old) is not old:
             raise refuse(f"Two events are mapped to {new_id!r}. Map only one of them.")
-    for old in sorted(unmapped, key=lambda it: it.id not in mapping.ids):
+    for old in sorted(unmapped, key=lambda event: event.id not in mapping.ids):
         new = candidates.get(mapping.ids.get(old.id, old.id))
         if new is not None and _event_of(new).type is _event_of(old).type:
             predecessors.setdefault(new, old)
@@ -140,7 +143,10 @@ def _describe_event(event: EventDefinition, name: str = "") -> str:
 def _notice_difference(wait: Subscription, target: Element) -> Notice | None:
     event = _event_of(wait.element)
     # An earlier migration may have kept a name that neither model has.
-    name = wait.name if isinstance(wait, MessageSubscription | SignalSubscription) and event.name.is_constant else ""
+    if isinstance(wait, MessageSubscription | SignalSubscription) and event.name.is_constant:
+        name = wait.name
+    else:
+        name = ""
     old = _describe_event(event, name)
     new = _describe_event(_event_of(target))
     if old == new:

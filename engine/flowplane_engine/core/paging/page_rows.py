@@ -71,7 +71,7 @@ class PageStore(Protocol):
 
 
 class Page(msgspec.Struct, array_like=True, gc=False):
-    """`shift` is that of `Totals` when it was written, and `ranks` has the rank of each job."""
+    """The rows of one page. `shift` was `Totals.shift` when the page was written, and `ranks` has each job's rank."""
 
     key: int
     kind: Kind
@@ -86,7 +86,7 @@ class Page(msgspec.Struct, array_like=True, gc=False):
     pieces: list[AttachmentPiece] = []
 
     def adjust_times(self, shift: int) -> Page:
-        """Apply the changes of the clock since it was written."""
+        """Apply the clock's steps backwards since the page was written."""
         if milliseconds := shift - self.shift:
             for wait in self.waits:
                 if isinstance(wait, rows.TimedRow) and wait.due:
@@ -106,7 +106,7 @@ class Totals(msgspec.Struct):
     counts: dict[tuple[str, ...], dict[tuple[str, ...], int]] = {}
 
     def add(self, tallies: Iterable[Tally], sign: int) -> None:
-        """Count a page that comes, or with the sign -1 one that goes."""
+        """Count a page that is stored or, with the sign -1, a page that is removed."""
         self.pages += sign
         for kind, group, amount in tallies:
             groups = self.counts.setdefault(kind, {})
@@ -140,44 +140,50 @@ def describe(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entry], li
         return _describe_attachment(*page.attachments)
     if page.kind is Kind.PIECES:
         return [], [(("pieces",), (), 1)]
-    (it,) = page.messages
-    names = [KEYS, common_digest("messages", it.name), digest("messages", it.name, it.correlation_key)]
-    if it.message_id:
-        names.append(digest("messages", it.name, it.correlation_key, it.message_id))
-    due = common_digest("due"), min(it.expires_at + page.shift, MAX_RANK), it.key
-    size = measure_message(it)
-    tallies: list[Tally] = [(("due",), (), 1), (("messages",), (it.name,), 1), (("bytes",), (it.name,), size)]
-    if not it.received_by:
-        tallies.append((("unreceived",), (it.name,), size))
-    return [due, *((name, 0, it.key) for name in names)], tallies
+    (message,) = page.messages
+    names = [KEYS, common_digest("messages", message.name), digest("messages", message.name, message.correlation_key)]
+    if message.message_id:
+        names.append(digest("messages", message.name, message.correlation_key, message.message_id))
+    due = common_digest("due"), min(message.expires_at + page.shift, MAX_RANK), message.key
+    size = measure_message(message)
+    tallies: list[Tally] = [(("due",), (), 1), (("messages",), (message.name,), 1), (("bytes",), (message.name,), size)]
+    if not message.received_by:
+        tallies.append((("unreceived",), (message.name,), size))
+    return [due, *((name, 0, message.key) for name in names)], tallies
 
 
-def _describe_attachment(it: Attachment) -> tuple[list[Entry], list[Tally]]:
-    """It has no entry under `KEYS` or "due", which would load it."""
-    entries = [(digest("attachments", it.id), 0, it.key), (digest("attachment keys", str(it.key)), 0, it.key)]
-    if it.expires_at:
-        entries.append((common_digest("expiries"), it.expires_at, it.key))
-    return entries, [(("attachments",), (), 1), (("attachment bytes",), (), it.quota_bytes)]
+def _describe_attachment(attachment: Attachment) -> tuple[list[Entry], list[Tally]]:
+    """Return an attachment's entries and tallies. An entry under `KEYS` or "due" would load it, so it has none."""
+    entries = [
+        (digest("attachments", attachment.id), 0, attachment.key),
+        (digest("attachment keys", str(attachment.key)), 0, attachment.key),
+    ]
+    if attachment.expires_at:
+        entries.append((common_digest("expiries"), attachment.expires_at, attachment.key))
+    return entries, [(("attachments",), (), 1), (("attachment bytes",), (), attachment.quota_bytes)]
 
 
 def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entry], list[Tally]]:
-    ids = {it.key: read_id(it.process_key) for it in page.instances if not it.kept_in}
+    ids = {row.key: read_id(row.process_key) for row in page.instances if not row.kept_in}
     root = page.instances[0]
     root_id = ids[root.key]
     entries = [(KEYS, 0, key) for key in ids]
     entries.append((common_digest("trees", root_id), 0, root.key))
     tallies: list[Tally] = [(("trees",), (root_id,), 1), (("elements",), (), len(ids))]
     tallies.append((("tree bytes",), (root_id,), page.tree_size))
-    tallies += [(("versions",), (str(key),), 1) for key in {it.process_key for it in page.instances}]
+    tallies += [(("versions",), (str(key),), 1) for key in {row.process_key for row in page.instances}]
     if root.correlation_key:
         entries.append((digest("locks", root_id, root.correlation_key), 0, root.key))
     for wait in page.waits:
-        # A pause of either process holds the whole group, without any page being read.
-        key, group = wait.key, (root_id, ids[wait.owner_key])
+        key = wait.key
+        # Waits are grouped by their top-level process and their own one, so that pausing either reads no page.
+        group = (root_id, ids[wait.owner_key])
         entries.append((KEYS, 0, key))
         tallies.append((("waits",), (type(wait).__name__.removesuffix("Row"),), 1))
         if isinstance(wait, rows.TimedRow) and wait.due:
-            held_by = () if type(wait) is rows.JobRow else group
+            held_by: tuple[str, ...] = group
+            if type(wait) is rows.JobRow:
+                held_by = ()
             entries.append((common_digest("due", *held_by), min(wait.due + page.shift, MAX_RANK), key))
             tallies.append((("due",), held_by, 1))
         if type(wait) is rows.JobRow:
@@ -194,11 +200,13 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
 
 
 def add_pages(tables: rows.Tables, store: PageStore, totals: Totals) -> rows.Tables:
-    """Make the tables of what is in memory those of the whole state, for `write_tables`."""
+    """Add the rows on disk to the tables of the rows in memory, so that `write_tables` writes the whole state."""
 
     def list_rows(kind: Kind, table: str) -> Iterator[object]:
         missing = sum(totals.counts.get((kind.name.lower(),), {}).values())
-        for content in store.scan(kind) if missing else ():
+        if not missing:
+            return
+        for content in store.scan(kind):
             missing -= 1
             yield from getattr(decode_page(content).adjust_times(totals.shift), table)
         if missing:

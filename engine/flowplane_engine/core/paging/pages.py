@@ -1,6 +1,6 @@
 """Moves pages between a state's tables and its store.
 
-The tables hold only what is in memory. Whoever is about to look something up there first calls a `load` method here.
+The tables hold only the rows in memory. Code that looks a row up there must first call a `load` method here.
 """
 
 from __future__ import annotations
@@ -68,7 +68,7 @@ class Pages:
     """The part of a state that is on disk.
 
     Attributes:
-        loaded_bytes, loaded_pages: the memory and the number of all that was loaded so far.
+        loaded_bytes, loaded_pages: the size in memory and the number of all pages that were loaded so far.
         pinned: the trees that stay in memory while a snapshot is loaded.
     """
 
@@ -80,14 +80,15 @@ class Pages:
         self.is_from_checkpoint = False
         self.pinned: set[int] = set()
         self._state = state
-        # By group: the first entry, where it is known.
+        # Caches the earliest due entry of each group of waits.
         self._first_due: dict[tuple[str, ...], tuple[int, int, int]] = {}
-        # For crowded topics, by process: up to which key no message on disk is new for it.
+        # For topics with many messages, by process: the key up to which the disk has no new message for the process.
         self._cursors: dict[Topic, dict[str, int]] = {}
 
     def adopt(self, totals: Totals) -> None:
         """Continue with a store that has pages."""
-        self.totals, self.is_from_checkpoint = totals, True
+        self.totals = totals
+        self.is_from_checkpoint = True
         self._state.last_rank = max(self._state.last_rank, totals.last_rank)
         for (name,), size in self.count("unreceived").items():
             self._state.messages.count_unreceived(name, size)
@@ -98,20 +99,22 @@ class Pages:
         return self.totals.counts.get(kind, {})
 
     def count_jobs(self) -> None:
-        """Tell the job queues what is on disk and not paused."""
+        """Tell the job queues how many ready jobs are on disk and not paused."""
         for kind in self.totals.counts:
             if kind[0] == "jobs":
                 self._count_jobs(kind[1])
 
     def _count_jobs(self, job_type: str) -> None:
-        paused, counts = self._state.paused, self.count("jobs", job_type)
-        self._state.set_paged_jobs(job_type, sum(count for it, count in counts.items() if paused.isdisjoint(it)))
+        paused = self._state.paused
+        counts = self.count("jobs", job_type)
+        self._state.set_paged_jobs(job_type, sum(count for group, count in counts.items() if paused.isdisjoint(group)))
 
     # Out --------------------------------------------------------------------------------------------------------------
 
     def store_tree(self, root: ElementInstance) -> None:
         """Page out a tree, between two commands."""
-        page, instances = Page(root.key, Kind.TREES, self.totals.shift, tree_size=root.tree_size), list(root.walk())
+        page = Page(root.key, Kind.TREES, self.totals.shift, tree_size=root.tree_size)
+        instances = list(root.walk())
         for instance in instances:
             page.instances += row_mapping.list_instance_rows(instance)
             for wait in instance.waits:
@@ -165,19 +168,17 @@ class Pages:
             self.take(page)
 
     def load_named(self, *name: str) -> None:
-        """Load all under a name that has few entries."""
+        """Load all pages that the index has under a name. The name must have few entries."""
         for _, _, page in self.list_entries(*name):
             self.take(page)
 
     def load_jobs(self, job_type: str, limit: int) -> int:
-        """Load the first ready jobs. Return how many of the queue's first are now sure to be in memory."""
+        """Load the first ready jobs. Return how many jobs at the head of the queue are now sure to be in memory."""
         in_memory = [(job.rank, job.key, 0) for job in self._state.ready_jobs[job_type].list_first(limit)]
-        on_disk = [
-            entry
-            for group in self.count("jobs", job_type)
-            if self._state.paused.isdisjoint(group)
-            for entry in self._find_first(common_digest("jobs", job_type, *group), max(limit, 1))
-        ]
+        on_disk = []
+        for group in self.count("jobs", job_type):
+            if self._state.paused.isdisjoint(group):
+                on_disk += self._find_first(common_digest("jobs", job_type, *group), max(limit, 1))
         return self._take_some(page for _, _, page in sorted(in_memory + on_disk)[:limit])
 
     def load_subscribers(self, topic: Topic) -> None:
@@ -185,11 +186,15 @@ class Pages:
         if not self.totals.pages:
             return
         self.load_remote(topic)
-        name, after = digest("subscribers", *topic), START
+        name = digest("subscribers", *topic)
+        after = START
         while entries := self.store.find(name, after, _PORTION):
             rank, key, _ = entries[0]
             queues = self._state.message_subscriptions.by_process(topic).items()
-            if key < _find_last(next((it for id_, it in queues if common_digest(id_) == rank), ()), FEW_ENTRIES):
+            in_memory: Iterable[int] = next(
+                (queue for process_id, queue in queues if common_digest(process_id) == rank), ()
+            )
+            if key < _find_last(in_memory, FEW_ENTRIES):
                 self._take_some(page for other, _, page in entries if other == rank)
             after = rank, MAX_RANK
 
@@ -202,17 +207,26 @@ class Pages:
         """Load the first `count` messages after a key that a process has not got, unless they are too large."""
         if topic[:1] not in self.count("messages"):
             return
-        # The process's other readers must not skip what this one does.
-        reader = f"{process_id}/{after}" if after else process_id
-        state, cursor = self._state, max(self._cursors.get(topic, {}).get(reader, 0), after)
-        in_memory = (it.key for it in state.messages.list_new_for(process_id, topic) if it.expires_at > state.now)
+        # A read that begins after a key has its own cursor, because other reads need the messages that it skips.
+        if after:
+            reader = f"{process_id}/{after}"
+        else:
+            reader = process_id
+        state = self._state
+        cursor = max(self._cursors.get(topic, {}).get(reader, 0), after)
+        in_memory = (
+            message.key for message in state.messages.list_new_for(process_id, topic) if message.expires_at > state.now
+        )
         before = _find_last((key for key in in_memory if key > after), count)
         last_byte = self.loaded_bytes + MAX_LOADED_BYTES
-        read = loaded = 0
+        read = 0
+        loaded = 0
         for _, key, _ in self.list_entries("messages", *topic, after=cursor):
             if key > before or loaded >= max(count, _PORTION) or self.loaded_bytes > last_byte:
                 break
-            (row,), cursor, read = self.read(key).messages, key, read + 1
+            (row,) = self.read(key).messages
+            cursor = key
+            read += 1
             if process_id not in row.received_by and row.expires_at > state.now:
                 self.take(key)
                 loaded += 1
@@ -225,17 +239,22 @@ class Pages:
         """Load a signal's next subscriptions. Return the key up to which all are in memory."""
         entries = list(islice(self.list_entries("signals", signal, after=after), limit + 1))
         count = self._take_some(page for _, _, page in entries[:limit])
-        return entries[count][1] - 1 if count < len(entries) else inf
+        if count < len(entries):
+            return entries[count][1] - 1
+        return inf
 
     def find_due(self, *, with_timers: bool) -> tuple[int, int, int] | None:
-        """Return the earliest time on disk that no pause holds, its key and its page."""
+        """Return the earliest due time on disk that is not paused, with the keys of its item and of its page."""
         entries = []
         for group in self.count("due"):
             if self._state.paused.isdisjoint(group) and (with_timers or not group):
                 if group not in self._first_due:
                     self._first_due[group] = self._find_first(common_digest("due", *group), 1)[0]
                 entries.append(self._first_due[group])
-        return (min(entries)[0] - self.totals.shift, *min(entries)[1:]) if entries else None
+        if not entries:
+            return None
+        due, key, page = min(entries)
+        return due - self.totals.shift, key, page
 
     def _find_first(self, name: int, limit: int) -> list[tuple[int, int, int]]:
         if entries := self.store.find(name, START, limit):
@@ -243,7 +262,8 @@ class Pages:
         raise self.store.give_up("an entry is missing")
 
     def _take_some(self, pages: Iterable[int]) -> int:
-        count, last_byte = 0, self.loaded_bytes + MAX_LOADED_BYTES
+        count = 0
+        last_byte = self.loaded_bytes + MAX_LOADED_BYTES
         for page in pages:
             if self.loaded_bytes > last_byte:
                 break
@@ -266,7 +286,8 @@ class Pages:
         if page.kind is Kind.TREES:
             for _ in row_mapping.build_instances(state.processes, state.instances, page.instances):
                 pass
-            state.lock_key(root := state.instances[key])
+            root = state.instances[key]
+            state.lock_key(root)
             for row in page.waits:
                 state.restore_wait(row_mapping.build_wait(state.instances[row.owner_key], row), page.ranks.get(row.key))
             self.loaded_bytes += root.tree_size
@@ -284,20 +305,25 @@ class Pages:
         state = self._state
         if not 0 < key <= state.last_key or key in state.instances or key in state.waits or key in state.messages:
             return 0
-        found = self.store.find(KEYS, (0, key - 1), 1) if self.totals.pages else ()
-        return found[0][2] if found and found[0][1] == key else 0
+        if not self.totals.pages:
+            return 0
+        found = self.store.find(KEYS, (0, key - 1), 1)
+        if found and found[0][1] == key:
+            return found[0][2]
+        return 0
 
     def has(self, key: int) -> bool:
-        """Like `find_page`, for a caller that cannot handle a failure. The next batch meets that again."""
+        """Return whether a key is on disk. A failure of the store gives False, and the next batch meets it again."""
         try:
             return bool(self.find_page(key))
         except PagesFailed:
             return False
 
     def list_entries(self, *name: str, after: int = 0) -> Iterator[tuple[int, int, int]]:
-        """Yield the entries of a name without ranks, after a key."""
+        """Yield a name's index entries after a key. This works only for names whose entries all have the rank 0."""
         while self.totals.pages:
-            yield from (entries := self.store.find(digest(*name), (0, after), _PORTION))
+            entries = self.store.find(digest(*name), (0, after), _PORTION)
+            yield from entries
             if len(entries) < _PORTION:
                 return
             after = entries[-1][1]
@@ -308,7 +334,7 @@ class Pages:
 
     @contextmanager
     def copying_tree(self, key: int) -> Iterator[list[ElementInstance]]:
-        """Lend the active instances of a tree on disk, with their waits, only to be read."""
+        """Provide read-only copies of the active instances of a tree on disk, with their waits."""
         page = self.read(key)
         active: dict[int, ElementInstance] = {}
         built = list(row_mapping.build_instances(self._state.processes, active, page.instances))

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
 
 
 def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows.InstanceRow]:
-    """Return the rows of an instance and of what is kept in it."""
+    """Return the rows of an instance and of the completed activities that it keeps for compensation."""
     row = rows.InstanceRow(
         instance.key,
         instance.parent.key if instance.parent is not None else 0,
@@ -42,19 +42,28 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     )
     if not instance.rare_fields:
         return [row]
-    row.arrived_flows, row.correlation_key = instance.arrived_flows, instance.correlation_key
-    row.traceparent, row.business_id, row.tags = instance.traceparent, instance.business_id, instance.tags
+    row.arrived_flows = instance.arrived_flows
+    row.correlation_key = instance.correlation_key
+    row.traceparent = instance.traceparent
+    row.business_id = instance.business_id
+    row.tags = instance.tags
     row.ends_after = instance.ends_after
     row.listening = instance.listening
     if (loop := instance.loop) is not None:
-        row.items, row.results, row.has_ended = loop.items, loop.results, loop.has_ended
+        row.items = loop.items
+        row.results = loop.results
+        row.has_ended = loop.has_ended
         row.terminated_count = loop.terminated_count
-    return [row, *(it for kept in instance.kept.values() for it in list_instance_rows(kept, instance.key))]
+    all_rows = [row]
+    for kept in instance.kept.values():
+        all_rows += list_instance_rows(kept, instance.key)
+    return all_rows
 
 
 def make_wait_row(wait: Wait) -> rows.WaitRow:
     """Return the row of a wait."""
-    key, owner_key = wait.key, wait.owner.key
+    key = wait.key
+    owner_key = wait.owner.key
     match wait:
         case Job():
             return rows.JobRow(
@@ -83,10 +92,17 @@ def make_wait_row(wait: Wait) -> rows.WaitRow:
             return rows.ConditionSubscriptionRow(key, owner_key, wait.element.index, wait.due)
 
 
-def make_message_row(it: Message) -> rows.MessageRow:
+def make_message_row(message: Message) -> rows.MessageRow:
     """Return the row of a message."""
     return rows.MessageRow(
-        it.key, it.name, it.correlation_key, it.variables, it.expires_at, it.message_id, it.received_by, it.traceparent
+        message.key,
+        message.name,
+        message.correlation_key,
+        message.variables,
+        message.expires_at,
+        message.message_id,
+        message.received_by,
+        message.traceparent,
     )
 
 
@@ -97,21 +113,28 @@ def build_instances(
     kept: dict[int, ElementInstance] = {}
     for row in table:
         parent_key = row.kept_in or row.parent_key
-        parent = kept.get(parent_key) or active[parent_key] if parent_key else None
+        if parent_key:
+            parent = kept.get(parent_key) or active[parent_key]
+        else:
+            parent = None
         element = processes[row.process_key].elements[row.element]
         assert element is not None
         instance = ElementInstance(row.key, element, parent)
         if row.variables != NO_VARIABLES:
-            # All instances without variables share one empty document.
-            instance.document = row.variables
+            # All instances without variables share the one object `NO_VARIABLES`.
+            instance.stored_variables = row.variables
         instance.position = row.position
-        instance.entered_children, instance.is_compensating = row.entered_children, row.is_compensating
+        instance.entered_children = row.entered_children
+        instance.is_compensating = row.is_compensating
         if row.arrived_flows or row.correlation_key:
-            instance.arrived_flows, instance.correlation_key = row.arrived_flows, row.correlation_key
+            instance.arrived_flows = row.arrived_flows
+            instance.correlation_key = row.correlation_key
         if row.traceparent:
             instance.traceparent = row.traceparent
         if row.business_id or row.tags or row.ends_after:
-            instance.business_id, instance.tags, instance.ends_after = row.business_id, row.tags, row.ends_after
+            instance.business_id = row.business_id
+            instance.tags = row.tags
+            instance.ends_after = row.ends_after
         if row.items is not None:
             instance.loop = LoopProgress(row.items, row.results, has_ended=row.has_ended)
             instance.loop.terminated_count = row.terminated_count
@@ -134,7 +157,9 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
     match row:
         case rows.JobRow():
             job = Job(row.key, owner, row.type, row.retries, row.headers, row.job_kind, row.listener_event)
-            job.is_active, job.is_blocked, job.due = row.is_active, row.is_blocked, row.due
+            job.is_active = row.is_active
+            job.is_blocked = row.is_blocked
+            job.due = row.due
             return job
         case rows.TimerRow():
             element = element_of(owner, row.element)
@@ -161,5 +186,6 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
 def build_message(row: rows.MessageRow) -> Message:
     """Return the message of a row."""
     message = Message(row.key, row.name, row.correlation_key, row.variables, row.expires_at, row.message_id)
-    message.received_by, message.traceparent = row.received_by, row.traceparent
+    message.received_by = row.received_by
+    message.traceparent = row.traceparent
     return message

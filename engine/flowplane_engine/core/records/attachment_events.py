@@ -18,16 +18,16 @@ class AttachmentBegun(Event, tag=70):
 
 
 class AttachmentContinued(Event, tag=71):
-    """Its next piece. The last one completes it."""
+    """The next piece of an upload has arrived. The last piece completes the attachment."""
 
     key: int
     content: bytes
 
 
 class AttachmentDeleted(Event, tag=72):
-    """It was deleted, has expired, or was never completed.
+    """An attachment was deleted, has expired, or was never completed.
 
-    The page file overwrites what it deletes, which takes time. So `kept_pieces` stay for further such events.
+    The page file overwrites what it deletes, which takes time. So the first `kept_pieces` are left for later events.
     """
 
     key: int

@@ -6,7 +6,7 @@ from typing import Final
 
 import msgspec
 
-# The member by which clients know a reference among the variables.
+# Clients recognize a reference to a document among the variables by this JSON property.
 REFERENCE_MARK: Final = "camunda.document.type"
 # One command writes one piece, so that other commands never wait for a whole file.
 PIECE_BYTES: Final = 256 * 1024
@@ -15,15 +15,15 @@ UPLOAD_MS: Final = 5 * 60_000
 
 
 class Attachment(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """All but the content. The keys of its pieces follow its own.
+    """An attachment without its content. The keys of its pieces follow its own key.
 
     Attributes:
-        id: empty while the pieces of a deleted one are being removed.
-        link_secret: signs its links, which therefore end with it.
-        properties: the client's own, as JSON.
+        id: empty while the pieces of a deleted attachment are being removed.
+        link_secret: signs the download links, which therefore stop working when the attachment is deleted.
+        properties: the client's custom properties, as JSON.
         expires_at: 0 for never. It is a date, so it stays when the clock moves backwards.
-        process_id, instance_key: what the client has named, which need not exist.
-        missing_pieces: no client finds it until this is 0.
+        process_id, instance_key: the process and the instance that the client has named, which need not exist.
+        missing_pieces: how many pieces are still to be uploaded. Clients find the attachment only once this is 0.
     """
 
     id: str
@@ -52,14 +52,16 @@ class Attachment(msgspec.Struct, array_like=True, frozen=True, gc=False):
 
     @property
     def due(self) -> int:
-        """When the engine deletes it, or 0."""
+        """When the engine deletes the attachment, or 0 for never."""
         if not self.id:
             return 1
-        return self.created_at + UPLOAD_MS if self.missing_pieces else self.expires_at
+        if self.missing_pieces:
+            return self.created_at + UPLOAD_MS
+        return self.expires_at
 
     @property
     def quota_bytes(self) -> int:
-        """What it takes of the quota."""
+        """The bytes that the attachment takes of the quota."""
         return self.size + len(f"{self.id}{self.file_name}{self.properties}{self.process_id}".encode())
 
 

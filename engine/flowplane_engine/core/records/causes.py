@@ -18,7 +18,7 @@ class _Cause(msgspec.Struct, array_like=True, gc=False, frozen=True):
 
 
 class MessageReceipt(_Cause, tag=1, frozen=True):
-    """A message has reached a subscription, or else with this correlation key a start event."""
+    """A message has reached a subscription. With a `subscription_key` of 0, it has reached a start event."""
 
     message_key: int
     subscription_key: int

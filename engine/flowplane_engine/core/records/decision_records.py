@@ -1,4 +1,4 @@
-"""What the log keeps of a decision's evaluation. Only the view reads it, so it names all that it shows."""
+"""What the log keeps of a decision's evaluation. Only the view reads it, so it has all names that the view shows."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ class RecordedDecision(msgspec.Struct, array_like=True, gc=False):
 
 
 class EvaluationRecord(msgspec.Struct, array_like=True, gc=False):
-    """`owner_key` is the business rule task, or 0. A `failure` is that of the last decision."""
+    """One evaluation. `owner_key` is the business rule task, or 0. A `failure` is that of the last decision."""
 
     owner_key: int
     decision_key: int
@@ -54,13 +54,14 @@ class EvaluationRecorder:
         self.size = 0
 
     def record(self, owner_key: int, decision: Decision, evaluation: Evaluation) -> EvaluationRecord:
-        """The decision that was asked for has the first claim to the room."""
+        """Return an evaluation's record. The requested decision is recorded first, so the size limit cuts it last."""
         failure = self._cut(evaluation.failure, MAX_VALUE_BYTES)
         decisions = list(map(self._record_decision, reversed(evaluation.decisions)))
         return EvaluationRecord(owner_key, decision.key, decision.file.key, failure, decisions[::-1])
 
     def _record_decision(self, evaluated: EvaluatedDecision) -> RecordedDecision:
-        decision, table = evaluated.decision, evaluated.decision.logic
+        decision = evaluated.decision
+        table = evaluated.decision.logic
         names = self._cut(decision.id), self._cut(decision.name)
         result = self._encode(evaluated.result)
         recorded = RecordedDecision(decision.key, *names, decision.version, isinstance(table, Table), result)
@@ -87,7 +88,7 @@ class EvaluationRecorder:
         except (EvaluationError, UnicodeError):
             # An input or a required decision may have a value that JSON cannot hold.
             text = "null"
-        # Large values leave half of the room to the rules.
+        # Large values leave half of the record's size limit to the rules.
         return self._cut(text, max(MAX_RECORD_BYTES // 2 - self.size, _MAX_NAME_BYTES))
 
     def _cut(self, text: str, limit: int = _MAX_NAME_BYTES) -> str:

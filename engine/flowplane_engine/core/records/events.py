@@ -5,7 +5,7 @@ so that a record keeps its meaning for every later release. A release that meets
 (`storage.records`), since it cannot know what it would leave out.
 
 Elements are named by their index in the process (`languages.bpmn.graph`), instances and everything else by their key.
-Variables are JSON documents, stored as they came.
+Variables are JSON objects, stored as they came.
 """
 
 from __future__ import annotations
@@ -71,9 +71,9 @@ class InstanceStarted(Event, tag=2):
     """A process instance. `parent_key` is the call activity that started it, or 0.
 
     A `correlation_key` is locked while the instance runs: a message with it starts no second one. For
-    `traceparent`, see `core.flow.tracing`. Releases before 1.7.0 skip `business_id` and `tags`, which need no format.
-    Nor does the `fingerprint` (`core.tables.start_keys`). It is terminated once an element with an id in `ends_after`
-    ends.
+    `traceparent`, see `core.flow.tracing`. Releases before 1.7.0 skip `business_id` and `tags`, so these need no higher
+    data format. Nor does the `fingerprint` (`core.tables.start_keys`). The instance is terminated once an element with
+    an id in `ends_after` ends.
     """
 
     key: int
@@ -134,7 +134,7 @@ class LoopItemCompleted(Event, tag=8):
     """The result of one loop iteration, or of one flow of an ad hoc subprocess.
 
     `source` is as in `VariablesSet`. `is_terminated` means that an operator has ended the item. Releases before 1.8.0
-    skip both, so they need no format.
+    skip both fields, so they need no higher data format.
     """
 
     key: int
@@ -300,7 +300,7 @@ class MessageCorrelated(Event, tag=24):
 
 
 class MessageExpired(Event, tag=25):
-    """The message is no longer kept. `is_deleted`: a person has ended it."""
+    """The message is no longer kept. `is_deleted` means that a person has deleted it before its expiry."""
 
     key: int
     is_deleted: bool = False
@@ -369,14 +369,14 @@ class ConditionScheduled(Event, tag=40):
 
 
 class ListeningChanged(Event, tag=55):
-    """Listeners hold an element instance up, or with None no longer do."""
+    """An element instance waits for listeners or, with None, has stopped waiting for them."""
 
     key: int
     listening: Listening | None
 
 
 class ListenersAdvanced(Event, tag=56):
-    """This many of those listeners have completed, the last one with these corrections to a user task."""
+    """`done` of an instance's listeners have completed, the last one with these corrections to a user task."""
 
     key: int
     done: int

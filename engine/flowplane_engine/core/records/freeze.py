@@ -13,8 +13,8 @@ class Freeze(msgspec.Struct, frozen=True):
     """The newest seal. It is kept after it was lifted, so that a late request cannot bring it back.
 
     Attributes:
-        number: 0 if there never was one.
-        timeline, folder: by these, exports and traces have named the data before its first move, and go on doing so.
+        number: the number of the freeze, or 0 if the cluster was never frozen.
+        timeline, folder: the names that exports and traces used for the data before its first move, and keep using.
     """
 
     number: int = 0
@@ -25,12 +25,16 @@ class Freeze(msgspec.Struct, frozen=True):
     @property
     def sealed_for(self) -> int:
         """The number while the seal is in force, and else 0."""
-        return 0 if self.is_lifted else self.number
+        if self.is_lifted:
+            return 0
+        return self.number
 
     def merge(self, other: Freeze) -> Freeze:
-        """Return what follows from both. Nodes reach the same result in any order."""
-        number, is_lifted = max((it.number, it.is_lifted) for it in (self, other))
-        first = min(self, other, key=lambda it: (not it.number, it.timeline, not it.folder, it.folder))
+        """Combine two freezes. Nodes reach the same result in any order."""
+        number, is_lifted = max((freeze.number, freeze.is_lifted) for freeze in (self, other))
+        first = min(
+            self, other, key=lambda freeze: (not freeze.number, freeze.timeline, not freeze.folder, freeze.folder)
+        )
         return Freeze(number, is_lifted, first.timeline, first.folder)
 
 

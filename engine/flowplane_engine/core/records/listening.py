@@ -7,12 +7,12 @@ import msgspec
 from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
-# Roughly its memory, besides its texts.
+# Roughly the memory of a `Listening`, besides its texts.
 _BYTES = 400
 
 
 class Listening(msgspec.Struct, array_like=True, frozen=True, gc=False):
-    """Stored in events and snapshots, so new fields come last.
+    """How far an instance's listeners have got. It is stored in events and snapshots, so new fields come last.
 
     Attributes:
         event: whose listeners run. A scope around an instance that is being cancelled has CANCEL too. An interrupting

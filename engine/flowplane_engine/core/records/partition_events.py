@@ -37,7 +37,7 @@ class RemoteSubscribed(Event, tag=33):
 
 
 class RemoteUnsubscribed(Event, tag=34):
-    """That instance gets no further messages."""
+    """An instance on another partition no longer waits for a message of this partition."""
 
     key: int
     name: str
@@ -82,10 +82,11 @@ class LogPurged(Event, tag=42):
 
 
 class SignalPostponed(Event, tag=43):
-    """A signal has too many receivers on disk, or follows one that has.
+    """A signal is delivered in portions: it has too many receivers on disk, or follows a signal that has.
 
-    It is owed to the subscriptions with the keys in this range. `until` is 0 while it waits for earlier signals.
-    Those may lead to subscriptions beyond `last_key`, but not in later trees, nor in the tree that is its `thrower`.
+    The subscriptions with keys above `after` and up to `until` are still to get it. `until` is 0 while the signal waits
+    for earlier signals. Those may open subscriptions with keys beyond `last_key`. Such a subscription gets this signal
+    too, unless its tree was started later, or is the `thrower` of this signal.
     """
 
     signal: DeliverSignal
@@ -112,20 +113,20 @@ class BacklogPostponed(Event, tag=73):
 
 
 class BacklogEnded(Event, tag=74):
-    """That subscription has got them all, or has ended."""
+    """A subscription has got all messages of its backlog, or has ended."""
 
     key: int
 
 
 class PartitionAdded(Event, tag=45):
-    """The cluster has this partition, and all below it. The first one owes it everything that is deployed."""
+    """The cluster has this partition, and all with lower numbers. The first partition sends it all definitions."""
 
     partition: int
     last_key: int
 
 
 class FreezeChanged(Event, tag=46):
-    """The partition was sealed, or its seal was lifted."""
+    """The partition was frozen for a move, or the freeze was lifted."""
 
     seal: Freeze
 

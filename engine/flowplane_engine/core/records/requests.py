@@ -46,7 +46,7 @@ class Unsubscribe(_Request, tag=3):
 
 
 class DeliverMessage(_Request, tag=4):
-    """A message for a subscription. It is complete, because it may have expired by the time that it is returned."""
+    """A message for a subscription. The request has the whole message, which may expire before it is returned."""
 
     subscription_key: int
     process_id: str
@@ -66,7 +66,7 @@ class ReturnMessage(_Request, tag=5):
 class DeliverSignal(_Request, tag=6):
     """A signal was broadcast on the sender.
 
-    If a model has thrown it, the other fields continue its `core.limits.chains`.
+    If a model has thrown the signal, the other fields continue its count of steps (`core.limits.chains`).
     """
 
     name: str
@@ -107,14 +107,14 @@ class Controls(_Request, tag=9):
 
 
 class AddPartition(_Request, tag=10):
-    """The first partition has added this one, whose keys follow `last_key`."""
+    """The first partition has added a partition, whose keys follow `last_key`."""
 
     partition: int
     last_key: int
 
 
 class AddPackedProcess(AddProcess, tag=11):
-    """The same with `xml` compressed by zlib, because all versions together may not fit into memory otherwise."""
+    """An `AddProcess` whose `xml` is compressed by zlib, because all versions together may not fit into memory."""
 
 
 class DeleteResource(_Request, tag=12):

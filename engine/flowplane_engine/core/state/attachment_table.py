@@ -22,7 +22,7 @@ class _Owner(Protocol):
 
 
 class AttachmentTable:
-    """`rows` and `pieces` have what is in memory."""
+    """The attachments in memory and on disk. `rows` and `pieces` have only those in memory."""
 
     def __init__(self, state: _Owner) -> None:
         self.rows: dict[int, Attachment] = {}
@@ -44,21 +44,21 @@ class AttachmentTable:
 
     @property
     def count(self) -> int:
-        """How many there are, with unfinished ones."""
+        """The number of attachments, including unfinished uploads and deletions."""
         return len(self.rows) + self._pages.count("attachments").get((), 0)
 
     @property
     def size(self) -> int:
-        """What they take of the quota."""
-        return sum(it.quota_bytes for it in self.rows.values()) + self._pages.count("attachment bytes").get((), 0)
+        """The bytes that all attachments take of the quota."""
+        return sum(row.quota_bytes for row in self.rows.values()) + self._pages.count("attachment bytes").get((), 0)
 
     def get(self, key: int) -> Attachment | None:
-        """Return the one with a key."""
+        """Return the attachment with a key."""
         return self.rows.get(key) or self._read_named("attachment keys", str(key))
 
     def find(self, attachment_id: str) -> Attachment | None:
-        """Return the one with an id."""
-        in_memory = (it for it in self.rows.values() if it.id == attachment_id)
+        """Return the attachment with an id."""
+        in_memory = (row for row in self.rows.values() if row.id == attachment_id)
         return next(in_memory, None) or self._read_named("attachments", attachment_id)
 
     def _read_named(self, *name: str) -> Attachment | None:
@@ -69,12 +69,12 @@ class AttachmentTable:
         return (self.pieces.get(key) or self._pages.read(key).pieces[0]).content
 
     def find_due(self) -> tuple[int, int] | None:
-        """Return the earliest time at which one is to be deleted, and its key."""
+        """Return the earliest time at which an attachment is to be deleted, and its key."""
         if not self.rows and not self._pages.totals.pages:
             return None
         if self._first_on_disk is None and self._pages.count("attachments"):
-            self._first_on_disk = [it[:2] for it in self._pages.store.find(common_digest("expiries"), START, 1)]
-        in_memory = [(it.due, it.key) for it in self.rows.values() if it.due]
+            self._first_on_disk = [entry[:2] for entry in self._pages.store.find(common_digest("expiries"), START, 1)]
+        in_memory = [(row.due, row.key) for row in self.rows.values() if row.due]
         return min(in_memory + (self._first_on_disk or []), default=None)
 
     def add(self, row: Attachment | AttachmentPiece) -> None:
@@ -89,9 +89,10 @@ class AttachmentTable:
         """Keep only the descriptions of unfinished uploads and deletions in memory. No command may be running."""
         for key in list(self.pieces):
             self._pages.put(Page(key, Kind.PIECES, 0, pieces=[self.pieces.pop(key)]))
-        for key in [it.key for it in self.rows.values() if it.id and not it.missing_pieces]:
+        for key in [row.key for row in self.rows.values() if row.id and not row.missing_pieces]:
             self._pages.put(Page(key, Kind.ATTACHMENTS, 0, attachments=[self.rows.pop(key)]))
-        self.needs_paging, self._first_on_disk = False, None
+        self.needs_paging = False
+        self._first_on_disk = None
 
     def _begin(self, event: e.AttachmentBegun) -> None:
         self._state.last_key = event.attachment.piece_keys.stop - 1
@@ -104,8 +105,10 @@ class AttachmentTable:
 
     def _delete(self, event: e.AttachmentDeleted) -> None:
         if (row := self.rows.pop(event.key, None)) is None:
-            self._pages.drop(page := self._pages.read(event.key))
-            (row,), self._first_on_disk = page.attachments, None
+            page = self._pages.read(event.key)
+            self._pages.drop(page)
+            (row,) = page.attachments
+            self._first_on_disk = None
         for key in range(row.key + 1 + event.kept_pieces, row.next_piece_key):
             if self.pieces.pop(key, None) is None:
                 self._pages.drop(Page(key, Kind.PIECES, 0))

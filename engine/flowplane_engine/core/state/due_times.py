@@ -18,7 +18,11 @@ _NEW_ENTRIES: Final = 1000
 
 
 class DueTimes:
-    """An entry stays when its wait ends or gets another time. One that was taken in vain comes back by `rebuild`."""
+    """A heap of due times and their keys.
+
+    An entry stays when its wait ends or gets another time. `rebuild` restores an entry that was taken although its item
+    could not be processed.
+    """
 
     def __init__(self, waits: Mapping[int, Wait], messages: Mapping[int, Message], pages: Pages) -> None:
         self._pages = pages
@@ -31,18 +35,27 @@ class DueTimes:
     def first(self) -> int | None:
         """The earliest time."""
         first = self._find_on_disk(with_timers=True) or next(iter(self._heap), None)
-        return None if first is None else first[0]
+        if first is None:
+            return None
+        return first[0]
 
     def _find_on_disk(self, *, with_timers: bool) -> tuple[int, int, int] | None:
         """Return the earliest entry, if that is paged out."""
-        paged = self._pages.find_due(with_timers=with_timers) if self._pages.totals.pages else None
-        return paged if paged and (not self._heap or paged[:2] <= self._heap[0]) else None
+        if not self._pages.totals.pages:
+            return None
+        paged = self._pages.find_due(with_timers=with_timers)
+        if paged and (not self._heap or paged[:2] <= self._heap[0]):
+            return paged
+        return None
 
     def take(self, now: int, *, loads_timers: bool) -> tuple[int, int] | None:
         """Remove and return the earliest time and its key, if it has come."""
-        if (paged := self._find_on_disk(with_timers=loads_timers)) and paged[0] <= now:
+        paged = self._find_on_disk(with_timers=loads_timers)
+        if paged and paged[0] <= now:
             self._pages.take(paged[2])
-        return heapq.heappop(self._heap) if self._heap and self._heap[0][0] <= now else None
+        if self._heap and self._heap[0][0] <= now:
+            return heapq.heappop(self._heap)
+        return None
 
     def schedule(self, wait: Wait, due: int) -> None:
         """Set when a wait is due; 0 is never."""

@@ -19,7 +19,11 @@ _PORTION: Final = 5000
 
 def list_roots(state: State) -> list[ElementInstance]:
     """Return the top-level process instances that are in memory."""
-    return [it for it in state.instances.values() if it.top is None and it.key != it.element.process.key]
+    return [
+        instance
+        for instance in state.instances.values()
+        if instance.top is None and instance.key != instance.element.process.key
+    ]
 
 
 def count_instances(state: State) -> int:
@@ -35,8 +39,10 @@ def count_users(state: State, process_key: int) -> int:
 
     if process_key not in state.processes:
         return 0
-    candidates = (it for it in state.instances.values() if it.rare_fields or it.element.scope is None)
-    roots = {it.root.key for it in candidates if uses(it)} - {process_key}
+    candidates = (
+        instance for instance in state.instances.values() if instance.rare_fields or instance.element.scope is None
+    )
+    roots = {instance.root.key for instance in candidates if uses(instance)} - {process_key}
     return len(roots) + state.pages.count("versions").get((str(process_key),), 0)
 
 
@@ -51,14 +57,22 @@ def count_waits(states: Iterable[State]) -> Counter[str]:
 
 def list_instance_keys(state: State, process_id: str, after: int, last_key: int) -> list[int]:
     """Return the next keys of a process's top-level instances."""
-    in_memory = (it.key for it in list_roots(state) if it.element.id == process_id)
+    in_memory = (root.key for root in list_roots(state) if root.element.id == process_id)
     return _list_next(state, in_memory, ("trees", process_id), after, last_key)
 
 
 def list_message_keys(state: State, name: str, correlation_key: str | None, after: int, last_key: int) -> list[int]:
     """Return the next keys of the messages with a name, and perhaps a correlation key."""
-    topic = (name,) if correlation_key is None else (name, correlation_key)
-    in_memory = (it.key for it in state.messages.values() if (it.name, it.correlation_key)[: len(topic)] == topic)
+    topic: tuple[str, ...]
+    if correlation_key is None:
+        topic = (name,)
+    else:
+        topic = (name, correlation_key)
+    in_memory = (
+        message.key
+        for message in state.messages.values()
+        if (message.name, message.correlation_key)[: len(topic)] == topic
+    )
     return _list_next(state, in_memory, ("messages", *topic), after, last_key)
 
 
@@ -71,14 +85,21 @@ def _list_next(state: State, in_memory: Iterable[int], name: tuple[str, ...], af
 
 def list_user_tasks(state: State) -> Iterator[Job]:
     """Yield the open user tasks. Commands may run between any two."""
-    after, last_key = 0, state.last_key
+    after = 0
+    last_key = state.last_key
     copies: dict[int, Wait] = {}
     while keys := _list_next(state, state.user_tasks, ("user tasks",), after, last_key):
         after = keys[-1]
         for key in sorted(keys, key=state.pages.find_page):
-            if (page := state.pages.find_page(key)) and key not in copies:
-                copies = state.pages.copy_waits(page)
-            if isinstance(task := copies[key] if page else state.user_tasks.get(key), Job):
+            page = state.pages.find_page(key)
+            task: Wait | None
+            if page:
+                if key not in copies:
+                    copies = state.pages.copy_waits(page)
+                task = copies[key]
+            else:
+                task = state.user_tasks.get(key)
+            if isinstance(task, Job):
                 yield task
 
 

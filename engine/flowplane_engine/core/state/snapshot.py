@@ -23,14 +23,17 @@ _ROW_BYTES: Final = 64
 
 def list_tables(state: State) -> rows.Tables:
     """Return the state for `write_tables`. It must not change until it is written."""
-    tables, pages = list_memory(state), state.pages
-    return add_pages(tables, pages.store, pages.totals) if pages.totals.pages else tables
+    tables = list_memory(state)
+    pages = state.pages
+    if pages.totals.pages:
+        return add_pages(tables, pages.store, pages.totals)
+    return tables
 
 
 def list_memory(state: State) -> rows.Tables:
     """Like `list_tables`, but without what is paged out."""
-    # A definition has no row.
-    instances = (it for it in state.instances.values() if it.key != it.element.process.key)
+    # The element instance that represents a process definition has no row.
+    instances = (instance for instance in state.instances.values() if instance.key != instance.element.process.key)
     return rows.Tables(
         state.partition,
         state.last_key,
@@ -90,7 +93,9 @@ def load_state(data: bytes | memoryview, prepare: Prepare = keep_in_memory) -> S
 def _load_definitions(tables: rows.Tables) -> State:
     state = State(tables.partition, tables.message_partitions or len(tables.other_partitions) + 1)
     state.partitions = tables.partitions or state.partitions
-    state.format, state.now, state.started_by_hour = tables.format, tables.now, tables.started_by_hour
+    state.format = tables.format
+    state.now = tables.now
+    state.started_by_hour = tables.started_by_hour
     state.last_key = state.last_rank = tables.last_key
     state.seal = tables.seal
     state.start_keys = tables.start_keys
@@ -112,8 +117,9 @@ def _load_definitions(tables: rows.Tables) -> State:
     for key in sorted(latest.values()):
         state.make_latest(state.processes[key])
     state.latest = {process_id: state.latest[process_id] for process_id in latest}
-    # An earlier release's snapshot does not tell, and no message that waits for its instance may be lost.
-    state.starts_after = {it: dict.fromkeys(names, 0) for it, names in state.starts_after.items()} | tables.starts_after
+    # An earlier release's snapshot lacks `starts_after`. With 0, every buffered message can still start its instance.
+    defaults = {process_id: dict.fromkeys(names, 0) for process_id, names in state.starts_after.items()}
+    state.starts_after = defaults | tables.starts_after
     return state
 
 
@@ -138,7 +144,8 @@ def _load_trees(state: State, tables: rows.Tables, make_room: Callable[[int], No
 
     instances = row_mapping.build_instances(state.processes, state.instances, list_rows())
     for row in rows.unpack(tables.waits, rows.WAITS):
-        _load_again(state, key := row.owner_key)
+        key = row.owner_key
+        _load_again(state, key)
         if key in state.processes:
             state.instances.setdefault(key, ElementInstance(key, state.processes[key].root, None))
         elif key not in state.instances:
@@ -150,7 +157,11 @@ def _load_trees(state: State, tables: rows.Tables, make_room: Callable[[int], No
 
 
 def _load_again(state: State, key: int) -> None:
-    """Wide trees whose rows alternate would be paged for each row. Such rows were in memory together, so they fit."""
+    """Load a tree that was paged out before all its rows were read, and keep it in memory if it is wide.
+
+    Wide trees whose rows alternate in the snapshot would otherwise be paged for each row. Such trees were in memory
+    together when the snapshot was written, so they fit.
+    """
     before = len(state.instances)
     state.pages.load(key)
     if len(state.instances) > before + FEW_CHILDREN:

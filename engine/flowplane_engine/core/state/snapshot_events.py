@@ -20,17 +20,32 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
 
     Each element instance is migrated to where it is, because the reader may know it from an earlier version.
     """
-    for p in rows.unpack(tables.processes, rows.PROCESSES):
-        yield e.ProcessDeployed(p.key, p.version, p.process_id, p.resource_name, p.xml, p.element_ids, p.start_messages)
+    for process in rows.unpack(tables.processes, rows.PROCESSES):
+        yield e.ProcessDeployed(
+            process.key,
+            process.version,
+            process.process_id,
+            process.resource_name,
+            process.xml,
+            process.element_ids,
+            process.start_messages,
+        )
     yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):
         yield from _list_instance_events(instance, tables.now)
-    yield from (e.AttachmentBegun(it) for it in rows.unpack(tables.attachments, rows.ATTACHMENTS) if it.id)
+    yield from (e.AttachmentBegun(row) for row in rows.unpack(tables.attachments, rows.ATTACHMENTS) if row.id)
     for wait in rows.unpack(tables.waits, rows.WAITS):
         yield from _list_wait_events(wait)
-    for m in rows.unpack(tables.messages, rows.MESSAGES):
-        yield e.MessagePublished(m.key, m.name, m.correlation_key, m.variables, m.expires_at, m.message_id)
-        yield from (e.MessageCorrelated(m.key, process_id) for process_id in m.received_by)
+    for message in rows.unpack(tables.messages, rows.MESSAGES):
+        yield e.MessagePublished(
+            message.key,
+            message.name,
+            message.correlation_key,
+            message.variables,
+            message.expires_at,
+            message.message_id,
+        )
+        yield from (e.MessageCorrelated(message.key, process_id) for process_id in message.received_by)
 
 
 def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
@@ -53,7 +68,9 @@ def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
         yield e.VariablesSet(row.key, row.variables)
     if row.items:
         yield e.LoopStarted(row.key, b"[%b]" % b",".join(row.items))
-        yield from (e.LoopItemCompleted(row.key, index, it) for index, it in enumerate(row.results) if it != b"null")
+        yield from (
+            e.LoopItemCompleted(row.key, index, result) for index, result in enumerate(row.results) if result != b"null"
+        )
     if row.kept_in:
         yield e.ElementLeft(row.key, e.Exit.KEPT)
     elif row.is_compensating:

@@ -35,10 +35,9 @@ from flowplane_engine.core.tables.resources import Resources
 from flowplane_engine.core.tables.snapshot_rows import ProcessRow
 from flowplane_engine.core.tables.start_keys import FirstStart, StartKeys
 from flowplane_engine.core.tables.topics import FEW_ENTRIES, Subscriptions, Topic
-from flowplane_engine.core.variables import values as documents
 from flowplane_engine.core.variables.open_variables import OpenScopes
 from flowplane_engine.languages.bpmn.graph import Behavior, ResourceKind
-from flowplane_engine.languages.variable_json import NO_VARIABLES
+from flowplane_engine.languages.variable_json import NO_VARIABLES, split_list
 
 if TYPE_CHECKING:
     from collections.abc import Callable, Iterable, Iterator
@@ -77,7 +76,7 @@ class State(WaitTables):
         self.processes = ProcessVersions(self.catalogue)
         self.attachments = AttachmentTable(self)
         self.latest: dict[str, Process] = {}
-        self.documents = OpenScopes()
+        self.open_scopes = OpenScopes()
         # The number of process instances started in each hour since 1970, for billing.
         self.started_by_hour: dict[int, int] = {}
         self.start_keys = StartKeys()
@@ -87,7 +86,7 @@ class State(WaitTables):
         # Instances on other partitions that wait for messages of this one, by name and correlation key.
         self.remote_subscriptions: Subscriptions[Subscribe] = Subscriptions()
         self.signals: deque[e.SignalPostponed] = deque()
-        # By the keys of their subscriptions. The first one has waited for the longest time.
+        # The backlogs by the keys of their subscriptions. The first backlog has waited for the longest time.
         self.backlogs: dict[int, e.BacklogPostponed] = {}
 
         # Message name -> process id -> the start event that it triggers, of the latest version.
@@ -100,10 +99,15 @@ class State(WaitTables):
 
     def apply_all(self, events: Iterable[e.Event]) -> None:
         """Apply events from the log."""
-        appliers, is_paged, instances, waits = self.appliers, self.pages.totals.pages, self.instances, self.waits
+        appliers = self.appliers
+        is_paged = self.pages.totals.pages
+        instances = self.instances
+        waits = self.waits
         for event in events:
-            if is_paged and (key := getattr(event, _TARGETS[type(event)], 0)) not in instances and key not in waits:
-                self.pages.load(key)
+            if is_paged:
+                key = getattr(event, _TARGETS[type(event)], 0)
+                if key not in instances and key not in waits:
+                    self.pages.load(key)
             appliers[type(event)](event)
 
     def next_key(self) -> int:
@@ -115,9 +119,11 @@ class State(WaitTables):
         return len(self.instances) + self.pages.count("elements").get((), 0)
 
     def find_instance(self, key: int) -> ElementInstance | None:
-        """Return an active element instance, which is loaded if need be. A definition is none."""
+        """Return an active element instance, which is loaded if need be. A definition's key gives None."""
         self.pages.load(key)
-        return None if key in self.processes else self.instances.get(key)
+        if key in self.processes:
+            return None
+        return self.instances.get(key)
 
     def find_wait(self, key: int) -> Wait | None:
         """Return a wait, which is loaded if need be."""
@@ -133,23 +139,29 @@ class State(WaitTables):
     def list_buffered(
         self, process_id: str, topic: Topic, *, after: int = 0, count: int = FEW_ENTRIES
     ) -> Iterator[Message]:
-        """Return the live messages after a key that a process has not got. The first `count` or 8 MB have no gaps."""
+        """Return the unexpired messages after a key that a process has not got.
+
+        Beyond the first `count` messages or 8 MB, those on disk may be missing.
+        """
         self.pages.load_messages(process_id, topic, after, count)
-        return (
-            it for it in self.messages.list_new_for(process_id, topic) if it.key > after and it.expires_at > self.now
-        )
+        messages = self.messages.list_new_for(process_id, topic)
+        return (message for message in messages if message.key > after and message.expires_at > self.now)
 
     def find_holder(self, process_id: str, correlation_key: str) -> int | None:
         """Return the key of the running instance that a message with this correlation key has started."""
+        if not correlation_key:
+            return None
         on_disk = (key for _, key, _ in self.pages.list_entries("locks", process_id, correlation_key))
-        return self.locked_keys.get((process_id, correlation_key)) or next(on_disk, None) if correlation_key else None
+        return self.locked_keys.get((process_id, correlation_key)) or next(on_disk, None)
 
     def find_remote_home(self, correlation_key: str) -> int:
         """Return the partition that messages with this correlation key belong to, or 0 if it is this one."""
         if not self.outboxes:
             return 0
         home = partition_of_message(correlation_key, self.message_partitions)
-        return 0 if home == self.partition else home
+        if home == self.partition:
+            return 0
+        return home
 
     def _find_appliers(self) -> dict[type[e.Event], Callable[[Any], None]]:
         return {
@@ -219,7 +231,8 @@ class State(WaitTables):
         self.resources.add(event.resource)
 
     def _delete_resource(self, event: e.ResourceDeleted) -> None:
-        if (key := event.key) in self.catalogue.deployed:
+        key = event.key
+        if key in self.catalogue.deployed:
             self.catalogue.delete(key)
         if key in self.resources.by_key:
             self.resources.remove(key)
@@ -247,7 +260,7 @@ class State(WaitTables):
             self._stop_starting(previous)
         earlier = self.starts_after.pop(process.id, {})
         if process.start_messages:
-            self.starts_after[process.id] = {it: earlier.get(it, self.last_key) for it in process.start_messages}
+            self.starts_after[process.id] = {name: earlier.get(name, self.last_key) for name in process.start_messages}
         self.latest[process.id] = process
         # Represents the definition, and owns the timers and signals that start instances.
         definition = self.instances[process.key] = ElementInstance(process.key, process.root, None)
@@ -256,12 +269,16 @@ class State(WaitTables):
 
     def _start_instance(self, event: e.InstanceStarted) -> None:
         process = self.processes[event.process_key]
-        parent = self.instances[event.parent_key] if event.parent_key else None
+        parent = None
+        if event.parent_key:
+            parent = self.instances[event.parent_key]
         instance = self._add_instance(event.key, process.root, parent)
         if event.traceparent:
             instance.traceparent = event.traceparent
         if event.business_id or event.tags or event.ends_after:
-            instance.business_id, instance.tags, instance.ends_after = event.business_id, event.tags, event.ends_after
+            instance.business_id = event.business_id
+            instance.tags = event.tags
+            instance.ends_after = event.ends_after
             instance.root.tree_size += instance.size - _EMPTY_ELEMENT_BYTES
         if event.fingerprint:
             self.start_keys.add(event.fingerprint, FirstStart(event.key, event.process_key), event.started_at)
@@ -308,8 +325,8 @@ class State(WaitTables):
             del self.waits[wait.key]
             self._remove_from_index(wait)
         instance.waits = ()
-        if not isinstance(instance.document, bytes):
-            self.documents.close(instance)
+        if not isinstance(instance.stored_variables, bytes):
+            self.open_scopes.close(instance)
         root = instance.top or instance
         root.tree_size -= instance.size
         if instance.rare_fields:
@@ -331,13 +348,14 @@ class State(WaitTables):
 
     def _set_variables(self, event: e.VariablesSet) -> None:
         instance = self.instances[event.key]
-        before = len(instance.document)
-        self.documents.write(instance, event.variables)
-        instance.root.tree_size += len(instance.document) - before
+        before = len(instance.stored_variables)
+        self.open_scopes.write(instance, event.variables)
+        instance.root.tree_size += len(instance.stored_variables) - before
 
     def _start_loop(self, event: e.LoopStarted) -> None:
         instance = self.instances[event.key]
-        before, instance.loop = instance.size, LoopProgress(documents.split_list(event.items))
+        before = instance.size
+        instance.loop = LoopProgress(split_list(event.items))
         instance.root.tree_size += instance.size - before
 
     def _complete_item(self, event: e.LoopItemCompleted) -> None:
@@ -355,7 +373,8 @@ class State(WaitTables):
 
     def _change_listening(self, event: e.ListeningChanged) -> None:
         instance = self.instances[event.key]
-        before, instance.listening = instance.size, event.listening
+        before = instance.size
+        instance.listening = event.listening
         instance.root.tree_size += instance.size - before
 
     def _advance_listeners(self, event: e.ListenersAdvanced) -> None:
@@ -367,7 +386,8 @@ class State(WaitTables):
     def _start_compensation(self, event: e.CompensationStarted) -> None:
         instance = self.instances[event.scope_key].take_kept(event.key)
         parent = self.instances[event.parent_key]
-        instance.parent, instance.is_compensating = parent, True
+        instance.parent = parent
+        instance.is_compensating = True
         self.instances[event.key] = instance
         parent.link_child(instance)
 
@@ -378,7 +398,8 @@ class State(WaitTables):
         if instance.correlation_key:
             del self.locked_keys[instance.element.process.id, instance.correlation_key]
             self.locked_keys[element.process.id, instance.correlation_key] = instance.key
-        instance.element, instance.child_index = element, None
+        instance.element = element
+        instance.child_index = None
         instance.open_joins = None
         if self.paused:
             self._update_holds([instance] if instance.top else instance.walk())
@@ -419,7 +440,8 @@ class State(WaitTables):
         self.partitions = event.partition
         for other in range(1, event.partition + 1):
             if other != self.partition and other not in self.outboxes:
-                self.outboxes[other], self.received[other] = Outbox(), 0
+                self.outboxes[other] = Outbox()
+                self.received[other] = 0
         if self.partition == event.partition:
             self.last_key = max(self.last_key, event.last_key)
         elif self.partition == FIRST_PARTITION:
@@ -427,8 +449,11 @@ class State(WaitTables):
                 self.outboxes[event.partition].add(request)
 
     def _send_request(self, event: e.RequestSent) -> None:
-        for receiver in self.outboxes if event.receiver == ALL_OTHERS else (event.receiver,):
-            self.outboxes[receiver].add(event.request)
+        if event.receiver == ALL_OTHERS:
+            for outbox in self.outboxes.values():
+                outbox.add(event.request)
+        else:
+            self.outboxes[event.receiver].add(event.request)
 
     def _receive_request(self, event: e.RequestReceived) -> None:
         self.received[event.sender] = event.number
@@ -447,7 +472,7 @@ class State(WaitTables):
     # Loading ----------------------------------------------------------------------------------------------------------
 
     def lock_key(self, instance: ElementInstance) -> None:
-        """Index an instance from a snapshot or a page."""
+        """Lock the correlation key of an instance from a snapshot or a page, if a message has started it."""
         if instance.rare_fields and instance.correlation_key:
             self.locked_keys[instance.element.process.id, instance.correlation_key] = instance.key
 
@@ -463,8 +488,8 @@ class State(WaitTables):
             for wait in instance.waits:
                 del self.waits[wait.key]
                 self._remove_from_index(wait)
-            if not isinstance(instance.document, bytes):
-                self.documents.close(instance)
+            if not isinstance(instance.stored_variables, bytes):
+                self.open_scopes.close(instance)
             if instance.rare_fields and instance.correlation_key:
                 self.locked_keys.pop((instance.element.process.id, instance.correlation_key), None)
             instance.unlink()

@@ -1,4 +1,4 @@
-"""Spares a replay the compiling of versions that the next records replace."""
+"""Speeds up a replay: of consecutive deployments of a process, only the last version is compiled."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class VersionRun:
         self._latest: dict[str, int] = {}
 
     def take(self, events: Sequence[e.Event]) -> bool:
-        """Apply events and return True, or finish and leave them to the caller."""
+        """Apply events that need no compiled process and return True. Otherwise only `finish`, and return False."""
         if not all(map(self._can_wait, events)):
             self.finish()
             return False
@@ -36,7 +36,8 @@ class VersionRun:
 
     def finish(self) -> None:
         """Compile the last version of each process."""
-        keys, self._latest = sorted(self._latest.values()), {}
+        keys = sorted(self._latest.values())
+        self._latest = {}
         for key in keys:
             self._state.make_latest(self._state.processes[key])
 

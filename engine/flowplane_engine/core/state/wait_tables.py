@@ -47,7 +47,7 @@ class WaitTables:
         self.user_tasks: dict[int, Job] = {}
         self.message_subscriptions: Subscriptions[MessageSubscription] = Subscriptions(is_by_key=True)
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
-        # By each scope whose variables they see, so that a write need not search the instances in its scope.
+        # Conditions are listed under each scope whose variables they see, so that a write need not search for them.
         self.condition_subscriptions: dict[int, dict[Condition, dict[int, ConditionSubscription]]] = {}
         self.due = DueTimes(self.waits, self.messages, pages)
         # The ids of the paused processes, and the keys of the instance trees that an incident stops.
@@ -90,7 +90,10 @@ class WaitTables:
     def _end_wait(self, event: e.WaitEnded | e.JobCancelled | e.JobDenied) -> None:
         wait = self.waits.pop(event.key)
         waits = wait.owner.waits
-        wait.owner.waits = () if len(waits) == 1 else tuple(other for other in waits if other is not wait)
+        if len(waits) == 1:
+            wait.owner.waits = ()
+        else:
+            wait.owner.waits = tuple(other for other in waits if other is not wait)
         self._remove_from_index(wait)
 
     def _remove_from_index(self, wait: Wait) -> None:
@@ -132,13 +135,17 @@ class WaitTables:
 
     def _release_job(self, event: e.JobReleased) -> None:
         job = self._job(event.key)
-        job.is_active, job.is_blocked, job.due = False, False, 0
+        job.is_active = False
+        job.is_blocked = False
+        job.due = 0
         self._offer_job(job)
 
     def _fail_job(self, event: e.JobFailed) -> None:
         job = self._job(event.key)
         self._hide_job(job)
-        job.is_active, job.is_blocked, job.retries = False, event.retries < 1, event.retries
+        job.is_active = False
+        job.is_blocked = event.retries < 1
+        job.retries = event.retries
         self.due.schedule(job, event.retry_at)
         if not event.retry_at and not job.is_blocked:
             self._offer_job(job)
@@ -161,7 +168,11 @@ class WaitTables:
 
     def _offer_job(self, job: Job) -> None:
         # A snapshot has no ranks, and its jobs get their keys instead.
-        job.rank = self.last_rank = job.key if job.key > self.last_rank else self.last_rank + 1
+        if job.key > self.last_rank:
+            self.last_rank = job.key
+        else:
+            self.last_rank += 1
+        job.rank = self.last_rank
         if not ((self.paused or self.stopped) and self.is_held(job.owner)):
             self._find_queue(job.type)[job.key] = job
 
@@ -256,22 +267,27 @@ class WaitTables:
             case ConditionSubscription():
                 self._index_condition(wait)
 
-    # What stands still ------------------------------------------------------------------------------------------------
+    # Paused processes and stopped trees -------------------------------------------------------------------------------
 
     def is_held(self, instance: ElementInstance) -> bool:
         """Return whether an instance's jobs, timers and postponed steps must wait.
 
-        A result or event still moves it to its next wait. Otherwise a later one would overwrite its variables.
+        A job's result or an event still moves a held instance to its next wait. Otherwise a later result or event would
+        overwrite the variables of the first.
         """
-        root, paused = instance.top or instance, self.paused
+        root = instance.top or instance
+        paused = self.paused
         return root.key in self.stopped or root.element.id in paused or instance.element.process.id in paused
 
     def _change_controls(self, event: e.ControlsChanged) -> None:
         ids = self.paused.symmetric_difference(event.controls.paused)
-        self.controls, self.paused = event.controls, frozenset(event.controls.paused)
+        self.controls = event.controls
+        self.paused = frozenset(event.controls.paused)
         self.pages.count_jobs()
         self._update_holds(
-            it for it in self.instances.values() if it.element.process.id in ids or it.root.element.id in ids
+            instance
+            for instance in self.instances.values()
+            if instance.element.process.id in ids or instance.root.element.id in ids
         )
 
     def _update_holds(self, instances: Iterable[ElementInstance]) -> None:
@@ -279,6 +295,9 @@ class WaitTables:
             is_held = self.is_held(instance)
             for wait in instance.waits:
                 if isinstance(wait, Job) and wait.is_ready:
-                    (self._hide_job if is_held else self._offer_again)(wait)
+                    if is_held:
+                        self._hide_job(wait)
+                    else:
+                        self._offer_again(wait)
                 elif not is_held:
                     self.due.schedule(wait, wait.due)

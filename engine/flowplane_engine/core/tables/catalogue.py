@@ -34,7 +34,7 @@ class VersionCatalogue:
             self._highest[kind, model_id] = max(self._highest.get((kind, model_id), 0), version)
 
     def delete(self, key: int) -> None:
-        """Let nothing find a key's versions any more."""
+        """Mark the versions under a key as deleted. Their numbers are never used again."""
         self.deleted[key] = self.deployed.pop(key)
         for kind, model_id, version in self.deleted[key]:
             # A salvaged first partition may have given out a number twice.
@@ -54,7 +54,7 @@ class VersionCatalogue:
         return self._keys.get((kind, model_id), {})
 
     def find_latest(self, kind: ResourceKind, model_id: str, without: int = 0) -> int:
-        """Return the key of the latest version apart from one, or 0."""
+        """Return the key of the latest version, ignoring the key `without`, or 0."""
         return max((key for key in self.list_keys(kind, model_id).values() if key != without), default=0)
 
     def next_version(self, kind: ResourceKind, model_id: str) -> int:

@@ -37,7 +37,9 @@ def read_models(
     if name.strip().lower().endswith(".form"):
         return [_read_form(content, content in deployed_forms)]
     root = parse_new_file(content)
-    return [read_file(root, content)] if document.has_decisions(root) else read_processes(root, content)
+    if document.has_decisions(root):
+        return [read_file(root, content)]
+    return read_processes(root, content)
 
 
 def _read_form(content: bytes, is_deployed: bool) -> Form:
@@ -45,15 +47,24 @@ def _read_form(content: bytes, is_deployed: bool) -> Form:
     try:
         form = json.loads(content, parse_constant=constants.append)
     except (ValueError, RecursionError) as error:
-        where = f" (line {error.lineno})" if isinstance(error, json.JSONDecodeError) else ""
+        if isinstance(error, json.JSONDecodeError):
+            where = f" (line {error.lineno})"
+        else:
+            where = ""
         raise ModelError([f"The form is not valid JSON in UTF-8{where}."]) from None
-    form_id = form.get("id") if isinstance(form, dict) else None
+    if isinstance(form, dict):
+        form_id = form.get("id")
+    else:
+        form_id = None
     if not isinstance(form_id, str) or not form_id.strip() or not form_id.isprintable():
         raise ModelError(["The form has no id."])
-    problems = [f"The form has {it}, which is not valid JSON: write a number, a text or null." for it in constants[:1]]
+    problems = [
+        f"The form has {constant}, which is not valid JSON: write a number, a text or null."
+        for constant in constants[:1]
+    ]
     if problems and not is_deployed:
         raise ModelError(problems)
-    warnings = [ModelWarning("", WarningCode.INVALID_FORM, it) for it in problems]
+    warnings = [ModelWarning("", WarningCode.INVALID_FORM, problem) for problem in problems]
     return Form(form_id.strip(), content, warnings=warnings)
 
 
@@ -64,4 +75,6 @@ def read_form_tag(content: bytes) -> str:
     except (ValueError, RecursionError):
         # A replay may have less of the stack left than the deployment had.
         return ""
-    return tag.strip() if isinstance(tag, str) else ""
+    if isinstance(tag, str):
+        return tag.strip()
+    return ""

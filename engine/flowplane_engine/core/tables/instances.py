@@ -39,7 +39,9 @@ class _RareField(Generic[T]):
 
     def __get__(self, instance: ElementInstance, _: type) -> T:
         fields: dict[object, T] | None = instance.rare_fields
-        return self._default if fields is None else fields.get(self, self._default)
+        if fields is None:
+            return self._default
+        return fields.get(self, self._default)
 
     def __set__(self, instance: ElementInstance, value: T) -> None:
         if instance.rare_fields is not None:
@@ -53,11 +55,11 @@ class ElementInstance:
 
     Attributes:
         parent: the instance around it; for a called process the call activity; None for a top-level process instance.
-        top: its `root`, or None if it is that itself.
+        top: its `root`, or None if the instance is the root itself.
         tree_size: of a root, the `size` of all instances and waits in it.
         position: the incoming flow that its token took, or its item in a loop; -1 when there is neither.
         entered_children: how many children it has had. In a loop this is the next item.
-        document: the variables of this scope.
+        stored_variables: the variables of this scope, as JSON or, if they are large and in use, taken apart.
         arrived_flows: at a joining gateway, the flows whose tokens are here.
         first_child, last_child, next_sibling, previous_sibling: the linked list of an instance's active children.
         kept: activities that completed in here and can be compensated.
@@ -66,13 +68,12 @@ class ElementInstance:
         traceparent: of a process instance; see `core.flow.tracing`.
         business_id, tags: what the client has named a top-level instance.
         ends_after: the ids of the elements whose end terminates a top-level instance.
-        child_index: what `group_children` has found among many.
+        child_index: the cached result of `group_children`, for an instance with many children.
         open_joins: for a gateway and a flow, the keys of instances that `core.flow.joins` has found without its token.
     """
 
     __slots__ = (
         "child_count",
-        "document",
         "element",
         "entered_children",
         "first_child",
@@ -84,6 +85,7 @@ class ElementInstance:
         "position",
         "previous_sibling",
         "rare_fields",
+        "stored_variables",
         "top",
         "tree_size",
         "waits",
@@ -105,7 +107,9 @@ class ElementInstance:
         self.key = key
         self.element = element
         self.parent = parent
-        self.top: ElementInstance | None = parent and (parent.top or parent)
+        self.top: ElementInstance | None = None
+        if parent is not None:
+            self.top = parent.top or parent
         self.tree_size = 0
         self.position = -1
         # A linked list takes a fifth of the memory of a dictionary with one child, and most scopes have just one.
@@ -115,7 +119,7 @@ class ElementInstance:
         self.next_sibling: ElementInstance | None = None
         self.child_count = 0
         self.entered_children = 0
-        self.document: bytes | OpenVariables = NO_VARIABLES
+        self.stored_variables: bytes | OpenVariables = NO_VARIABLES
         self.waits: tuple[Wait, ...] = ()
         self.is_compensating = False
         self.rare_fields: dict[object, Any] | None = None
@@ -127,7 +131,7 @@ class ElementInstance:
     @property
     def variables(self) -> bytes:
         """The variables of this scope as JSON."""
-        return self.document.__bytes__()
+        return self.stored_variables.__bytes__()
 
     @property
     def is_process_instance(self) -> bool:
@@ -150,11 +154,11 @@ class ElementInstance:
 
     @property
     def size(self) -> int:
-        """Roughly the bytes of memory that it takes, without its waits and what is in it."""
-        size = ELEMENT_BYTES + len(self.document)
+        """Roughly the bytes of memory that the instance takes, without its waits and children."""
+        size = ELEMENT_BYTES + len(self.stored_variables)
         if self.rare_fields:
             if self.parent is None:
-                size += len(self.business_id) + sum(ITEM_BYTES + len(it) for it in self.tags + self.ends_after)
+                size += len(self.business_id) + sum(ITEM_BYTES + len(text) for text in self.tags + self.ends_after)
             elif (loop := self.loop) is not None:
                 size += loop.size
             if (listening := self.listening) is not None:
@@ -199,7 +203,8 @@ class ElementInstance:
         if last is None:
             self.first_child = child
         else:
-            last.next_sibling, child.previous_sibling = child, last
+            last.next_sibling = child
+            child.previous_sibling = last
         self.last_child = child
         self.child_count += 1
         if self.child_count > FEW_CHILDREN and (groups := self.child_index) is not None:
@@ -207,7 +212,8 @@ class ElementInstance:
 
     def remove_child(self, child: ElementInstance) -> None:
         """Remove a child."""
-        previous, following = child.previous_sibling, child.next_sibling
+        previous = child.previous_sibling
+        following = child.next_sibling
         if previous is None:
             self.first_child = following
         else:
@@ -237,12 +243,13 @@ class ElementInstance:
         return instance
 
     def drop_kept(self) -> int:
-        """Forget the kept activities and return their size. They refer to this one, so they would outlive it."""
-        kept, self.kept = self.kept, NO_INSTANCES
-        return sum(it.size + it.drop_kept() for it in kept.values())
+        """Forget the kept activities and return their size. They refer to this instance, so they would form a cycle."""
+        kept = self.kept
+        self.kept = NO_INSTANCES
+        return sum(activity.size + activity.drop_kept() for activity in kept.values())
 
     def unlink(self) -> None:
-        """Forget all that is in it, so that no cycle keeps a tree in memory. The scopes around it stay known."""
+        """Forget the children, siblings and waits, so that no cycle keeps a tree in memory. The parent stays known."""
         self.first_child = self.last_child = self.previous_sibling = self.next_sibling = None
         self.waits = ()
         if self.rare_fields:
@@ -251,8 +258,11 @@ class ElementInstance:
 
     def forget_progress(self) -> None:
         """Drop what only an active instance needs."""
-        self.position, self.entered_children = -1, 0
-        self.arrived_flows, self.loop, self.listening = (), None, None
+        self.position = -1
+        self.entered_children = 0
+        self.arrived_flows = ()
+        self.loop = None
+        self.listening = None
 
     def walk(self) -> Iterator[ElementInstance]:
         """Yield this instance and its active descendants in pre-order."""
@@ -367,7 +377,7 @@ class MessageSubscription(_Wait):
 
     @property
     def size(self) -> int:
-        """See `_Wait`. Most have a topic of their own."""
+        """See `_Wait`. Most subscriptions also need an index entry for a topic of their own."""
         return 2 * _WAIT_BYTES + len(self.name) + len(self.correlation_key)
 
     @property
@@ -421,7 +431,9 @@ class ConditionSubscription(_Wait):
     @property
     def incident(self) -> Incident | None:
         """The open incident of its last check."""
-        return next((it for it in self.owner.waits if isinstance(it, Incident) and it.wait_key == self.key), None)
+        return next(
+            (wait for wait in self.owner.waits if isinstance(wait, Incident) and wait.wait_key == self.key), None
+        )
 
 
 class Incident(_Wait):
@@ -445,7 +457,7 @@ class Incident(_Wait):
 
     @property
     def stops_tree(self) -> bool:
-        """Whether it holds everything in its owner (`State.is_held`)."""
+        """Whether the incident stops its owner's whole instance tree (`State.is_held`)."""
         return self.wait_key == self.owner.key
 
 
@@ -465,7 +477,7 @@ Wait: TypeAlias = Job | Subscription | Incident | PostponedStep
 
 def find_task(instance: ElementInstance) -> Job | None:
     """Return an element instance's open user task."""
-    return next((it for it in instance.waits if isinstance(it, Job) and it.type == NATIVE_USER_TASK_TYPE), None)
+    return next((wait for wait in instance.waits if isinstance(wait, Job) and wait.type == NATIVE_USER_TASK_TYPE), None)
 
 
 def element_of(owner: ElementInstance, index: int) -> Element:
@@ -476,5 +488,5 @@ def element_of(owner: ElementInstance, index: int) -> Element:
 
 
 def _copy(text: str) -> str:
-    """Return a text of its own, as after a restart. If rows shared one, a node could accept more than it can load."""
+    """Return a copy of a text. Rows share no texts after a restart, so a node could otherwise fail to load them."""
     return f"{text} "[:-1]

@@ -10,10 +10,10 @@ from flowplane_engine.core.tables.instances import Job
 
 
 class JobQueue(OrderedDict[int, Job]):
-    """Those in memory, by their keys. A plain dictionary gets slow when its first entries are always taken.
+    """The ready jobs in memory, by their keys. A plain dictionary gets slow when its first entries are always taken.
 
     Attributes:
-        paged: how many more are on disk.
+        paged: how many more ready jobs are on disk.
     """
 
     paged = 0
@@ -21,7 +21,7 @@ class JobQueue(OrderedDict[int, Job]):
 
     @property
     def total(self) -> int:
-        """How many there are in memory and on disk."""
+        """The number of ready jobs in memory and on disk."""
         return len(self) + self.paged
 
     def insert(self, job: Job) -> None:
@@ -31,7 +31,7 @@ class JobQueue(OrderedDict[int, Job]):
         self._unsorted_until = max(self._unsorted_until, job.rank)
 
     def list_first(self, limit: int) -> list[Job]:
-        """Return the first ones in memory."""
+        """Return the first jobs in memory, in the order of their ranks."""
         if until := self._unsorted_until:
             self._unsorted_until = 0
             unsorted = takewhile(lambda job: job.rank <= until, self.values())

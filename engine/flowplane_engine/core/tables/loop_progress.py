@@ -18,7 +18,7 @@ _NULL = b"null"
 class LoopProgress:
     """The items of a multi-instance activity, and the results so far. Once it has ended no further item begins.
 
-    An ad hoc subprocess has one without items.
+    The progress of an ad hoc subprocess has results, but no items.
     """
 
     __slots__ = (
@@ -38,7 +38,10 @@ class LoopProgress:
         self._values: list[Any] | None = None
         self._changed: list[int] = []
         self.items = list(items)
-        self.results = [_NULL if it == _NULL else it for it in results] or [_NULL] * len(self.items)
+        if results:
+            self.results = [_NULL if result == _NULL else result for result in results]
+        else:
+            self.results = [_NULL] * len(self.items)
         self.size_of_items = sum(map(len, self.items)) + ITEM_BYTES * len(self.items)
         self.size_of_results = sum(map(len, self.results))
 

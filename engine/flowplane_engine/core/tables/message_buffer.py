@@ -48,9 +48,15 @@ class Message:
         return measure_message(self)
 
 
-def measure_message(it: Message | MessageRow) -> int:
+def measure_message(message: Message | MessageRow) -> int:
     """See `Message.size`."""
-    return MESSAGE_BYTES + len(it.variables) + len(it.name) + len(it.correlation_key) + len(it.message_id)
+    return (
+        MESSAGE_BYTES
+        + len(message.variables)
+        + len(message.name)
+        + len(message.correlation_key)
+        + len(message.message_id)
+    )
 
 
 class MessageBuffer(dict[int, Message]):
@@ -88,7 +94,8 @@ class MessageBuffer(dict[int, Message]):
         message = self.pop(key)
         topic = message.name, message.correlation_key
         discard(self.by_topic, topic, key)
-        if self.by_id.get(full_id := (*topic, message.message_id)) is message:
+        full_id = (*topic, message.message_id)
+        if self.by_id.get(full_id) is message:
             del self.by_id[full_id]
         if topic not in self.by_topic:
             self._queues.pop(topic, None)
@@ -118,7 +125,9 @@ class MessageBuffer(dict[int, Message]):
             return ()
         queue = self._queues.get(topic, {}).get(process_id)
         if queue is None:
-            queue = OrderedDict((key, it) for key, it in sorted(messages.items()) if process_id not in it.received_by)
+            queue = OrderedDict(
+                (key, message) for key, message in sorted(messages.items()) if process_id not in message.received_by
+            )
             if len(messages) > FEW_ENTRIES:
                 self._queues.setdefault(topic, {})[process_id] = queue
         return queue.values()
@@ -128,7 +137,7 @@ class MessageBuffer(dict[int, Message]):
             self.count_unreceived(message.name, sign * message.size)
 
     def count_unreceived(self, name: str, change: int) -> None:
-        """Add bytes, or take them away."""
+        """Change the counted bytes of the messages with a name that no process has got."""
         self.unreceived_bytes += change
         self.unreceived_by_name[name] += change
         if not self.unreceived_by_name[name]:

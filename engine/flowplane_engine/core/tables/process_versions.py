@@ -49,9 +49,9 @@ class ProcessVersions(Mapping[int, Process]):
 
     @property
     def size(self) -> int:
-        """Roughly the bytes of memory that they take."""
-        compiled = sum(len(it.xml) for it in self._compiled.values())
-        return MODEL_FACTOR * compiled + sum(len(it.xml) for it in self._packed.values())
+        """Roughly the bytes of memory that all versions take."""
+        compiled = sum(len(process.xml) for process in self._compiled.values())
+        return MODEL_FACTOR * compiled + sum(len(row.xml) for row in self._packed.values())
 
     def add(self, row: ProcessRow) -> None:
         """Add a version."""
@@ -73,7 +73,7 @@ class ProcessVersions(Mapping[int, Process]):
         if key not in self._tags:
             row = self.read_row(key)
             processes = document.children(document.parse_xml(row.xml), "process")
-            own = next(it for it in processes if document.attribute(it, "id") == row.process_id)
+            own = next(process for process in processes if document.attribute(process, "id") == row.process_id)
             self._tags[key] = document.read_version_tag(own)
         return self._tags[key]
 
@@ -91,7 +91,9 @@ class ProcessVersions(Mapping[int, Process]):
             gc.collect()
         self._compiled_bytes += len(row.xml)
         process = restore_process(row.xml, row.process_id, row.element_ids, row.key, row.version)
-        process.resource_name, process.start_messages = row.resource_name, row.start_messages
+        process.resource_name = row.resource_name
+        process.start_messages = row.start_messages
         process.bound = row.bound
-        self._compiled[row.key], self._tags[row.key] = process, process.version_tag
+        self._compiled[row.key] = process
+        self._tags[row.key] = process.version_tag
         return process

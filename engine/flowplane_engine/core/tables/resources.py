@@ -51,10 +51,11 @@ class Resources:
         file = self._compile(resource.key)
         self.latest_files[file.id] = file
         for decision in file.decisions:
-            self.decisions[decision.key], self.latest_decisions[decision.id] = resource, decision
-        names = [(ResourceKind.DECISION, it.id, it.version) for it in file.decisions]
+            self.decisions[decision.key] = resource
+            self.latest_decisions[decision.id] = decision
+        names = [(ResourceKind.DECISION, decision.id, decision.version) for decision in file.decisions]
         self._catalogue.add(resource.key, [(ResourceKind.DMN_FILE, file.id, file.version), *names])
-        self.tags[resource.key] = {it.id: it.version_tag for it in file.decisions}
+        self.tags[resource.key] = {decision.id: decision.version_tag for decision in file.decisions}
 
     def remove(self, key: int) -> None:
         """Remove a version that the catalogue has deleted. Where it was the latest, the one before takes its place."""
@@ -82,19 +83,21 @@ class Resources:
         """Return a decision of a file."""
         if (latest := self.latest_decisions[decision_id]).file.key == file_key:
             return latest
-        return next(it for it in self._compile(file_key).decisions if it.id == decision_id)
+        return next(decision for decision in self._compile(file_key).decisions if decision.id == decision_id)
 
     def find_decision(self, key: int) -> Decision | None:
         """Return a version of a decision."""
         if (resource := self.decisions.get(key)) is None:
             return None
-        return self.read_decision(resource.key, next(id_ for id_, it in resource.decisions.items() if it[0] == key))
+        decision_id = next(name for name, (decision_key, _) in resource.decisions.items() if decision_key == key)
+        return self.read_decision(resource.key, decision_id)
 
     def _read_file(self, key: int) -> DecisionFile:
         resource = self.by_key[key]
         assert isinstance(resource, AddDecisions)
         file = restore_file(resource.content)
-        file.key, file.version = resource.key, resource.version
+        file.key = resource.key
+        file.version = resource.version
         for decision in file.decisions:
             decision.key, decision.version = resource.decisions[decision.id]
         return file

@@ -225,13 +225,15 @@ def pack(rows: Iterable[object]) -> list[memoryview]:
 
 
 def _make_blocks(rows: Iterable[object]) -> Iterator[bytes]:
-    block, count = bytearray(), 0
+    block = bytearray()
+    count = 0
     for row in rows:
         _encoder.encode_into(row, block, -1)
         count += 1
         if len(block) >= _BLOCK_BYTES:
             yield _LIST_HEAD.pack(_LIST_TAG, count) + block
-            block, count = bytearray(), 0
+            block = bytearray()
+            count = 0
     if count:
         yield _LIST_HEAD.pack(_LIST_TAG, count) + block
 
@@ -242,7 +244,8 @@ def write_tables(tables: Tables, file: BinaryIO) -> None:
 
 
 def _write_list(values: Iterable[object], file: BinaryIO) -> None:
-    start, count = file.tell(), 0
+    start = file.tell()
+    count = 0
     file.write(bytes(_LIST_HEAD.size))
     for value in values:
         count += 1
@@ -261,8 +264,11 @@ def _write_list(values: Iterable[object], file: BinaryIO) -> None:
 def unpack(blocks: list[memoryview], decoder: msgspec.msgpack.Decoder[list[_T]]) -> Iterator[_T]:
     """Yield the rows of a table."""
     for block in blocks:
-        # Before release 1.7.0, a block had a thousand rows of any size.
-        for piece in _make_blocks(_split_block(block)) if len(block) > 8 * _BLOCK_BYTES else (block,):
+        pieces: Iterable[bytes | memoryview] = (block,)
+        if len(block) > 8 * _BLOCK_BYTES:
+            # Before release 1.7.0, a block had a thousand rows of any size.
+            pieces = _make_blocks(_split_block(block))
+        for piece in pieces:
             yield from decoder.decode(piece)
             if isinstance(block.obj, mmap.mmap):
                 # The pages that were read would count as this process's memory.

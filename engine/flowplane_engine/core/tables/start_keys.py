@@ -21,7 +21,7 @@ _KEY_BYTES: Final = 16
 _REQUEST_BYTES: Final = 8
 # A fingerprint, the keys of the instance and of its process, and the hour of the start.
 _RECORD: Final = struct.Struct(f">{_KEY_BYTES + _REQUEST_BYTES}sqqI")
-# A lookup scans one of these, which takes microseconds among a million keys.
+# A lookup scans one shard, which takes microseconds among a million keys.
 _SHARDS: Final = 1024
 _MEMORY_SHARE: Final = 10
 _BYTES_WITHOUT_LIMIT: Final = 128 * 1024 * 1024
@@ -60,7 +60,9 @@ class StartKeys(msgspec.Struct, array_like=True):
         Raises:
             CommandRejected: its key came with another request.
         """
-        position = self._find_shard(fingerprint).rfind(fingerprint[:_KEY_BYTES]) if self.shards else -1
+        if not self.shards:
+            return None
+        position = self._find_shard(fingerprint).rfind(fingerprint[:_KEY_BYTES])
         if position < 0:
             return None
         known, instance_key, process_key, hour = _RECORD.unpack_from(self._find_shard(fingerprint), position)
@@ -108,4 +110,5 @@ class StartKeys(msgspec.Struct, array_like=True):
 
 def _keep_from(hour: int, shard: bytearray) -> bytearray:
     positions = range(0, len(shard), _RECORD.size)
-    return shard[_RECORD.size * bisect_left(positions, hour, key=lambda it: _RECORD.unpack_from(shard, it)[-1]) :]
+    expired = bisect_left(positions, hour, key=lambda position: _RECORD.unpack_from(shard, position)[-1])
+    return shard[_RECORD.size * expired :]

@@ -10,7 +10,7 @@ from collections import OrderedDict
 from typing import TYPE_CHECKING, Any, Final, Generic, Protocol, TypeAlias, TypeVar
 
 if TYPE_CHECKING:
-    from collections.abc import Mapping
+    from collections.abc import Iterable, Mapping
 
 Topic: TypeAlias = tuple[str, str]
 FEW_ENTRIES: Final = 8
@@ -61,11 +61,15 @@ class Subscriptions(dict[Topic, dict[int, _S]], Generic[_S]):
                 del self._queues[topic]
 
     def by_process(self, topic: Topic) -> Mapping[str, OrderedDict[int, _S]]:
-        """Return a topic's subscriptions for each process. The oldest come first, in both."""
+        """Return a topic's subscriptions by process, the oldest first. Processes are ordered by their oldest one."""
         queues = self._queues.get(topic)
         if queues is None:
-            queues, subscriptions = {}, self.get(topic, {})
-            for key in sorted(subscriptions) if self._is_by_key else subscriptions:
+            queues = {}
+            subscriptions = self.get(topic, {})
+            keys: Iterable[int] = subscriptions
+            if self._is_by_key:
+                keys = sorted(subscriptions)
+            for key in keys:
                 queues.setdefault(subscriptions[key].process_id, OrderedDict())[key] = subscriptions[key]
             if len(subscriptions) > FEW_ENTRIES:
                 self._queues[topic] = queues

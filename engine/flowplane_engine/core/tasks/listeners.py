@@ -19,7 +19,7 @@ from flowplane_engine.core.records.events import (
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.tables.instances import Incident, Job, Subscription
 from flowplane_engine.core.tasks import task_listeners
-from flowplane_engine.core.variables import values as documents
+from flowplane_engine.core.variables import values
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
@@ -35,7 +35,10 @@ _BEGINNINGS = ListenerEvent.START, ListenerEvent.BEFORE_ALL
 
 
 def take_step(tokens: Tokens, instance: ElementInstance, step: Step) -> bool:
-    """Do a step in place of the element if listeners are due, and return whether they were. Raises as steps do."""
+    """Do a step in place of the element if listeners are due, and return whether they were.
+
+    Raises `EvaluationError`, `CannotContinue` or `StepHeld`.
+    """
     listening = instance.listening
     if listening is None:
         return not instance.is_compensating and _begin_start_listeners(tokens, instance, step)
@@ -50,7 +53,7 @@ def take_step(tokens: Tokens, instance: ElementInstance, step: Step) -> bool:
     elif listening.event.is_of_task:
         task_listeners.apply_change(tokens, instance, listening)
     elif step is Step.BEGIN and listening.done == len(listeners) and _map_start_event(tokens, instance):
-        # Counted like one more listener, so that it happens once.
+        # The start event's mapping is counted like one more listener, so that it happens once.
         tokens.emit(ListenersAdvanced(instance.key, listening.done + 1))
         tokens.steps.append((instance, step))
     else:
@@ -61,22 +64,28 @@ def take_step(tokens: Tokens, instance: ElementInstance, step: Step) -> bool:
 def _step_of(listening: Listening) -> Step:
     if listening.is_finishing:
         return Step.FINISH
-    return Step.BEGIN if listening.event in _BEGINNINGS else Step.CONTINUE
+    if listening.event in _BEGINNINGS:
+        return Step.BEGIN
+    return Step.CONTINUE
 
 
 def _is_waiting(instance: ElementInstance, listening: Listening, step: Step) -> bool:
     if listening.event is ListenerEvent.UNSPECIFIED or (instance.is_cancelled and instance.child_count):
         return True
-    return any(
-        it.listener_event if isinstance(it, Job) else isinstance(it, Incident) and (it.step, it.wait_key) == (step, 0)
-        for it in instance.waits
-    )
+    for wait in instance.waits:
+        if isinstance(wait, Job) and wait.listener_event:
+            return True
+        if isinstance(wait, Incident) and wait.step == step and not wait.wait_key:
+            return True
+    return False
 
 
 def _create_listener_job(tokens: Tokens, instance: ElementInstance, listening: Listening, listener: graph.Job) -> None:
-    kind, headers = JobKind.EXECUTION_LISTENER, merge(instance.element.listener_headers, listener.headers)
+    kind = JobKind.EXECUTION_LISTENER
+    headers = merge(instance.element.listener_headers, listener.headers)
     if listening.event.is_of_task:
-        kind, headers = JobKind.TASK_LISTENER, task_listeners.describe_change(instance, listening, listener.headers)
+        kind = JobKind.TASK_LISTENER
+        headers = task_listeners.describe_change(instance, listening, listener.headers)
     try:
         create_job(tokens, instance, listener, headers, kind, listening.event)
     except (EvaluationError, CannotContinue):
@@ -89,9 +98,10 @@ def _create_listener_job(tokens: Tokens, instance: ElementInstance, listening: L
 def create_job(
     tokens: Tokens, instance: ElementInstance, job: graph.Job, headers: bytes, kind: JobKind, event: ListenerEvent
 ) -> None:
-    """Create the job of a listener or of an ad hoc subprocess. Raises as steps do."""
+    """Create the job of a listener or of an ad hoc subprocess. Raises `EvaluationError` or `CannotContinue`."""
     context = tokens.context_of(instance)
-    type_, retries = read_job_type(job.type, context), read_retries(job.retries, context)
+    type_ = read_job_type(job.type, context)
+    retries = read_retries(job.retries, context)
     if type_ == NATIVE_USER_TASK_TYPE:
         raise CannotContinue(IncidentReason.EVALUATION, f"The job type {type_!r} is reserved for user tasks.")
     tokens.written_bytes += len(type_) + len(headers)
@@ -100,7 +110,8 @@ def create_job(
 
 def complete_listener(tokens: Tokens, job: Job, variables: bytes) -> None:
     """Complete the job of an execution listener."""
-    instance, listening = job.owner, job.owner.listening
+    instance = job.owner
+    listening = job.owner.listening
     assert listening is not None
     tokens.emit(WaitEnded(job.key))
     if listening.event is ListenerEvent.END and not instance.is_process_instance:
@@ -116,14 +127,20 @@ def complete_listener(tokens: Tokens, job: Job, variables: bytes) -> None:
 
 def _begin_start_listeners(tokens: Tokens, instance: ElementInstance, step: Step) -> bool:
     element = instance.element
-    event = ListenerEvent.START if element.loop is None else ListenerEvent.BEFORE_ALL
+    if element.loop is None:
+        event = ListenerEvent.START
+    else:
+        event = ListenerEvent.BEFORE_ALL
     # A join has no first step: it starts when its tokens have arrived.
-    first_step = Step.FINISH if element.behavior is Behavior.JOIN else Step.BEGIN
+    if element.behavior is Behavior.JOIN:
+        first_step = Step.FINISH
+    else:
+        first_step = Step.BEGIN
     if step is not first_step or event not in element.listeners:
         return False
     if is_entered_from_within(instance):
         return False
-    inputs = documents.encode(apply_mappings(element.inputs[: element.mapped_inputs], tokens.context_of(instance)))
+    inputs = values.encode(apply_mappings(element.inputs[: element.mapped_inputs], tokens.context_of(instance)))
     if inputs != NO_VARIABLES:
         require_room(tokens, instance, inputs)
         tokens.write(instance.key, inputs)
@@ -134,22 +151,27 @@ def _begin_start_listeners(tokens: Tokens, instance: ElementInstance, step: Step
 
 
 def is_entered_from_within(scope: ElementInstance) -> bool:
-    """Return whether a scope that is yet to begin has got a token past its start, which is therefore skipped."""
+    """Return whether an element was activated inside a scope before it began. The scope then skips its start."""
     return bool(scope.entered_children) and _find_start_event(scope) is None
 
 
 def _find_start_event(scope: ElementInstance) -> ElementInstance | None:
-    first, element = scope.first_child, scope.element
-    return first if first is not None and first.element in (element.start, *element.process.start_events) else None
+    first = scope.first_child
+    element = scope.element
+    if first is not None and first.element in (element.start, *element.process.start_events):
+        return first
+    return None
 
 
 def _map_start_event(tokens: Tokens, instance: ElementInstance) -> bool:
     """Run a process's start event if it has output mappings, on which the event subprocesses may depend."""
     if not instance.is_process_instance:
         return False
-    if (occurred := _find_start_event(instance)) is not None and occurred.element.outputs:
+    occurred = _find_start_event(instance)
+    start = instance.element.start
+    if occurred is not None and occurred.element.outputs:
         tokens.steps.append((occurred, Step.FINISH))
-    elif not instance.entered_children and (start := instance.element.start) is not None and start.outputs:
+    elif not instance.entered_children and start is not None and start.outputs:
         tokens.enter(instance, start)
     else:
         return False
@@ -157,7 +179,10 @@ def _map_start_event(tokens: Tokens, instance: ElementInstance) -> bool:
 
 
 def reset_start(tokens: Tokens, instance: ElementInstance) -> None:
-    """Let a failed start begin again, because the correction may only reach it by an input mapping or a listener."""
+    """Let an element whose first step has failed run its input mappings and start listeners again.
+
+    A corrected variable may reach the element only through one of these.
+    """
     # A process has no input mappings, and its start event may be over.
     if instance.listening is not None and not instance.is_process_instance:
         tokens.emit(ListeningChanged(instance.key, None))
@@ -168,7 +193,7 @@ def end_start_listeners(tokens: Tokens, instance: ElementInstance) -> None:
     if instance.key in tokens.state.instances and instance.listening and instance.listening.event in _BEGINNINGS:
         tokens.emit(ListeningChanged(instance.key, None))
         if instance.entered_children and not instance.child_count:
-            # Its content has ended while it could not continue.
+            # The instance's children have ended while it waited for its listeners.
             tokens.steps.append((instance, Step.CONTINUE))
 
 
@@ -189,13 +214,16 @@ def _pass_out(tokens: Tokens, instance: ElementInstance, variables: bytes) -> No
     """Write variables as an output, in a way that the instance's next listener sees them too."""
     if variables == NO_VARIABLES:
         return
-    parent, outer = instance.parent, split(variables)
+    parent = instance.parent
+    outer = split(variables)
     assert parent is not None
-    if (loop := parent.element.loop) is not None and parent.element.body is instance.element:
+    loop = parent.element.loop
+    if loop is not None and parent.element.body is instance.element:
         # The item's result is computed later, when other items may have overwritten the shared variables.
-        own, outer = outer, {k: v for k, v in outer.items() if k not in (loop.own_result_name, loop.item_name)}
+        own = outer
+        outer = {name: value for name, value in outer.items() if name not in (loop.own_result_name, loop.item_name)}
     else:
-        present = tokens.state.documents.read_fields(instance)
+        present = tokens.state.open_scopes.read_fields(instance)
         own = {name: value for name, value in outer.items() if name in present}
     if own:
         tokens.write(instance.key, join(own), instance.key)

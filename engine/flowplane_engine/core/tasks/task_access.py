@@ -15,16 +15,16 @@ if TYPE_CHECKING:
 
 
 def name_digest(kind: str, name: str) -> str:
-    """Return what stands for a `user` or a `group`, in any case. A token has room for many of these, unlike names.
+    """Return the digest of the name of a `user` or a `group`, ignoring upper and lower case.
 
-    The control plane computes the same.
+    An access token can hold many digests, whereas names may be long. The control plane computes the same digests.
     """
     folded = unicodedata.normalize("NFC", name.strip().lower())
     return f"{kind}:{hashlib.sha256(folded.encode(errors='surrogatepass')).hexdigest()[:32]}"
 
 
 class TaskPeople(NamedTuple):
-    """The digests of those whom a task names. `assignee` is "" without one."""
+    """The digests of a task's assignee and candidates. `assignee` is "" if the task is unassigned."""
 
     assignee: str
     candidates: frozenset[str]
@@ -32,20 +32,20 @@ class TaskPeople(NamedTuple):
     @classmethod
     def of(cls, assignee: str | None, groups: Sequence[str], users: Sequence[str]) -> TaskPeople:
         """Return the people with these names."""
-        candidates = [*(name_digest("group", it) for it in groups), *(name_digest("user", it) for it in users)]
+        candidates = [*(name_digest("group", name) for name in groups), *(name_digest("user", name) for name in users)]
         return cls(name_digest("user", assignee) if assignee else "", frozenset(candidates))
 
     @classmethod
     def in_headers(cls, headers: dict[str, str]) -> TaskPeople:
         """Return the people that a job's headers name."""
-        return cls.of(*(read_attribute(headers, it) for it in ("assignee", "candidateGroups", "candidateUsers")))
+        return cls.of(*(read_attribute(headers, name) for name in ("assignee", "candidateGroups", "candidateUsers")))
 
 
 class TaskCaller(msgspec.Struct, frozen=True):
     """A member, or a credential, which has neither address nor digests.
 
     Attributes:
-        address: the assignee of what the member claims.
+        address: the member's address, which becomes the assignee of a task that the member claims.
         digests: of the member's verified addresses and groups.
     """
 
@@ -58,7 +58,10 @@ class TaskCaller(msgspec.Struct, frozen=True):
         return task.assignee in self.digests
 
     def may_see(self, task: TaskPeople) -> bool:
-        """Candidates still see a task that a colleague has. One that names nobody is only for managers."""
+        """Return whether the caller may see the task.
+
+        Candidates still see a task that is assigned to a colleague. Only managers see a task that names nobody.
+        """
         return self.manages_all or self.is_assignee(task) or not self.digests.isdisjoint(task.candidates)
 
     def may_change(self, task: TaskPeople) -> bool:
@@ -66,5 +69,8 @@ class TaskCaller(msgspec.Struct, frozen=True):
         return self.manages_all or self.may_complete(task)
 
     def may_complete(self, task: TaskPeople) -> bool:
-        """A manager takes another person's task over first, so that a page left open cannot undo a hand-over."""
+        """Return whether the caller may complete the task.
+
+        A manager must take another person's task over first, so that a page left open cannot undo a hand-over.
+        """
         return self.is_assignee(task) or (self.may_see(task) and not (task.assignee and self.digests))

@@ -1,4 +1,4 @@
-"""Changes of user tasks that listeners may correct or deny. The task keeps its values until the last one agrees."""
+"""Changes of user tasks that listeners may correct or deny. A task keeps its values until all listeners agree."""
 
 from __future__ import annotations
 
@@ -33,9 +33,9 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance, Job
     from flowplane_engine.languages.bpmn.graph import Element
 
-# For one attribute that a client changes. Each change writes all headers to the log.
+# The length of one attribute that a client changes is limited, because each change writes all headers to the log.
 MAX_ATTRIBUTE_LENGTH: Final = 20_000
-# Clients limit the size of a status.
+# The reason for a denial is sent in a gRPC status, whose size clients limit.
 _MAX_REASON_LENGTH: Final = 1_000
 _DENIABLE: Final = {
     ListenerEvent.ASSIGNING: "assignment",
@@ -67,13 +67,14 @@ def check_unchanging(task: Job) -> None:
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
 
 
-def plan_creation(element: Element, document: bytes) -> tuple[bytes, Listening | None]:
-    """Return the headers of a new user task, and what it waits for first. It gets its assignee after that."""
-    headers, listeners = decode_headers(document), element.listeners
+def plan_creation(element: Element, encoded_headers: bytes) -> tuple[bytes, Listening | None]:
+    """Return a new user task's headers, and the listeners that run first. It gets its assignee after those."""
+    headers = decode_headers(encoded_headers)
+    listeners = element.listeners
     assignee = headers.pop(f"{HEADER_PREFIX}assignee", "")
     if ListenerEvent.CREATING in listeners or (assignee and ListenerEvent.ASSIGNING in listeners):
         return msgspec.json.encode(headers), Listening(ListenerEvent.CREATING, assignee=assignee)
-    return document, None
+    return encoded_headers, None
 
 
 def begin_change(tokens: Tokens, task: Job, listening: Listening) -> PendingChange:
@@ -104,13 +105,14 @@ def describe_change(instance: ElementInstance, listening: Listening, own_headers
 
 
 def _read(headers: dict[str, str], name: str) -> object:
-    """Return an attribute, with one value for all ways to be empty."""
+    """Return an attribute, or None if it is missing or empty."""
     return read_attribute(headers, name) or None
 
 
 def complete_task_listener(tokens: Tokens, job: Job, variables: bytes, result: JobResult) -> None:
     """Complete the job of a task listener. Raises `CommandRejected`."""
-    instance, listening = job.owner, job.owner.listening
+    instance = job.owner
+    listening = job.owner.listening
     assert listening is not None
     if split(variables):
         raise _invalid("A task listener cannot set variables. Complete its job without any.")
@@ -125,7 +127,11 @@ def complete_task_listener(tokens: Tokens, job: Job, variables: bytes, result: J
     tokens.emit(ListeningChanged(instance.key, None))
     if change := tokens.pending_changes.pop(instance.key, None):
         denial = f"The {_DENIABLE[listening.event]} of the user task {_task_of(instance).key} was denied by a listener"
-        change.end(CommandRejected(RejectionCode.INVALID_STATE, f"{denial}: {reason}" if reason else f"{denial}."))
+        if reason:
+            denial += f": {reason}"
+        else:
+            denial += "."
+        change.end(CommandRejected(RejectionCode.INVALID_STATE, denial))
 
 
 def _check_result(listening: Listening, result: JobResult) -> None:
@@ -150,7 +156,7 @@ def apply_attributes(tokens: Tokens, instance: ElementInstance, listening: Liste
 
 
 def apply_change(tokens: Tokens, instance: ElementInstance, listening: Listening) -> None:
-    """Do what all listeners have agreed to. Raises as steps do."""
+    """Apply the change that all listeners have agreed to. Raises `CannotContinue` or `StepHeld`."""
     require_room(tokens, instance, listening.variables)
     apply_attributes(tokens, instance, listening)
     if listening.assignee:

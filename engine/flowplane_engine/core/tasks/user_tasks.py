@@ -32,7 +32,7 @@ _CANDIDATES = ("candidateGroups", "candidateUsers")
 
 
 def evaluate_attributes(expressions: Mapping[str, Expression], context: Context) -> bytes:
-    """Return the headers with the attributes of a user task of either kind. Raises as steps do."""
+    """Return the headers with a user task's computed attributes. Raises `EvaluationError` or `CannotContinue`."""
     headers = {}
     for header, expression in expressions.items():
         if (value := expression.evaluate(context)) is None:
@@ -49,17 +49,23 @@ def _find_expected_type(name: str, value: object) -> str:
     """Return what an attribute needs in place of this value, or "". A number can be the id of a user or a group."""
     is_name = type_name(value) in ("string", "number")
     if name in _CANDIDATES:
-        is_list = isinstance(value, list) and all(isinstance(it, str) for it in value)
-        return "" if is_name or is_list else "a list of strings"
+        is_list = isinstance(value, list) and all(isinstance(item, str) for item in value)
+        if is_name or is_list:
+            return ""
+        return "a list of strings"
     if name in ("dueDate", "followUpDate"):
-        return "a date and time" if isinstance(value, bool | list | dict) else ""
+        if isinstance(value, bool | list | dict):
+            return "a date and time"
+        return ""
     # The priority is checked with its range, in `prepare_headers`.
-    return "" if is_name or name == "priority" else "a string"
+    if is_name or name == "priority":
+        return ""
+    return "a string"
 
 
-def prepare_headers(document: bytes, now: int) -> bytes:
+def prepare_headers(encoded_headers: bytes, now: int) -> bytes:
     """Return the headers of a new user task. Raises `CannotContinue`."""
-    headers = decode_headers(document) | {f"{HEADER_PREFIX}creationDate": write_time(now)}
+    headers = decode_headers(encoded_headers) | {f"{HEADER_PREFIX}creationDate": write_time(now)}
     if problem := find_problem(headers):
         raise CannotContinue(IncidentReason.EVALUATION, f"A user task's {problem}.")
     return msgspec.json.encode(headers)
@@ -87,10 +93,16 @@ def change_user_task(
     if only_if_unassigned and assignee not in (None, changes.get("assignee")):
         raise CommandRejected(RejectionCode.INVALID_STATE, f"The user task {key} is already assigned to {assignee!r}.")
     check_attributes(changes)
-    event, usual_action = ListenerEvent.UPDATING, "update"
+    event = ListenerEvent.UPDATING
+    usual_action = "update"
     if "assignee" in changes:
         event = ListenerEvent.ASSIGNING
-        usual_action = "claim" if only_if_unassigned else "assign" if changes["assignee"] else "unassign"
+        if only_if_unassigned:
+            usual_action = "claim"
+        elif changes["assignee"]:
+            usual_action = "assign"
+        else:
+            usual_action = "unassign"
     if event in task.owner.element.listeners and key in tokens.state.user_tasks:
         return begin_change(tokens, task, Listening(event, action=action or usual_action, changes=dict(changes)))
     if (updated := with_attributes(headers, changes)) != headers:
@@ -104,7 +116,7 @@ def propose_variables(
 ) -> PendingChange | None:
     """Pass a client's variables to the listeners of a user task, if there are any. Raises `CommandRejected`."""
     task = find_task(instance)
-    # The variables may be what an incident needs.
+    # While a listener has an incident, variables are written at once, because they may be needed to resolve it.
     if task is None or (instance.listening and any(isinstance(wait, Incident) for wait in instance.waits)):
         return None
     check_unchanging(task)

@@ -1,4 +1,4 @@
-"""Keeps the large documents open that were used last."""
+"""Keeps the variables of recently used large scopes open: taken apart, so that writing one of them is cheap."""
 
 from __future__ import annotations
 
@@ -15,49 +15,54 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
 
 
-# Each variable of an open document takes about 150 bytes more.
+# Each variable of an open scope takes about 150 bytes more.
 _MAX_OPEN_VARIABLES: Final = 20_000
 _MAX_OPEN_SCOPES: Final = 256
-# One step may need those of several nested scopes, however many variables they have.
+# One step may need several nested scopes open, however many variables they have.
 _MIN_OPEN_SCOPES: Final = 3
 
 
 class OpenScopes:
-    """Keeps the documents open that were used last. Which ones these are has no effect on the state."""
+    """The scopes whose variables are open. Which scopes these are has no effect on the state."""
 
     def __init__(self) -> None:
         self._scopes: OrderedDict[ElementInstance, int] = OrderedDict()
         self._variables = 0
 
     def open(self, scope: ElementInstance) -> OpenVariables:
-        """Return an active scope's document. It can be written until the next call."""
-        document, scopes = scope.document, self._scopes
-        if isinstance(document, bytes):
-            document = scope.document = OpenVariables(document)
-        self._variables += len(document.fields) - scopes.pop(scope, 0)
-        scopes[scope] = len(document.fields)
-        while len(scopes) > (_MIN_OPEN_SCOPES if self._variables > _MAX_OPEN_VARIABLES else _MAX_OPEN_SCOPES):
+        """Return an active scope's open variables. They can be written until the next call."""
+        stored = scope.stored_variables
+        scopes = self._scopes
+        if isinstance(stored, bytes):
+            stored = scope.stored_variables = OpenVariables(stored)
+        self._variables += len(stored.fields) - scopes.pop(scope, 0)
+        scopes[scope] = len(stored.fields)
+        while len(scopes) > _MAX_OPEN_SCOPES or (
+            len(scopes) > _MIN_OPEN_SCOPES and self._variables > _MAX_OPEN_VARIABLES
+        ):
             self.close(next(iter(scopes)))
-        return document
+        return stored
 
     def close(self, scope: ElementInstance) -> None:
-        """Make an open document one text again."""
+        """Store an open scope's variables as one JSON text again."""
         self._variables -= self._scopes.pop(scope)
-        scope.document = scope.variables
+        scope.stored_variables = scope.variables
 
     def read_fields(self, scope: ElementInstance) -> Mapping[str, msgspec.Raw]:
         """Return a scope's own variables."""
-        document = scope.document
-        is_small = isinstance(document, bytes) and len(document) <= LARGE_JSON_BYTES
-        return split(scope.variables) if is_small else self.open(scope).fields
+        stored = scope.stored_variables
+        is_small = isinstance(stored, bytes) and len(stored) <= LARGE_JSON_BYTES
+        if is_small:
+            return split(scope.variables)
+        return self.open(scope).fields
 
     def write(self, scope: ElementInstance, patch: bytes) -> None:
         """Add or replace variables of a scope."""
-        document = scope.document
-        if document == NO_VARIABLES:
+        stored = scope.stored_variables
+        if stored == NO_VARIABLES:
             # A copy, as after a restart. If scopes shared their bytes, a node could accept more than it can load.
-            scope.document = bytes(memoryview(patch))
-        elif isinstance(document, bytes) and len(document) <= LARGE_JSON_BYTES:
-            scope.document = merge(document, patch)
+            scope.stored_variables = bytes(memoryview(patch))
+        elif isinstance(stored, bytes) and len(stored) <= LARGE_JSON_BYTES:
+            scope.stored_variables = merge(stored, patch)
         else:
             self.open(scope).write(patch)

@@ -13,7 +13,9 @@ import msgspec
 from flowplane_engine.core.records.causes import FROM_CLIENT
 from flowplane_engine.core.records.events import LoopItemCompleted, LoopStarted
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from flowplane_engine.languages.bpmn.reading.activities import may_process_read
+from flowplane_engine.languages.variable_json import split_list
 
 if TYPE_CHECKING:
     from flowplane_engine.core.records.events import Event
@@ -22,25 +24,29 @@ if TYPE_CHECKING:
 
 # A larger collection reaches only the workers that ask for it by name.
 MAX_BYTES_IN_A_JOB: Final = 256 * 1024
-# The copies for the called processes of all items together, unless these processes read the collection.
+# This limits the copies of a collection for the called processes of all items together. A process that reads the
+# collection gets it regardless.
 MAX_COPIED_BYTES: Final = 4 * 1024 * 1024
-_MAX_AD_HOC_RESULTS: Final = 10_000
 
-_split_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
 _split_ad_hoc_list = msgspec.json.Decoder(
-    Annotated[list[msgspec.Raw], msgspec.Meta(max_length=_MAX_AD_HOC_RESULTS)] | None
+    Annotated[list[msgspec.Raw], msgspec.Meta(max_length=MAX_TOKENS_IN_A_SCOPE)] | None
 ).decode
 
 
 def name_collection(scope: ElementInstance) -> str:
     """Return the name of the output collection that a scope is filling, or ""."""
     settings = scope.element.loop or scope.element.ad_hoc
-    return "" if settings is None or scope.loop is None else settings.results_name
+    if settings is None or scope.loop is None:
+        return ""
+    return settings.results_name
 
 
 def list_results(scope: ElementInstance, *new: bytes) -> msgspec.Raw:
     """Return the JSON list of a scope's results so far, and then the new ones."""
-    results = [] if scope.loop is None else scope.loop.results
+    if scope.loop is None:
+        results = []
+    else:
+        results = scope.loop.results
     return msgspec.Raw(b"[%b]" % b",".join([*results, *new]))
 
 
@@ -67,11 +73,17 @@ def plan_replacement(scope: ElementInstance, value: msgspec.Raw) -> list[Event]:
     before = scope.loop.results
     is_ad_hoc = scope.element.loop is None
     try:
-        after = [bytes(it) for it in (_split_ad_hoc_list(value) or () if is_ad_hoc else _split_list(value))]
+        if is_ad_hoc:
+            after = [bytes(result) for result in _split_ad_hoc_list(value) or ()]
+        else:
+            after = split_list(value)
     except msgspec.ValidationError:
         after = None
     if after is None or not (is_ad_hoc or len(after) == len(before)):
-        count = f"at most {_MAX_AD_HOC_RESULTS:,}" if is_ad_hoc else f"exactly {len(before):,}"
+        if is_ad_hoc:
+            count = f"at most {MAX_TOKENS_IN_A_SCOPE:,}"
+        else:
+            count = f"exactly {len(before):,}"
         reason = f"{name_collection(scope)!r} is the output collection, so it must be a list of {count} items."
         raise CommandRejected(RejectionCode.INVALID_ARGUMENT, reason)
     events: list[Event] = []

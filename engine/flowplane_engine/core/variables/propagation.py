@@ -11,7 +11,7 @@ from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Collection, Iterator
+    from collections.abc import Callable, Collection, Iterable, Iterator
 
     import msgspec
 
@@ -23,7 +23,7 @@ _AD_HOC = Behavior.AD_HOC
 
 
 def distribute(
-    documents: OpenScopes,
+    open_scopes: OpenScopes,
     instance: ElementInstance,
     patch: bytes,
     source: int,
@@ -40,11 +40,16 @@ def distribute(
         around = scope.element.scope
         if around is None:
             yield scope, patch
-        elif scope.document != NO_VARIABLES or scope.rare_fields or around.behavior is _AD_HOC:
-            present, new = documents.read_fields(scope), split(patch)
-            claimed = () if source == FROM_CLIENT else _list_result_names(scope)
+        elif scope.stored_variables != NO_VARIABLES or scope.rare_fields or around.behavior is _AD_HOC:
+            present = open_scopes.read_fields(scope)
+            new = split(patch)
+            claimed: Collection[str] = ()
+            if source != FROM_CLIENT:
+                claimed = _list_result_names(scope)
             collection = name_collection(scope) or None
-            local = {name: it for name, it in new.items() if name in present or name in claimed or name == collection}
+            local = {
+                name: value for name, value in new.items() if name in present or name in claimed or name == collection
+            }
             if not local:
                 continue
             kept = {name for name in local if not (scope.is_compensating and differs(present[name], new[name]))}
@@ -64,8 +69,17 @@ def _list_result_names(scope: ElementInstance) -> Collection[str]:
     return {*around.ad_hoc.local_names, around.ad_hoc.own_result_name} - {""}
 
 
-def check_collections(documents: OpenScopes, instance: ElementInstance, patch: bytes, *, is_local: bool) -> None:
+def check_collections(open_scopes: OpenScopes, instance: ElementInstance, patch: bytes, *, is_local: bool) -> None:
     """Raise `CommandRejected` if a client's variables would give an output collection an impossible value."""
-    for scope, variables in [(instance, patch)] if is_local else distribute(documents, instance, patch, FROM_CLIENT):
-        if (name := name_collection(scope)) and (value := split(variables).get(name)) is not None:
+    writes: Iterable[tuple[ElementInstance, bytes]]
+    if is_local:
+        writes = [(instance, patch)]
+    else:
+        writes = distribute(open_scopes, instance, patch, FROM_CLIENT)
+    for scope, variables in writes:
+        name = name_collection(scope)
+        if not name:
+            continue
+        value = split(variables).get(name)
+        if value is not None:
             plan_replacement(scope, value)

@@ -10,6 +10,9 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.languages.bpmn.graph import Element
 
+# Stops runaway growth of the parallel tokens in one scope. A client can give an ad hoc subprocess as many results.
+MAX_TOKENS_IN_A_SCOPE = 10_000
+
 
 def ancestors_of(instance: ElementInstance) -> Iterator[ElementInstance]:
     """Yield an instance, and all instances around it in its process instance."""
@@ -38,11 +41,13 @@ def scopes_of(instance: ElementInstance) -> Iterator[ElementInstance]:
 
 
 def _has_handler(compensated: ElementInstance) -> bool:
-    """A handler keeps running when a migration detaches it from its activity."""
+    """Return whether an activity has a compensation handler, or still runs one that a migration has detached."""
     child = compensated.first_child
     return compensated.element.compensation_handler is not None or (child is not None and not child.is_compensating)
 
 
 def list_scopes(element: Element) -> list[Element]:
     """Return the scopes around an element, the innermost first."""
-    return [] if element.scope is None else [element.scope, *list_scopes(element.scope)]
+    if element.scope is None:
+        return []
+    return [element.scope, *list_scopes(element.scope)]

@@ -1,5 +1,6 @@
-"""Variables: one JSON document for each scope. Values are kept as they were written, and read only where an expression
-needs them.
+"""Reads the variables that an element instance sees.
+
+Each scope has one JSON object. Values are kept as they were written, and decoded only for expressions.
 """
 
 from __future__ import annotations
@@ -21,29 +22,26 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.instances import ElementInstance
     from flowplane_engine.core.tables.loop_progress import LoopProgress
 
-_split_list = msgspec.json.Decoder(list[msgspec.Raw]).decode
+
 # Besides those that the last step has read, the values of this many bytes stay decoded.
 _MAX_DECODED_BYTES = 512 * 1024
 # Reading this many bytes of variables costs about as much as one step's expression budget.
 BYTES_OF_FULL_EFFORT = 20_000_000
 
 
-def select(document: bytes, names: Collection[str]) -> bytes:
-    """Return the document with these variables alone; all of them when no name is given."""
+def select(variables: bytes, names: Collection[str]) -> bytes:
+    """Return only the variables with these names, or all of them if no name is given."""
     if not names:
-        return document
-    return join({name: value for name, value in split(document).items() if name in names})
-
-
-def split_list(document: bytes) -> list[bytes]:
-    """Return the items of a JSON list, each as it was written."""
-    return [bytes(item) for item in _split_list(document)]
+        return variables
+    return join({name: value for name, value in split(variables).items() if name in names})
 
 
 def own_json(scope: ElementInstance) -> bytes:
     """Return a scope's own variables as JSON, with its output collection."""
     name = name_collection(scope)
-    return merge(scope.variables, join({name: list_results(scope)})) if name else scope.variables
+    if name:
+        return merge(scope.variables, join({name: list_results(scope)}))
+    return scope.variables
 
 
 def visible_json(
@@ -53,15 +51,18 @@ def visible_json(
 
     `includes_collection` chooses among the output collections of multi-instance activities.
     """
-    scopes = [scope for scope in scopes_of(instance) if scope.document != NO_VARIABLES or scope.element.loop]
+    scopes = [scope for scope in scopes_of(instance) if scope.stored_variables != NO_VARIABLES or scope.element.loop]
     if not scopes:
         return NO_VARIABLES
     if len(scopes) == 1 and scopes[0].element.loop is None:
-        return bytes(scopes[0].document)
+        return bytes(scopes[0].stored_variables)
     fields: dict[str, msgspec.Raw] = {}
     for scope in reversed(scopes):
-        document = scope.document
-        fields.update(split(document) if isinstance(document, bytes) else document.fields)
+        stored = scope.stored_variables
+        if isinstance(stored, bytes):
+            fields.update(split(stored))
+        else:
+            fields.update(stored.fields)
         if scope.element.loop and (name := name_collection(scope)):
             fields.pop(name, None)
             if includes_collection(scope):
@@ -69,11 +70,13 @@ def visible_json(
     return join(fields)
 
 
-def select_visible(documents: OpenScopes, instance: ElementInstance, names: Collection[str]) -> dict[str, msgspec.Raw]:
+def select_visible(
+    open_scopes: OpenScopes, instance: ElementInstance, names: Collection[str]
+) -> dict[str, msgspec.Raw]:
     """Return those of the visible variables that have these names."""
     selected: dict[str, msgspec.Raw] = {}
     for scope in reversed(list(scopes_of(instance))):
-        selected |= {name: value for name, value in documents.read_fields(scope).items() if name in names}
+        selected |= {name: value for name, value in open_scopes.read_fields(scope).items() if name in names}
         if scope.element.loop and (name := name_collection(scope)) and name in names:
             selected[name] = list_results(scope)
     return selected
@@ -81,21 +84,21 @@ def select_visible(documents: OpenScopes, instance: ElementInstance, names: Coll
 
 def visible_size(instance: ElementInstance) -> int:
     """Return the size in bytes of the variables visible to an instance, including shadowed ones."""
-    size = len(instance.document)
+    size = len(instance.stored_variables)
     while instance.element.scope is not None:
         assert instance.parent is not None
         instance = instance.parent
-        size += len(instance.document)
+        size += len(instance.stored_variables)
     return size
 
 
 class VariableReader:
     """Decodes the variables visible to an instance, for expressions."""
 
-    def __init__(self, documents: OpenScopes) -> None:
-        # The bytes of all large documents that were read so far.
+    def __init__(self, open_scopes: OpenScopes) -> None:
+        # The bytes that were decoded so far for large scopes and output collections.
         self.read_bytes = 0
-        self._documents = documents
+        self._open_scopes = open_scopes
         self._decoded: OrderedDict[OpenVariables | LoopProgress, int] = OrderedDict()
         self._decoded_bytes = 0
 
@@ -104,10 +107,10 @@ class VariableReader:
         values: dict[str, Any] = {}
         needed_bytes = 0
         for scope in reversed(list(scopes_of(instance))):
-            if len(scope.document) > LARGE_JSON_BYTES:
-                values.update(self._decode(self._documents.open(scope), len(scope.document)))
-                needed_bytes += len(scope.document)
-            elif scope.document != NO_VARIABLES:
+            if len(scope.stored_variables) > LARGE_JSON_BYTES:
+                values.update(self._decode(self._open_scopes.open(scope), len(scope.stored_variables)))
+                needed_bytes += len(scope.stored_variables)
+            elif scope.stored_variables != NO_VARIABLES:
                 values.update(decode_json(scope.variables))
             loop = scope.element.loop
             if loop and loop.results_name and scope.loop and (loop.shows_results or scope.element.has_conditions):
@@ -119,14 +122,16 @@ class VariableReader:
             self._decoded_bytes -= size
         return values
 
-    def _decode(self, document: OpenVariables | LoopProgress, size: int) -> Any:
-        values, read_bytes = document.decode()
+    def _decode(self, source: OpenVariables | LoopProgress, size: int) -> Any:
+        values, read_bytes = source.decode()
         self.read_bytes += read_bytes
-        self._decoded_bytes += size - self._decoded.pop(document, 0)
-        self._decoded[document] = size
+        self._decoded_bytes += size - self._decoded.pop(source, 0)
+        self._decoded[source] = size
         return values
 
 
 def encode(values: dict[str, Any]) -> bytes:
-    """Return values as a document."""
-    return encode_json(values) if values else NO_VARIABLES
+    """Return variables as a JSON object."""
+    if values:
+        return encode_json(values)
+    return NO_VARIABLES

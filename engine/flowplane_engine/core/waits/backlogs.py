@@ -1,7 +1,7 @@
-"""Gives a subscription that takes every message the buffered ones in portions.
+"""Delivers buffered messages in portions to a subscription that takes every message, as a non-interrupting one does.
 
-All at once could fill the node's memory, and keep it silent for so long that it loses its partitions. What does not fit
-into a portion is the subscription's backlog, which `core.commands.due_items` continues.
+Delivering all at once could fill the node's memory, and keep it unresponsive for so long that it loses its partitions.
+The messages that do not fit into a portion are the subscription's backlog, which `core.commands.due_items` continues.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.tables.message_buffer import Message
 
 MESSAGES_AT_ONCE = 1000
-# A backlog that moves is assumed to be through within this time, so a message that lives as long can wait in it.
+# A backlog that is being delivered is assumed to end within this time, so a message that lives as long can wait in it.
 _MIN_QUEUED_MS: Final = 60_000
 
 
@@ -38,13 +38,14 @@ class Portion:
 
     def take(self, message: Message) -> bool:
         """Count a message if it fits. The first one always does."""
-        self.count, self.size = self.count + 1, self.size + message.size
+        self.count += 1
+        self.size += message.size
         self.is_full = self.count > MESSAGES_AT_ONCE or (self.count > 1 and self.size > MAX_LOADED_BYTES)
         return not self.is_full
 
 
 class Backlogs:
-    """Decides which buffered messages such a subscription gets, and when."""
+    """Decides which buffered messages a non-interrupting subscription gets, and when."""
 
     def __init__(self, tokens: Tokens) -> None:
         self._tokens = tokens
@@ -56,17 +57,20 @@ class Backlogs:
         self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int = 0
     ) -> list[Message]:
         """Return the next messages after a key, and postpone the rest."""
-        tokens, key = self._tokens, subscription.key
+        tokens = self._tokens
+        key = subscription.key
         messages: list[Message] = []
         while portion.is_full or not self._fill(messages, subscription, portion, after):
-            after = messages[-1].key if messages else after
+            if messages:
+                after = messages[-1].key
             if tokens.can_use_format(CONTROLS_FORMAT):
                 require_format(tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
                 tokens.emit(BacklogPostponed(key, subscription.name, subscription.correlation_key, after))
-                if outbox := self._state.outboxes.get(receiver := partition_of_key(key)):
+                receiver = partition_of_key(key)
+                if outbox := self._state.outboxes.get(receiver):
                     self._sent[receiver] = outbox.sent + len(messages)
                 return messages
-            # A node of an earlier release could not read that event.
+            # A node of an earlier release could not read `BacklogPostponed`, so the next portion follows at once.
             portion = Portion()
         self.end(key)
         return messages
@@ -74,8 +78,9 @@ class Backlogs:
     def _fill(
         self, messages: list[Message], subscription: MessageSubscription | Subscribe, portion: Portion, after: int
     ) -> bool:
-        """Add what fits, and return whether that was all."""
-        topic, count = (subscription.name, subscription.correlation_key), MESSAGES_AT_ONCE - portion.count + 1
+        """Add the buffered messages that fit into the portion, and return whether all did."""
+        topic = (subscription.name, subscription.correlation_key)
+        count = MESSAGES_AT_ONCE - portion.count + 1
         for message in self._state.list_buffered(subscription.process_id, topic, after=after, count=count):
             if not portion.take(message):
                 return False
@@ -88,28 +93,33 @@ class Backlogs:
             self._tokens.emit(BacklogEnded(key))
 
     def list_ready(self) -> Iterator[int]:
-        """Return the keys of the subscriptions that can take a portion now, in their turn."""
-        return (it for it in list(self._state.backlogs) if self._has_arrived(it) and not self._is_held(it))
+        """Return the keys of the subscriptions that can take a portion now, the longest waiting first."""
+        return (key for key in list(self._state.backlogs) if self._has_arrived(key) and not self._is_held(key))
 
     def _has_arrived(self, key: int) -> bool:
-        """Further portions for another partition would only pile up in the outbox."""
-        outbox = self._state.outboxes.get(receiver := partition_of_key(key))
+        """Return whether a subscription's partition has the last portion. More would only pile up in the outbox."""
+        receiver = partition_of_key(key)
+        outbox = self._state.outboxes.get(receiver)
         return outbox is None or outbox.delivered >= self._sent.get(receiver, 0)
 
     def _is_held(self, key: int) -> bool:
-        """A tree that is too large already must not grow. Stopped trees are never on disk."""
-        states = self._state, *self._tokens.budgets.room.list_others()
-        return any(key in it.waits and it.waits[key].owner.root.key in it.stopped for it in states)
+        """Return whether a subscription's tree is stopped, and must not grow. Stopped trees are never on disk."""
+        states = self._state, *self._tokens.budgets.memory_limits.list_others()
+        return any(key in state.waits and state.waits[key].owner.root.key in state.stopped for state in states)
 
     def queues(self, message: Message, process_id: str) -> bool:
-        """Return whether a process gets a message by a backlog, in its turn. Its subscriptions must be loaded."""
-        state, topic = self._state, (message.name, message.correlation_key)
-        local, remote = state.message_subscriptions.by_process(topic), state.remote_subscriptions.by_process(topic)
+        """Return whether a message must queue behind a process's backlog. The subscriptions must be loaded."""
+        state = self._state
+        topic = (message.name, message.correlation_key)
+        local = state.message_subscriptions.by_process(topic)
+        remote = state.remote_subscriptions.by_process(topic)
         keys = list(islice(chain(local.get(process_id, ()), remote.get(process_id, ())), 2))
-        # Several instances share the messages, so there is no order to keep.
-        backlog = state.backlogs.get(keys[0]) if len(keys) == 1 else None
+        if len(keys) != 1:
+            # If several instances share the messages, there is no order to keep.
+            return False
+        backlog = state.backlogs.get(keys[0])
         if backlog is None or message.key <= backlog.after:
             return False
         # A message that could expire before its turn overtakes the others.
-        is_moving = self._tokens.budgets.room.max_growth is None and not self._is_held(backlog.key)
+        is_moving = self._tokens.budgets.memory_limits.max_growth is None and not self._is_held(backlog.key)
         return is_moving and message.expires_at >= state.now + _MIN_QUEUED_MS

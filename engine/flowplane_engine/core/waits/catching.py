@@ -87,7 +87,8 @@ class EventCatcher:
         return [wait for element in elements if (wait := self._plan_wait(element, context)) is not None]
 
     def _plan_wait(self, element: Element, context: Context) -> PlannedWait | None:
-        event, index = element.event, element.index
+        event = element.event
+        index = element.index
         assert event is not None
         match event.type:
             case EventType.TIMER:
@@ -118,9 +119,9 @@ class EventCatcher:
                 self._tokens.written_bytes += len(opened.name)
             elif isinstance(opened, ConditionSubscription):
                 self._tokens.changes.unchecked[key] = opened
-            elif isinstance(opened, Timer) and self._state.format < (needed := format_of_interval(opened.interval)):
-                # The cycle came from an expression, so the deployment could not know.
-                self._tokens.emit(FormatRaised(needed))
+            elif isinstance(opened, Timer) and self._state.format < format_of_interval(opened.interval):
+                # The cycle came from an expression, so the deployment could not know which data format it needs.
+                self._tokens.emit(FormatRaised(format_of_interval(opened.interval)))
             elif opened.due <= self._state.now + PAUSE_MS:
                 # A timer without a real wait, such as for a date in the past, is no outside cause.
                 self._tokens.chains.put_off(owner, opened.due)
@@ -206,7 +207,10 @@ class EventCatcher:
         """Fire a due timer and schedule its next repetition."""
         now = self._state.now
         if timer.repetitions:
-            left = timer.repetitions - 1 if timer.repetitions > 0 else timer.repetitions
+            if timer.repetitions > 0:
+                left = timer.repetitions - 1
+            else:
+                left = timer.repetitions
             self._tokens.emit(TimerRepeated(timer.key, next_due(timer.interval, timer.due or now, now), left))
         else:
             self._tokens.emit(WaitEnded(timer.key))
@@ -214,33 +218,34 @@ class EventCatcher:
 
     def broadcast(self, name: str, variables: bytes) -> None:
         """Deliver a client's signal on all partitions. Raises `CommandRejected`."""
-        subscriptions, room = self._list_subscriptions(name), self._tokens.budgets.room
+        subscriptions = self._list_subscriptions(name)
+        memory_limits = self._tokens.budgets.memory_limits
         if excess := find_excess(variables, len(subscriptions or ())):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The signal {name!r} {excess}")
-        if room.refusal or room.is_tight:
+        if memory_limits.refusal or memory_limits.is_tight:
             receivers = self._list_everywhere(name)
             if self._only_starts(name, receivers):
-                room.check_new_work()
-                self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
-            adds_tokens = any(_is_start(it) or not it.is_once for it in receivers)
+                memory_limits.check_new_work()
+                self._tokens.budgets.check_start(*(receiver.owner.element.id for receiver in receivers))
+            adds_tokens = any(_is_start(receiver) or not receiver.is_once for receiver in receivers)
             size = len(receivers) * max(len(variables) - BYTES_FOR_EACH_RECEIVER, 0)
-            room.check_growth(size + adds_tokens * BYTES_OF_NEW_WORK)
+            memory_limits.check_growth(size + adds_tokens * BYTES_OF_NEW_WORK)
         self._send_signal(subscriptions, DeliverSignal(name, variables))
 
     def throw_signal(self, instance: ElementInstance, name: str) -> None:
         """Deliver an element's signal on all partitions.
 
         Raises:
-            CannotContinue: there is no room for its variables, or for what it starts. None receives the signal.
-            StepHeld: it has led to itself too often.
+            CannotContinue: the signal's variables or the instances that it starts do not fit. No element receives it.
+            StepHeld: the signal has led to itself too often.
         """
         subscriptions = self._list_subscriptions(name)
         if excess := find_excess(instance.variables, len(subscriptions or ())):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
         receivers = self._list_everywhere(name)
-        if self._tokens.budgets.room.is_tight and self._only_starts(name, receivers):
+        if self._tokens.budgets.memory_limits.is_tight and self._only_starts(name, receivers):
             try:
-                self._tokens.budgets.check_start(*(it.owner.element.id for it in receivers))
+                self._tokens.budgets.check_start(*(receiver.owner.element.id for receiver in receivers))
             except CommandRejected as rejection:
                 raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
         starts = sum(map(_is_start, receivers))
@@ -248,12 +253,17 @@ class EventCatcher:
 
     def _only_starts(self, name: str, receivers: list[SignalSubscription]) -> bool:
         """Return whether no running instance waits for a signal, in memory or on disk."""
-        states = self._state, *self._tokens.budgets.room.list_others()
-        return all(map(_is_start, receivers)) and not any(any(it.pages.list_entries("signals", name)) for it in states)
+        states = self._state, *self._tokens.budgets.memory_limits.list_others()
+        if not all(map(_is_start, receivers)):
+            return False
+        return not any(any(state.pages.list_entries("signals", name)) for state in states)
 
     def _list_everywhere(self, name: str) -> list[SignalSubscription]:
-        states = self._state, *self._tokens.budgets.room.list_others()
-        return [it for state in states for it in state.signal_subscriptions.get(name, {}).values()]
+        states = self._state, *self._tokens.budgets.memory_limits.list_others()
+        subscriptions: list[SignalSubscription] = []
+        for state in states:
+            subscriptions += state.signal_subscriptions.get(name, {}).values()
+        return subscriptions
 
     def _list_subscriptions(self, name: str) -> list[SignalSubscription] | None:
         """Return a signal's subscriptions, or None if it must be postponed. Later signals then wait for it."""
@@ -261,23 +271,26 @@ class EventCatcher:
         if state.signals:
             return None
         while state.pages.load_receivers(name, 0, RECEIVERS_AT_ONCE) < inf:
-            # A node of an earlier release has them all in memory, so they fit.
+            # An earlier release cannot postpone a signal. Its nodes have all receivers in memory, so they fit here too.
             if self._tokens.can_use_format(CONTROLS_FORMAT):
                 return None
-        return [it for _, it in sorted(state.signal_subscriptions.get(name, {}).items())]
+        return [subscription for _, subscription in sorted(state.signal_subscriptions.get(name, {}).items())]
 
     def _send_signal(
         self, subscriptions: list[SignalSubscription] | None, signal: DeliverSignal, thrower: int = 0
     ) -> None:
-        self._tokens.written_bytes += len(signal.variables) if self._state.outboxes else 0
+        if self._state.outboxes:
+            self._tokens.written_bytes += len(signal.variables)
         self._tokens.send(ALL_OTHERS, signal)
         self._deliver_signal(subscriptions, signal, thrower)
 
     def take_signal(self, signal: DeliverSignal) -> None:
         """Deliver another partition's signal. One that is too large cannot be rejected now, and raises incidents."""
-        name, subscriptions = signal.name, self._list_subscriptions(signal.name)
+        name = signal.name
+        subscriptions = self._list_subscriptions(signal.name)
         self._tokens.chains.receive(signal)
-        if not (excess := find_excess(signal.variables, len(subscriptions or ()))):
+        excess = find_excess(signal.variables, len(subscriptions or ()))
+        if not excess:
             self._deliver_signal(subscriptions, signal)
             return
         for wait in subscriptions or ():
@@ -288,17 +301,27 @@ class EventCatcher:
                 self._tokens.raise_incident(wait.owner, IncidentReason.LIMIT, reason, Step.CONTINUE, wait.key)
 
     def take_receivers(self) -> list[SignalSubscription]:
-        """Return the next portion of the first postponed signal's subscriptions. It is no longer owed to them."""
-        state, owed = self._state, self._state.signals[0]
+        """Return the next portion of the first postponed signal's subscriptions, and record them as served."""
+        state = self._state
+        owed = state.signals[0]
         limit = min(RECEIVERS_AT_ONCE, MAX_WRITTEN_BYTES // (len(owed.signal.variables) + 1) or 1)
         until = owed.until or state.last_key
         end = int(min(state.pages.load_receivers(owed.signal.name, owed.after, limit), until))
         waiting = state.signal_subscriptions.get(owed.signal.name, {})
-        keys = sorted(key for key, it in waiting.items() if owed.after < key <= end and not _is_start(it))[:limit]
-        self._tokens.emit(SignalContinued(keys[-1] if len(keys) == limit else end, until))
-        keys = [it for it in keys if it <= owed.last_key or owed.thrower != waiting[it].owner.root.key <= owed.last_key]
-        # Start events come first, because a deployment gives them new keys.
-        return [*(() if owed.after else filter(_is_start, waiting.values())), *(waiting[key] for key in keys)]
+        keys = sorted(key for key, wait in waiting.items() if owed.after < key <= end and not _is_start(wait))[:limit]
+        if len(keys) == limit:
+            end = keys[-1]
+        self._tokens.emit(SignalContinued(end, until))
+        receivers: list[SignalSubscription] = []
+        if not owed.after:
+            # Start events come first, because a deployment gives them new keys.
+            receivers += filter(_is_start, waiting.values())
+        for key in keys:
+            root_key = waiting[key].owner.root.key
+            is_in_earlier_tree = root_key <= owed.last_key and root_key != owed.thrower
+            if key <= owed.last_key or is_in_earlier_tree:
+                receivers.append(waiting[key])
+        return receivers
 
     def continue_signal(self) -> None:
         """Deliver the first postponed signal to its next receivers."""
@@ -312,10 +335,14 @@ class EventCatcher:
         if subscriptions is None:
             last_key = self._state.last_key
             require_format(self._tokens, CONTROLS_FORMAT, CONTROLS_FORMAT)
-            self._tokens.emit(SignalPostponed(signal, 0, 0 if self._state.signals else last_key, last_key, thrower))
+            until = 0 if self._state.signals else last_key
+            self._tokens.emit(SignalPostponed(signal, 0, until, last_key, thrower))
         for subscription in subscriptions or ():
             if subscription.key in self._state.waits and self.check_room(subscription, signal.variables):
-                receiver = self._state.next_key() if _is_start(subscription) else subscription.owner.root.key
+                if _is_start(subscription):
+                    receiver = self._state.next_key()
+                else:
+                    receiver = subscription.owner.root.key
                 self._tokens.chains.note_receiver(receiver, signal)
                 self.receive(subscription, signal.variables)
 
@@ -334,7 +361,7 @@ class EventCatcher:
     def receive(self, subscription: MessageSubscription | SignalSubscription, variables: bytes) -> None:
         """Trigger a subscription's event."""
         if subscription.element is subscription.owner.element:
-            # The owner is left only in its next step, and must not get a second one until then.
+            # The owner is left only in its next step, and must not get a second event until then.
             self._tokens.end_wait(subscription)
         self.trigger(subscription.owner, subscription.element, variables)
 
@@ -358,14 +385,18 @@ class EventCatcher:
         scope: ElementInstance | None = instance
         inner: ElementInstance | None = None
         while scope is not None:
-            catching = [] if scope.is_compensating else self._catching(scope, inner, type, code)
+            if scope.is_compensating:
+                catching = []
+            else:
+                catching = self._catching(scope, inner, type, code)
             if catching:
                 # Event subprocesses are inside the scope, so they are nearer than the events on its boundary.
                 catching = [element for element in catching if is_event_subprocess(element)] or catching
                 # A catcher for the specific code takes precedence over a catch-all.
                 named = [element for element in catching if element.event is not None and element.event.name.text]
                 return scope, (named or catching)[0]
-            scope, inner = scope.parent, scope
+            inner = scope
+            scope = scope.parent
         return None
 
     @staticmethod
@@ -374,7 +405,10 @@ class EventCatcher:
 
         An event subprocess does not catch its own errors, and one that interrupts has ended the others.
         """
-        source = inner.element if inner is not None and is_event_subprocess(inner.element) else None
+        if inner is not None and is_event_subprocess(inner.element):
+            source = inner.element
+        else:
+            source = None
         return [
             element
             for element in scope.element.catches

@@ -10,10 +10,11 @@ from __future__ import annotations
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
-from flowplane_engine.core.flow.command_limits import MAX_START_EFFORT, MAX_TOKENS_IN_A_SCOPE, find_excess
+from flowplane_engine.core.flow.command_limits import MAX_START_EFFORT, find_excess
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import ConditionScheduled, IncidentReason, Step, WaitEnded
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.feel import Context, EvaluationError, decode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES
@@ -54,12 +55,16 @@ class Conditions:
 
     def postpone(self, subscription: ConditionSubscription) -> None:
         """Check a condition later."""
-        self._tokens.emit(ConditionScheduled(subscription.key, self._state.now + self._tokens.budgets.room.pause_ms))
+        self._tokens.emit(
+            ConditionScheduled(subscription.key, self._state.now + self._tokens.budgets.memory_limits.pause_ms)
+        )
         self._tokens.chains.put_off(subscription.owner, subscription.due)
 
     def check(self, subscription: ConditionSubscription) -> None:
         """Trigger a subscription's event if its condition holds."""
-        tokens, owner, incident = self._tokens, subscription.owner, subscription.incident
+        tokens = self._tokens
+        owner = subscription.owner
+        incident = subscription.incident
         if incident is not None and incident.reason is not IncidentReason.EVALUATION:
             # A model that has run away must not start again without an operator.
             return
@@ -101,8 +106,12 @@ class Conditions:
             values = decode_json(variables)
         except EvaluationError as error:
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The variables are invalid: {error}.") from None
-        starts, effort = [], 0.0
-        for start in (start for process in processes for start in process.start_events):
+        starts = []
+        effort = 0.0
+        start_events = []
+        for process in processes:
+            start_events += process.start_events
+        for start in start_events:
             if start.condition is None:
                 continue
             context = Context(values, self._state.now)
@@ -118,8 +127,11 @@ class Conditions:
 
 
 def _require_room_for_token(subscription: ConditionSubscription) -> None:
-    element, owner = subscription.element, subscription.owner
-    scope = owner if element.behavior is Behavior.SCOPE else owner.parent
+    element = subscription.element
+    owner = subscription.owner
+    scope = owner.parent
+    if element.behavior is Behavior.SCOPE:
+        scope = owner
     if not element.is_interrupting and scope is not None and scope.child_count >= MAX_TOKENS_IN_A_SCOPE:
         reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
         raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check whether it keeps triggering itself.")

@@ -1,4 +1,4 @@
-"""Decides whether there is room for a message, by what it would do."""
+"""Decides whether a message is accepted. That depends on whether it ends a wait, starts an instance or is buffered."""
 
 from __future__ import annotations
 
@@ -13,33 +13,45 @@ if TYPE_CHECKING:
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.tables.topics import Topic
 
-# The end of the quota is for names that take little of it, so that one misspelt name does not block the others.
+# Beyond this share, the quota is reserved for names that use little of it, so a misspelt name cannot block the others.
 SHARE_FOR_ANY_NAME: Final = 0.9
 _SMALL_SHARE: Final = 0.05
 
 
 def check_message(tokens: Tokens, topic: Topic, variables: bytes, *, is_kept: bool) -> None:
-    """Raise `CommandRejected` if there is no room. A message that an instance waits for helps it to end."""
-    state, room, (name, correlation_key) = tokens.state, tokens.budgets.room, topic
+    """Raise `CommandRejected` if a message does not fit into the memory or the quota.
+
+    A message that an instance waits for is preferred, because it helps that instance to end.
+    """
+    state = tokens.state
+    memory_limits = tokens.budgets.memory_limits
+    name, correlation_key = topic
     if topic in state.message_subscriptions or topic in state.remote_subscriptions:
-        if room.max_growth is not None:
-            local, remote = state.message_subscriptions.by_process(topic), state.remote_subscriptions.by_process(topic)
-            ends_wait = any(next(iter(it.values())).is_once for it in local.values())
-            ends_wait |= any(next(iter(it.values())).is_once for it in remote.values())
+        if memory_limits.max_growth is not None:
+            local = state.message_subscriptions.by_process(topic)
+            remote = state.remote_subscriptions.by_process(topic)
+            ends_wait = any(next(iter(queue.values())).is_once for queue in local.values())
+            ends_wait |= any(next(iter(queue.values())).is_once for queue in remote.values())
             size = len(variables) - len(NO_VARIABLES) + is_kept * MESSAGE_BYTES
-            room.check_growth(size if ends_wait else size + BYTES_OF_NEW_WORK)
+            if not ends_wait:
+                size += BYTES_OF_NEW_WORK
+            memory_limits.check_growth(size)
         return
-    room.check_new_work()
-    started = [it for it in state.message_starts.get(name, ()) if not state.find_holder(it, correlation_key)]
+    memory_limits.check_new_work()
+    started = [
+        process_id
+        for process_id in state.message_starts.get(name, ())
+        if not state.find_holder(process_id, correlation_key)
+    ]
     tokens.budgets.check_start(*started)
     if not is_kept or started:
         return
-    buffers = [it.messages for it in (state, *room.list_others())]
+    buffers = [replica.messages for replica in (state, *memory_limits.list_others())]
     quota = tokens.budgets.limits.message_megabytes * MEGABYTE
-    used = sum(it.unreceived_bytes for it in buffers)
+    used = sum(buffer.unreceived_bytes for buffer in buffers)
     if used < SHARE_FOR_ANY_NAME * quota:
         return
-    own = sum(it.unreceived_by_name[name] for it in buffers)
+    own = sum(buffer.unreceived_by_name[name] for buffer in buffers)
     if used >= quota or own >= _SMALL_SHARE * quota:
         raise CommandRejected(
             RejectionCode.NO_ROOM,

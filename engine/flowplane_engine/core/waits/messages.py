@@ -44,7 +44,7 @@ MAX_REMOTE_CANDIDATES = 1000
 
 
 class Correlation(NamedTuple):
-    """Who got a message. For each further process, `remote_subscriptions` has those that wait on other partitions."""
+    """The instances that got a message, and for each further process its subscriptions on other partitions."""
 
     message_key: int
     instance_keys: list[int]
@@ -102,7 +102,8 @@ class MessageBroker:
 
     def correlate_now(self, name: str, correlation_key: str, variables: bytes, traceparent: str) -> Correlation:
         """Give a message to the instances of this partition, without keeping it. Raises `CommandRejected`."""
-        state, topic = self._state, (name, correlation_key)
+        state = self._state
+        topic = (name, correlation_key)
         state.pages.load_subscribers(topic)
         waiting = set(state.message_subscriptions.by_process(topic))
         remote = {
@@ -120,20 +121,24 @@ class MessageBroker:
         return Correlation(message.key, instance_keys, list(remote.values()))
 
     def deliver(self, subscription_key: int, variables: bytes, message_key: int) -> list[int]:
-        """Give a message to a subscription. Return the key of its process instance, or none if it cannot take it."""
+        """Give a message to a subscription. Return a list with its process instance's key, if it took the message."""
         subscription = self._state.find_wait(subscription_key)
         if not isinstance(subscription, MessageSubscription) or not self._catcher.check_room(subscription, variables):
             return []
         return self._receive(subscription, variables, message_key)
 
     def _receive(self, subscription: MessageSubscription, variables: bytes, message_key: int) -> list[int]:
-        instance_key, before = subscription.owner.process_instance.key, len(self._tokens.events)
+        instance_key = subscription.owner.process_instance.key
+        before = len(self._tokens.events)
         self._catcher.receive(subscription, variables)
         self._note_receipt(MessageReceipt(message_key, subscription.key), before)
         return [instance_key]
 
     def _note_receipt(self, receipt: MessageReceipt, before: int) -> None:
-        """Add it to the last event of its effect. An event of its own would keep release 1.6.0 from reading the log."""
+        """Attach a receipt to the last event that the message has caused.
+
+        A separate event for the receipt would keep release 1.6.0 from reading the log.
+        """
         for event in reversed(self._tokens.events[before:]):
             if type(event) is ElementEntered or (type(event) is WaitEnded and event.key == receipt.subscription_key):
                 event.cause = receipt
@@ -152,9 +157,13 @@ class MessageBroker:
     ) -> Message:
         if excess := find_excess(variables, receivers):
             raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"The message {name!r} {excess}")
-        key, expires_at = self._state.next_key(), self._state.now + max(ttl_ms, 0)
+        key = self._state.next_key()
+        expires_at = self._state.now + max(ttl_ms, 0)
         may_begin_trace = self._tokens.tracer is not None and name in self._state.message_starts
-        traceparent = clean_traceparent(traceparent) if may_begin_trace else ""
+        if may_begin_trace:
+            traceparent = clean_traceparent(traceparent)
+        else:
+            traceparent = ""
         self._tokens.emit(MessagePublished(key, name, correlation_key, variables, expires_at, message_id, traceparent))
         return self._state.messages[key]
 
@@ -163,13 +172,19 @@ class MessageBroker:
 
         Return the keys of the process instances of this partition that got it, beginning with those that it started.
         """
-        started_keys, instance_keys = [], []
-        state, topic = self._state, (message.name, message.correlation_key)
+        started_keys = []
+        instance_keys = []
+        state = self._state
+        topic = (message.name, message.correlation_key)
         if state.backlogs:
-            processes = {it for it in processes if not self.backlogs.queues(message, it)}
+            processes = {process_id for process_id in processes if not self.backlogs.queues(message, process_id)}
         for process_id, subscriptions in state.message_subscriptions.by_process(topic).items():
-            for subscription in subscriptions.values() if process_id in processes else ():
-                if subscription.key in state.waits and (receivers := self._correlate(message, subscription)):
+            if process_id not in processes:
+                continue
+            for subscription in subscriptions.values():
+                if subscription.key not in state.waits:
+                    continue
+                if receivers := self._correlate(message, subscription):
                     instance_keys += receivers
                     break
         for process_id, remote in state.remote_subscriptions.by_process(topic).items():
@@ -184,7 +199,7 @@ class MessageBroker:
         if message.key in self._state.messages:
             self._tokens.emit(MessageCorrelated(message.key, process_id))
         else:
-            # It was returned after its expiry, and exists only during this command.
+            # The message was returned after its expiry, and exists only during this command.
             message.received_by += (process_id,)
 
     def _correlate(self, message: Message, subscription: MessageSubscription) -> list[int]:
@@ -219,12 +234,17 @@ class MessageBroker:
             if subscription.key in self._state.waits:
                 self._correlate_buffered(subscription, portion)
             if tokens.steps:
-                # These may end other subscriptions, which must not use up a message then.
+                # These steps may end other subscriptions, which must not use up a message then.
                 return
         while tokens.released_keys:
             process_id, correlation_key = tokens.released_keys.popleft()
-            names = latest.start_messages if (latest := self._state.latest.get(process_id)) else {}
-            oldest = [it for name in names if (it := self._find_next_start(process_id, (name, correlation_key)))]
+            latest = self._state.latest.get(process_id)
+            if latest is None:
+                continue
+            oldest = []
+            for name in latest.start_messages:
+                if message := self._find_next_start(process_id, (name, correlation_key)):
+                    oldest.append(message)
             if message_to_start := min(oldest, key=lambda buffered: buffered.key, default=None):
                 self._start_instance(message_to_start, self._state.message_starts[message_to_start.name][process_id])
 
@@ -235,8 +255,10 @@ class MessageBroker:
 
     def continue_backlog(self, key: int) -> None:
         """Give a subscription the next portion of its backlog."""
-        state, backlog = self._state, self._state.backlogs[key]
-        state.pages.load_remote(topic := (backlog.name, backlog.correlation_key))
+        state = self._state
+        backlog = state.backlogs[key]
+        topic = backlog.name, backlog.correlation_key
+        state.pages.load_remote(topic)
         if remote := state.remote_subscriptions.get(topic, {}).get(key):
             self._send_buffered(remote, backlog.after)
         elif isinstance(local := state.find_wait(key), MessageSubscription):
@@ -247,7 +269,8 @@ class MessageBroker:
     def _find_next_start(self, process_id: str, topic: Topic) -> Message | None:
         """Return the oldest message that was published while the process had a start event for it."""
         state = self._state
-        first, after = next(state.list_buffered(process_id, topic), None), state.starts_after[process_id][topic[0]]
+        first = next(state.list_buffered(process_id, topic), None)
+        after = state.starts_after[process_id][topic[0]]
         if first is None or first.key > after:
             return first
         return next(state.list_buffered(process_id, topic, after=after), None)
@@ -255,7 +278,7 @@ class MessageBroker:
     def _buffered_for(
         self, subscription: MessageSubscription | Subscribe, portion: Portion, after: int
     ) -> Iterable[Message]:
-        """Return the messages that a subscription gets now. One that takes a single message must not read further."""
+        """Return the messages that a subscription gets now. If it takes only one, the caller must stop after that."""
         if subscription.is_once:
             return self._state.list_buffered(subscription.process_id, (subscription.name, subscription.correlation_key))
         return self.backlogs.take_portion(subscription, portion, after)
@@ -290,7 +313,8 @@ class MessageBroker:
             self._tokens.emit(RemoteUnsubscribed(key, name, correlation_key))
 
     def _send(self, message: Message, subscription: Subscribe) -> bool:
-        key, process_id = subscription.key, subscription.process_id
+        key = subscription.key
+        process_id = subscription.process_id
         if process_id in message.received_by:
             return False
         self._mark_received(message, process_id)

@@ -32,9 +32,13 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule:
     try:
         if element.event.timer_kind is TimerKind.CYCLE:
             return read_cycle(str(value).strip(), now)
-        return Schedule(max(due_time(respell(value) if isinstance(value, str) else value, now), now), "", 0)
+        time = value
+        if isinstance(value, str):
+            time = respell(value)
+        return Schedule(max(due_time(time, now), now), "", 0)
     except (ValueError, TypeError, OverflowError):
-        timer, kind = element.event.timer, element.event.timer_kind.value
+        timer = element.event.timer
+        kind = element.event.timer_kind.value
         reason = f"{timer.text!r} gave {describe(value)}, but the timer of {element.id!r} needs a {kind}"
         if context.notes:
             reason += f": {'; '.join(context.notes)}"
@@ -45,11 +49,13 @@ def format_of_interval(interval: str) -> int:
     """Return the lowest data format that can hold a timer which repeats like this."""
     if is_recent_interval(interval):
         return CONTROLS_FORMAT
-    return DECISIONS_FORMAT if is_cron(interval) else 1
+    if is_cron(interval):
+        return DECISIONS_FORMAT
+    return 1
 
 
 def check_interval(tokens: Tokens, element: Element, interval: str) -> None:
-    """Raise `CannotContinue` while a node could not repeat the timer."""
+    """Raise `CannotContinue` while a node runs a release that cannot read the timer's interval."""
     if is_recent_interval(interval) and not tokens.can_use_format(CONTROLS_FORMAT):
         reason = f"the cycle of {element.id!r} needs release 1.7.0 on all nodes: try again after the upgrade"
         raise CannotContinue(IncidentReason.EVALUATION, reason)

@@ -118,7 +118,7 @@ class ClusterNode(Node):
         for replica in replicas.values():
             replica.report_change = self._has_news.set
             replica.fetch_snapshot = self._copies.fetch
-            replica.partition.room.find_common_format = lambda: self._leadership.common_format
+            replica.partition.memory_limits.find_common_format = lambda: self._leadership.common_format
 
     # See `Node` -------------------------------------------------------------------------------------------------------
 

@@ -277,7 +277,7 @@ class ProcessPause(OwnMessage):
 
 
 class NewLimits(OwnMessage):
-    """Some of `core.room.Limits`; 0 restores a default."""
+    """Some of `core.limits.memory_limits.Limits`; 0 restores a default."""
 
     limits: dict[str, int]
 

@@ -83,7 +83,7 @@ class Router:
 
     async def _delete_resource(self, request: Any) -> Any:
         """Ask the leaders first, because this node's replicas may lack an instance that was just acknowledged."""
-        if self._node.replicas[FIRST_PARTITION].partition.room.find_common_format() < CONTROLS_FORMAT:
+        if self._node.replicas[FIRST_PARTITION].partition.memory_limits.find_common_format() < CONTROLS_FORMAT:
             reason = "Deletions of resources need release 1.7.0 on all nodes. Try again after the upgrade."
             raise Refused(reason, RpcStatus.UNAVAILABLE)
         for partition in self._node.replicas.keys() - {FIRST_PARTITION}:

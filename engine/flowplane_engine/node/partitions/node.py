@@ -98,7 +98,7 @@ class Node(ABC):
         self._was_ready = False
         self._is_stopping = False
         for replica in replicas.values():
-            replica.partition.room.list_others = partial(self.list_states, replica.id)
+            replica.partition.memory_limits.list_others = partial(self.list_states, replica.id)
 
     def list_states(self, without: int = 0) -> list[State]:
         """Return this node's state of each partition, or of all but one."""

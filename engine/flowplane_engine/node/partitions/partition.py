@@ -117,7 +117,7 @@ class Partition:
         self.engine = Engine()
         self.jobs = JobDispatcher(self)
         self.counts = Counts()
-        self.room = MemoryLimits(capacity.memory_limit_bytes)
+        self.memory_limits = MemoryLimits(capacity.memory_limit_bytes)
         self._clock = clock
         self._capacity = capacity
         self._is_leading = False
@@ -252,10 +252,10 @@ class Partition:
         engine.set_time(self._clock.read_ms())
         engine.set_tracer(self.tracer)
         shortage = self._capacity.shortage
-        if shortage is not None or self.room.refusal:
-            self.room.refusal = "" if shortage is None else shortage.message
-            self.room.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
-        self.room.is_tight = self._capacity.is_tight
+        if shortage is not None or self.memory_limits.refusal:
+            self.memory_limits.refusal = "" if shortage is None else shortage.message
+            self.memory_limits.max_growth = self._capacity.max_growth if shortage is Shortage.MEMORY_FULL else None
+        self.memory_limits.is_tight = self._capacity.is_tight
         complete_events = len(engine.events)
         written_bytes = engine.written_bytes
         self.counts.commands += 1
@@ -306,7 +306,7 @@ class Partition:
             Exception: what `write` raises; then it is not known whether the last batch is on disk.
         """
         self.engine = engine
-        engine.take_over(self.room)
+        engine.take_over(self.memory_limits)
         self._failure = None
         self._is_stopping = False
         self._is_leading = True
@@ -385,7 +385,7 @@ class Partition:
             with suppress(Overloaded, CommandRejected):
                 self.check_capacity()
                 engine.set_time(self._clock.read_ms())
-                engine.change_freeze(freeze, self.room.find_common_format())
+                engine.change_freeze(freeze, self.memory_limits.find_common_format())
                 self._wake.set()
         self.is_frozen = self._is_halted or bool(freeze.sealed_for or engine.state.seal.sealed_for)
 

@@ -145,7 +145,7 @@ def _describe_limits(node: Node, chosen: dict[str, int]) -> schemas.Limits:
         "message_megabytes": chosen["message_megabytes"] or None,
         "document_megabytes": chosen["document_megabytes"] or None,
         "document_count": chosen["document_count"] or None,
-        "defaults": node.replicas[FIRST_PARTITION].partition.room.default_limits._asdict(),
+        "defaults": node.replicas[FIRST_PARTITION].partition.memory_limits.default_limits._asdict(),
     }
 
 

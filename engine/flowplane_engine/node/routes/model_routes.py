@@ -159,7 +159,7 @@ async def _preview(request: GatewayRequest, files: dict[str, bytes]) -> schemas.
         if uses_connectors(content) and not request.runs_connectors():
             previewer.warn(name, [SWITCHED_OFF])
     first = await _catch_up(node)
-    previewer.plan(first.engine, first.room.find_common_format())
+    previewer.plan(first.engine, first.memory_limits.find_common_format())
     is_complete = await _check_instances(node, previewer)
     for _, result in previewer.targets.values():
         result["is_complete"] = is_complete

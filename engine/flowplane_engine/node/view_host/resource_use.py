@@ -60,7 +60,7 @@ class ResourceMeter:
             if member.shortage:
                 shortages.setdefault(member.shortage, []).append(member.node_id)
         first = self._node.replicas[FIRST_PARTITION]
-        limits = first.partition.room.find_limits(first.state.controls)
+        limits = first.partition.memory_limits.find_limits(first.state.controls)
         stored = first.state.attachments
         if (
             max(stored.count / limits.document_count, stored.size / limits.document_megabytes / MEGABYTE)

@@ -13,9 +13,8 @@ import msgspec
 
 from flowplane_engine.core.records.causes import FROM_INPUT
 from flowplane_engine.core.records.events import VariablesSet
-from flowplane_engine.core.variables.values import split_list
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.variable_json import join
+from flowplane_engine.languages.variable_json import join, split_list
 from flowplane_engine.view.history.definitions import read_step_xml
 from flowplane_engine.view.history.tables.values import MAX_VALUE_BYTES, SMALL_COLLECTION_BYTES
 

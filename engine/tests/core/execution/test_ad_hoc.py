@@ -5,7 +5,7 @@ import json
 import pytest
 from flowplane_engine.core.commands.modification import Activation, Modification, Move
 from flowplane_engine.core.engine import CommandRejected, RejectionCode
-from flowplane_engine.core.flow.command_limits import MAX_TOKENS_IN_A_SCOPE
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from tests.core.scenario import Scenario
 from tests.languages.bpmn.build import (
     ad_hoc,

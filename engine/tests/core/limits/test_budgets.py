@@ -252,7 +252,7 @@ def test_a_state_shares_no_large_value_that_a_restart_would_multiply():
 
     def count_values(state):
         values = [
-            *(it.document for it in state.instances.values()),
+            *(it.stored_variables for it in state.instances.values()),
             *(it.correlation_key for it in state.waits.values()),
         ]
         return len({id(value) for value in values if len(value) >= 500})

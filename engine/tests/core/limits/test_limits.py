@@ -9,6 +9,7 @@ from flowplane_engine.core.execution import execution
 from flowplane_engine.core.flow import command_limits
 from flowplane_engine.core.flow.command_limits import MAX_CALL_DEPTH, MAX_STEPS
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
+from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from tests.core.scenario import Scenario
 from tests.languages.bpmn.build import (
     call,
@@ -218,7 +219,7 @@ def test_tokens_that_double_forever_are_stopped():
     scenario = Recorder(process(start(), exclusive("again"), parallel("fork"), "again", ["fork", task("a"), "again"]))
     scenario.start()
     run_until_idle(scenario)
-    assert len(scenario.active()) == command_limits.MAX_TOKENS_IN_A_SCOPE
+    assert len(scenario.active()) == MAX_TOKENS_IN_A_SCOPE
     assert "'fork' would create more than" in scenario.problems()[0]
 
 

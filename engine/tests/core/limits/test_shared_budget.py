@@ -68,7 +68,7 @@ def test_a_retry_continues_only_with_a_higher_limit(scenario):
 
 def test_a_futile_retry_does_not_raise_the_instances_own_budget(scenario):
     grow(scenario, "faulty", 8)
-    scenario.engine._tokens.budgets.room.is_tight = False
+    scenario.engine._tokens.budgets.memory_limits.is_tight = False
     scenario.resolve()
     scenario.wait(1)
     assert "needs more than 6 MB" in scenario.problems()[0]

@@ -19,7 +19,7 @@ def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
 
     threads = []
     monkeypatch.setattr(files, "read_file", lambda *it: threads.append(threading.get_ident()) or read_file(*it))
-    calls = DeploymentCalls(SimpleNamespace(engine=Engine(), room=MemoryLimits(), submit=submit))
+    calls = DeploymentCalls(SimpleNamespace(engine=Engine(), memory_limits=MemoryLimits(), submit=submit))
     request = gateway.DeployResourceRequest(resources=[gateway.Resource(name="a.dmn", content=DISCOUNT)])
     for _ in range(2):
         assert asyncio.run(calls.deploy_resources(request)).deployments[0].decision.version == 1

@@ -27,8 +27,8 @@ class Simulation:
         self.start = self.time = start
         self.end = end
         self.engine = Engine()
-        self._room = MemoryLimits()
-        self.engine.take_over(self._room)
+        self._memory_limits = MemoryLimits()
+        self.engine.take_over(self._memory_limits)
         self.spans: list[WorkerSpan] = []
         self.faults: list[Fault] = []
         # By the id of the element.
@@ -95,7 +95,7 @@ class Simulation:
 
     def _process_due(self) -> None:
         is_paused = self.time in self._pause
-        self._room.max_growth = sys.maxsize if is_paused else None
+        self._memory_limits.max_growth = sys.maxsize if is_paused else None
         self.engine.process_due()
         if not is_paused and (due := self.engine.next_due()) is not None and due <= self.time:
             self.after(1, self._process_due)

@@ -72,7 +72,7 @@ class AttachmentCalls:
 
     def __init__(self, partition: Partition) -> None:
         self._partition = partition
-        self._pace = UploadPace(partition.room.memory_bytes)
+        self._pace = UploadPace(partition.memory_limits.memory_bytes)
 
     @property
     def handlers(self) -> dict[str, Callable[[Any], Any]]:

@@ -37,7 +37,7 @@ class ControlCalls:
         await partition.submit(
             partition.engine.pause_process,
             request.process_id,
-            partition.room.find_common_format(),
+            partition.memory_limits.find_common_format(),
             is_paused=request.is_paused,
         )
         return Done()
@@ -46,7 +46,7 @@ class ControlCalls:
         """Change some limits, and return what is set for each."""
         partition = self._partition
         engine = partition.engine
-        await partition.submit(engine.set_limits, request.limits, partition.room.find_common_format())
+        await partition.submit(engine.set_limits, request.limits, partition.memory_limits.find_common_format())
         return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
 
     async def cancel_instances(self, request: Removal) -> Removed:
@@ -78,7 +78,9 @@ class ControlCalls:
             if request.pads:
                 sizes = [PADDING_BYTES] * PADDING_RECORDS
             for size in [*sizes, 0]:
-                await partition.submit(partition.engine.purge_log, bytes(size), partition.room.find_common_format())
+                await partition.submit(
+                    partition.engine.purge_log, bytes(size), partition.memory_limits.find_common_format()
+                )
         return Done()
 
     async def delete_messages(self, request: Removal) -> Removed:

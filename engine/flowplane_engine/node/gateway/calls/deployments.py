@@ -65,7 +65,7 @@ class DeploymentCalls:
         partition = self._partition
         checked = await self._check_tables(files)
         return await partition.submit(
-            partition.engine.deploy, files, partition.room.find_common_format(), checked, preview_id
+            partition.engine.deploy, files, partition.memory_limits.find_common_format(), checked, preview_id
         )
 
     async def _check_tables(self, files: Sequence[tuple[str, bytes]]) -> CheckedFiles:

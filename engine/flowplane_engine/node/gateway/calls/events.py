@@ -85,7 +85,7 @@ class EventCalls:
         partition = self._partition
         deadline = time.monotonic() + _SIGNAL_SECONDS
         while time.monotonic() < deadline:
-            if not any(state.signals for state in (partition.engine.state, *partition.room.list_others())):
+            if not any(state.signals for state in (partition.engine.state, *partition.memory_limits.list_others())):
                 break
             await asyncio.sleep(_POLL_SECONDS)
         return gateway.BroadcastSignalResponse(key=key, tenantId=DEFAULT_TENANT)
