@@ -109,10 +109,10 @@ class Engine(EngineBase):
         """Change some of the `Limits` of `core.limits.memory_limits`. A value of 0 restores the default."""
         change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
-    def change_freeze(self, seal: Freeze, max_format: int = LATEST_FORMAT) -> None:
+    def change_freeze(self, freeze: Freeze, max_format: int = LATEST_FORMAT) -> None:
         """Record that the partition is frozen for a move, or no longer is. The node runs no other command between."""
         require_format(self._tokens, CONTROLS_FORMAT, max_format)
-        self._tokens.emit(FreezeChanged(seal))
+        self._tokens.emit(FreezeChanged(freeze))
 
     def purge_log(self, padding: bytes, max_format: int = LATEST_FORMAT) -> None:
         """Pad the log or, without padding, have every replica take a snapshot."""

@@ -1,4 +1,4 @@
-"""The seal that stops a cluster for a move (ADR 30)."""
+"""The freeze that stops a cluster for a move (ADR 30)."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ FROZEN_REASON: Final = "The cluster is moving, and nothing was done. Try again s
 
 
 class Freeze(msgspec.Struct, frozen=True):
-    """The newest seal. It is kept after it was lifted, so that a late request cannot bring it back.
+    """The newest freeze. It is kept after it was lifted, so that a late request cannot bring it back.
 
     Attributes:
         number: the number of the freeze, or 0 if the cluster was never frozen.
@@ -24,7 +24,7 @@ class Freeze(msgspec.Struct, frozen=True):
 
     @property
     def sealed_for(self) -> int:
-        """The number while the seal is in force, and else 0."""
+        """The number while the freeze is in force, and else 0. A node's status has it under the same name."""
         if self.is_lifted:
             return 0
         return self.number

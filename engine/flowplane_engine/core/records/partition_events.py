@@ -128,7 +128,7 @@ class PartitionAdded(Event, tag=45):
 class FreezeChanged(Event, tag=46):
     """The partition was frozen for a move, or the freeze was lifted."""
 
-    seal: Freeze
+    freeze: Freeze
 
 
 class ResourceDeleted(Event, tag=47):

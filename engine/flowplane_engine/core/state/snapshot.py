@@ -54,7 +54,7 @@ def list_memory(state: State) -> rows.Tables:
         list(state.signals),
         state.partitions,
         state.message_partitions,
-        state.seal,
+        state.freeze,
         start_keys=state.start_keys,
         deleted=state.catalogue.deleted,
         attachments=rows.pack(state.attachments.rows.values()),
@@ -97,7 +97,7 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.now = tables.now
     state.started_by_hour = tables.started_by_hour
     state.last_key = state.last_rank = tables.last_key
-    state.seal = tables.seal
+    state.freeze = tables.freeze
     state.start_keys = tables.start_keys
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])

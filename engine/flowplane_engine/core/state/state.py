@@ -68,7 +68,7 @@ class State(WaitTables):
         self.now = 1
         # The lowest data format that can hold this state, apart from the layout.
         self.format = 1
-        self.seal = NO_FREEZE
+        self.freeze = NO_FREEZE
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
         self.catalogue = VersionCatalogue()
@@ -220,7 +220,7 @@ class State(WaitTables):
         self.format = event.format
 
     def _change_freeze(self, event: e.FreezeChanged) -> None:
-        self.seal = event.seal
+        self.freeze = event.freeze
 
     def _purge_log(self, event: e.LogPurged) -> None:
         self.wants_snapshot |= not event.padding

@@ -198,7 +198,7 @@ class Tables(_Row):
     # Before release 1.7.0, both followed from `other_partitions`.
     partitions: int = 0
     message_partitions: int = 0
-    seal: Freeze = NO_FREEZE
+    freeze: Freeze = NO_FREEZE
     start_keys: StartKeys = msgspec.field(default_factory=StartKeys)
     deleted: dict[int, list[tuple[ResourceKind, str, int]]] = {}
     attachments: list[memoryview] = []

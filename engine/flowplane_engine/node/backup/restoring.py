@@ -87,7 +87,7 @@ class _Backup(NamedTuple):
     erasures: bytes | None = None
 
     def is_frozen_for(self, number: int) -> bool:
-        return all(replay.engine.state.seal.sealed_for == number for replay in self.replays.values())
+        return all(replay.engine.state.freeze.sealed_for == number for replay in self.replays.values())
 
     def keeps_connector_jobs(self, data: Path) -> bool:
         """Return whether the connectors must be off by default after the restore.
@@ -202,7 +202,9 @@ async def restore(
                 folder.path / RESTORED_SETTINGS, msgspec.json.encode(Restored(backup.entries, is_copy, is_move))
             )
         if is_move:
-            write_privately(folder.path / FREEZE_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.seal))
+            write_privately(
+                folder.path / FREEZE_FILE, msgspec.json.encode(replays[FIRST_PARTITION].engine.state.freeze)
+            )
         if backup.erasures:
             write_privately(folder.path / RESTORED_ERASURES, backup.erasures)
         if settings.has_view and (backup.is_used or (settings.data / FOLDER).exists()):
@@ -291,7 +293,7 @@ def _begin_timeline(backup: _Backup) -> None:
     skipped_keys = count_keys_since(backup.manifest.until or backup.manifest.taken_at)
     for replay in backup.replays.values():
         replay.engine.state.last_key += skipped_keys
-        replay.engine.state.seal = NO_FREEZE
+        replay.engine.state.freeze = NO_FREEZE
 
 
 def _read(folder: Path, settings: Settings, target: DataFolder) -> _Backup:

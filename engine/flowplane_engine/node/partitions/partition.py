@@ -380,14 +380,14 @@ class Partition:
     def _log_freeze(self) -> None:
         """Log a changed freeze. A freeze applies at once, but its lifting applies only once it is in the open batch."""
         engine = self.engine
-        freeze = self._freeze.merge(engine.state.seal)
-        if freeze != engine.state.seal and self.is_leading:
+        freeze = self._freeze.merge(engine.state.freeze)
+        if freeze != engine.state.freeze and self.is_leading:
             with suppress(Overloaded, CommandRejected):
                 self.check_capacity()
                 engine.set_time(self._clock.read_ms())
                 engine.change_freeze(freeze, self.memory_limits.find_common_format())
                 self._wake.set()
-        self.is_frozen = self._is_halted or bool(freeze.sealed_for or engine.state.seal.sealed_for)
+        self.is_frozen = self._is_halted or bool(freeze.sealed_for or engine.state.freeze.sealed_for)
 
     def _admit(self, command: Callable[..., Any], size: int) -> None:
         """Refuse a command if the open batch is full, or if disk space or memory is short."""

@@ -144,7 +144,7 @@ class Replica:
     def _count_requests(self) -> tuple[dict[int, int], dict[int, int], int, Freeze]:
         state = self.state
         sent = {other: outbox.sent for other, outbox in state.outboxes.items()}
-        return sent, dict(state.received), state.partitions, state.seal
+        return sent, dict(state.received), state.partitions, state.freeze
 
     def _announce(self, sent: dict[int, int], received: dict[int, int], partitions: int, freeze: Freeze) -> None:
         """Record that the log is on disk up to its last position, and tell the listeners."""
