@@ -64,7 +64,9 @@ def continue_upload(tokens: Tokens, key: int, piece_key: int, content: bytes) ->
     """Add the next piece. A repetition changes nothing. Raises `CommandRejected`."""
     row = tokens.state.attachments.get(key)
     if row is None or not row.id or piece_key not in row.piece_keys or piece_key > row.next_piece_key:
-        reason = "The document was deleted or replaced during its upload, or that took too long. It was not stored."
+        reason = (
+            "The document was deleted or replaced during its upload, or the upload took too long. It was not stored."
+        )
         raise CommandRejected(RejectionCode.INVALID_STATE, reason)
     if piece_key == row.next_piece_key:
         tokens.emit(AttachmentContinued(key, content))

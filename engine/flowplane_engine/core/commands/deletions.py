@@ -94,5 +94,5 @@ def _plan_return(catcher: EventCatcher, process: Process, now: int) -> list[Plan
     try:
         return [wait for wait in catcher.plan_waits(starts, Context({}, now)) if not is_past(wait)]
     except (EvaluationError, CannotContinue) as error:
-        reason = f"Version {process.version} would be the latest, but its start event cannot wait: {error}."
+        reason = f"Version {process.version} would become the latest, but its start event cannot be evaluated: {error}."
         raise CommandRejected(RejectionCode.INVALID_STATE, f"{reason} Delete that version first.") from None

@@ -250,7 +250,7 @@ class Deployments:
                     continue
                 name: str = start.event.name.evaluate(context, "string")
             except (EvaluationError, CannotContinue) as error:
-                raise ElementRejected(resource_name, start.id, f"{refusal} cannot wait: {error}.") from None
+                raise ElementRejected(resource_name, start.id, f"{refusal} cannot be evaluated: {error}.") from None
             if name in process.start_messages:
                 other = process.element_ids[process.start_messages[name]]
                 raise ElementRejected(resource_name, start.id, f"{refusal} waits for the same message as {other!r}.")

@@ -102,7 +102,10 @@ class Budgets:
         elif self._exceeds_shared_budget(root, size):
             self._stopped_at_shared_budget.add(root.key)
             self.stop(
-                instance, "cannot grow, because large instances of it nearly fill the memory", _COPIES, _MORE_ROOM
+                instance,
+                "cannot grow, because large instances of this process nearly fill the memory",
+                _COPIES,
+                _MORE_ROOM,
             )
         return root.key in self.just_stopped
 

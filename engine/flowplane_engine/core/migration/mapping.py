@@ -106,7 +106,7 @@ def _pair_compensated(source: Process, target: Process, ids: Mapping[str, str]) 
         if event_id in ids:
             pairs[activity.id] = target.compensated[ids[event_id]].id
             if ids.get(activity.id, pairs[activity.id]) != pairs[activity.id]:
-                raise refuse(f"The mapping of {event_id!r} would take it from its activity {activity.id!r}.")
+                raise refuse(f"The mapping of {event_id!r} would detach it from its activity {activity.id!r}.")
     return pairs
 
 

@@ -116,7 +116,9 @@ class Migrator:
             subscriptions = plan_subscriptions(tokens, self._catcher, mapping, instance, target)
             jobs = list(self._jobs.plan(mapping, instance, target))
         except (EvaluationError, CannotContinue) as error:
-            raise refuse(f"{target.id!r} cannot wait: {error}") from None
+            raise refuse(
+                f"An event or job of {target.id!r} cannot be evaluated in the target version: {error}"
+            ) from None
         events = [ElementMigrated(instance.key, mapping.target.key, target.index), *plan_completed(mapping, instance)]
         return [
             *(partial(tokens.emit, event) for event in events),
