@@ -23,7 +23,7 @@ from provisioning import workqueue
 from provisioning.domain.enums import OPEN_STATES, BackupState, ConditionStatus, ConditionType, OrphanState, PauseReason
 from provisioning.models import Backup, Cluster, Operation, OperationStep, Orphan, Region
 from provisioning.monitoring import installation
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from provisioning.monitoring.survey import load_survey
 from provisioning.services import stale_database
 from tenants import mail

@@ -7,8 +7,8 @@ from provisioning.admin import (
     backups,
     catalogue,
     clusters,
-    concerns,
     operations,
+    operator_alerts,
     organizations,
     orphans,
     plans,
@@ -17,7 +17,7 @@ from provisioning.admin import (
     waves,
 )
 
-concerns.add_filters()
+operator_alerts.add_filters()
 
 __all__ = [
     "announcements",

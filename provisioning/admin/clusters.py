@@ -23,8 +23,8 @@ from common.errors import Permanent, Temporary
 from provisioning import conditions, planner, reconciler, selectors, workqueue
 from provisioning.admin import status
 from provisioning.admin.actions import SuspensionFilter
-from provisioning.admin.concerns import ConcernFilter
 from provisioning.admin.nodes import describe_nodes
+from provisioning.admin.operator_alerts import ConcernFilter
 from provisioning.backends.engine.names import parse_id
 from provisioning.domain.enums import STEP_TITLES, ConditionStatus, ConditionType, PauseReason, label_of
 from provisioning.domain.spec import DesiredCluster
@@ -32,7 +32,7 @@ from provisioning.errors import Unmanaged
 from provisioning.former.details import former_engine_table
 from provisioning.models import Backup, Cluster, Operation
 from provisioning.monitoring import readings
-from provisioning.monitoring.concerns import problem_of
+from provisioning.monitoring.operator_alerts import problem_of
 from provisioning.monitoring.survey import MAX_KEYS
 from provisioning.services import stale_database
 from tenants import audit

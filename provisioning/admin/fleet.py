@@ -10,14 +10,14 @@ from django.utils import timezone
 from billing.selectors import tax_sources
 from provisioning import selectors
 from provisioning.admin import status
-from provisioning.admin.concerns import SHOWN_ROWS, Section, build_section, describe_operations
+from provisioning.admin.operator_alerts import SHOWN_ROWS, Section, build_section, describe_operations
 from provisioning.admin.rooms import add_rooms, format_cores
 from provisioning.admin.waves import describe_with_controls
 from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.domain.releases import version_order
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import ClusterReading, FleetUpgrade, Installation, Operation, Release
-from provisioning.monitoring.concerns import CONCERNS, RELEASE_CHANGES
+from provisioning.monitoring.operator_alerts import CONCERNS, RELEASE_CHANGES
 from provisioning.monitoring.survey import load_survey
 from tenants.admin.display import list_of
 

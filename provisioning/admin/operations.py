@@ -23,7 +23,7 @@ from provisioning.admin import status
 from provisioning.domain.enums import OperationKind
 from provisioning.domain.placement import format_minute
 from provisioning.models import Operation, OperationStep
-from provisioning.monitoring.concerns import unfinished
+from provisioning.monitoring.operator_alerts import unfinished
 from tenants.actor import Actor
 from tenants.admin.base import OperatorAdmin, ReadOnlyInline, operator_of
 from tenants.admin.lists import RecentValuesFilter

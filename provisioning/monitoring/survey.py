@@ -11,7 +11,7 @@ from django.db.models import Count, QuerySet, Value
 
 from provisioning.models import Cluster
 from provisioning.monitoring import capacity, kept
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 
 INTERVAL = timedelta(seconds=20)
 MAX_AGE = 3 * INTERVAL

@@ -11,7 +11,7 @@ from config.web.openapi import OPERATOR_API
 from provisioning import selectors, services
 from provisioning.domain.data_loss import DataLoss
 from provisioning.models import Cluster, Release
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from tenants import mail
 from tenants.admin.display import page_of
 from tenants.models import OutgoingMail

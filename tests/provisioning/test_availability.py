@@ -10,7 +10,7 @@ from common.errors import Temporary
 from provisioning import selectors, services
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.models import Cluster, Operation
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from provisioning.services.cluster.clusters import restart_cluster
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, reconcile_now, reconcile_until_idle, reloaded

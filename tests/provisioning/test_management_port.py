@@ -13,7 +13,7 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.kubernetes.observation import MANAGEMENT_FAILURE
 from provisioning.models import Cluster
 from provisioning.monitoring import readings
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from provisioning.reconciler import engine_access
 from tenants.models import Audience
 from tests.provisioning.conftest import cluster_request

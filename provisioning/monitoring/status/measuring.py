@@ -22,7 +22,7 @@ from provisioning.backends.engine.endpoint import find_client_failure
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.domain.enums import BackupState, ConditionStatus, ConditionType
 from provisioning.models import Backup, Cluster, Region
-from provisioning.monitoring.concerns import IS_UNMANAGEABLE, expected_to_serve
+from provisioning.monitoring.operator_alerts import IS_UNMANAGEABLE, expected_to_serve
 
 MAX_AGE = timedelta(minutes=5)
 # Shares of a region's clusters. A team that breaks its own cluster must not mark a large region.

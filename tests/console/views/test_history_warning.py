@@ -9,7 +9,7 @@ from django.utils import timezone
 from provisioning import executor
 from provisioning.backends.engine.losses import read_history
 from provisioning.models import Cluster
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from tests.console.conftest import REGION
 from tests.console.pages import page, text_of
 from tests.provisioning.conftest import cluster_request

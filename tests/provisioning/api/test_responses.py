@@ -8,7 +8,7 @@ from django.db.models.functions import Now
 from billing.models import Plan, Subscription
 from provisioning import selectors, services
 from provisioning.models import Operation, Region
-from provisioning.monitoring.concerns import unfinished
+from provisioning.monitoring.operator_alerts import unfinished
 from tenants.models import IdempotencyRecord
 from tests.provisioning.api.conftest import CLUSTERS, cluster_body
 from tests.provisioning.conftest import cluster_request

@@ -13,7 +13,7 @@ from common.errors import Conflict, Temporary
 from provisioning import services
 from provisioning.errors import NoCapacity, RegionUnreachable
 from provisioning.models import Cluster, Move, OperationStep, Orphan, PendingMaintenance, Region
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from provisioning.reconciler import periodic
 from provisioning.services import orphans, regions, stale_database
 from provisioning.services.maintenance.periodic import run_maintenance

@@ -9,7 +9,7 @@ from provisioning import services
 from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS, RepairLimit
 from provisioning.errors import RepairLimitReached
 from provisioning.models import Cluster
-from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW
+from provisioning.monitoring.operator_alerts import CONCERNS, FAILURES_IN_A_ROW
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
     create_backup,

@@ -30,7 +30,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.verdicts import Verdict
 from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Region, Release
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from provisioning.services import orphans
 from provisioning.services.cluster import schedules
 from tenants.paging import Page

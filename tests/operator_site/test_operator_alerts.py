@@ -22,7 +22,7 @@ from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
 from provisioning.models import Announcement, Cluster, ClusterReading, Installation, KeptFigures, Region, Release
 from provisioning.monitoring import survey
-from provisioning.monitoring.concerns import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
+from provisioning.monitoring.operator_alerts import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
 from tests.billing.invoice_rows import make_draft
 from tests.factories import make_closure

@@ -15,7 +15,7 @@ from django.utils.timesince import timesince
 from provisioning import selectors
 from provisioning.admin import status
 from provisioning.models import Cluster, Operation
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from provisioning.monitoring.survey import Survey, select_concerned
 from tenants.admin.display import link, list_of, page_of
 from tenants.models import Organization

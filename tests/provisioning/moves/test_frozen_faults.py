@@ -11,7 +11,7 @@ from provisioning.backends.engine.stores.store import translate_store_errors
 from provisioning.domain.data_loss import DataLoss
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Move, Operation
-from provisioning.monitoring.concerns import CONCERNS
+from provisioning.monitoring.operator_alerts import CONCERNS
 from provisioning.services.moves.requests import move_cluster
 from tests.provisioning.helpers import latest_operation, reconcile_now
 from tests.provisioning.moves.conftest import run_until, serves
