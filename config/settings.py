@@ -34,7 +34,7 @@ env = Environment(os.environ)
 
 # --- Secrets ---------------------------------------------------------------------------------------------------------
 SECRET_KEY = env.text("SECRET_KEY")
-# Fernet keys for the stored token-signing keys and the engines' sealing keys. The first one encrypts, and all decrypt.
+# Fernet keys for the stored token-signing keys and the engines' encryption keys. The first encrypts, and all decrypt.
 MASTER_KEYS = env.fernet_keys("MASTER_KEYS")
 # The HMAC key for stored credential secrets.
 CREDENTIAL_PEPPER = env.text("CREDENTIAL_PEPPER")

@@ -197,7 +197,7 @@ def _available(desired: DesiredCluster, observed: ObservedCluster, message: str)
         return ConditionStatus.FALSE, _camel_case(desired.lifecycle), message
     if observed.data_loss is not None:
         return ConditionStatus.FALSE, "MajorityLost", observed.waits_for
-    if observed.sealed_for:
+    if observed.frozen_for:
         return ConditionStatus.FALSE, "Moving", f"The engine pauses for a move to another region. {message}".strip()
     if not observed.available:
         return ConditionStatus.FALSE, "PartitionsNotHealthy" if observed.running else "EngineNotRunning", message

@@ -32,7 +32,7 @@ from provisioning.planner import (
     RepairDrift,
     RestoreData,
     RetireNodes,
-    SetSeal,
+    SetFreeze,
     StartEngine,
     StopEngine,
     StopFormerEngine,
@@ -194,7 +194,7 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
 
 
 def _start_task(
-    action: RepairDrift | TakeBackup | RestoreData | DiscardPrevious | SetSeal | ContinueAfterLoss,
+    action: RepairDrift | TakeBackup | RestoreData | DiscardPrevious | SetFreeze | ContinueAfterLoss,
     backend: ClusterBackend,
     desired: DesiredCluster,
     fencing_token: int,
@@ -206,8 +206,8 @@ def _start_task(
             backend.back_up(desired, fencing_token=fencing_token)
         case RestoreData():
             backend.restore(desired, fencing_token=fencing_token)
-        case SetSeal(node_id, number):
-            backend.set_seal(desired, node_id, number, fencing_token=fencing_token)
+        case SetFreeze(node_id, number):
+            backend.set_freeze(desired, node_id, number, fencing_token=fencing_token)
         case ContinueAfterLoss(node_id):
             backend.continue_after_loss(desired, node_id, fencing_token=fencing_token)
         case DiscardPrevious():

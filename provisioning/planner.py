@@ -84,8 +84,8 @@ class DiscardPrevious:
 
 
 @dataclass(frozen=True, slots=True)
-class SetSeal:
-    """Ask a node to seal its cluster for a move, or to lift that seal. `step` says which."""
+class SetFreeze:
+    """Ask a node to freeze its cluster for a move, or to lift that freeze. `step` says which."""
 
     node_id: int
     number: int
@@ -145,7 +145,7 @@ Action = (
     | RepairDrift
     | RetireNodes
     | DiscardPrevious
-    | SetSeal
+    | SetFreeze
     | ContinueAfterLoss
     | Wait
     | RemoveCluster
@@ -163,7 +163,7 @@ def next_action(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
         case Lifecycle.SUSPENDED:
             return _stop_all(observed) if observed.running else None
         case Lifecycle.RUNNING:
-            return _plan_seal(desired, observed) or _plan_running(desired, observed)
+            return _plan_freeze(desired, observed) or _plan_running(desired, observed)
         case _:
             assert_never(desired.lifecycle)
 
@@ -178,15 +178,15 @@ def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
     return observed.available and all(node.healthy for node in _observed_nodes(desired.node_ids, observed))
 
 
-def _plan_seal(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    """Lift any seal that no move wants, so that a move which ends in any way leaves a serving engine."""
-    if wanted := desired.placement.sealed_for:
-        is_due = is_steady(desired, observed) and not observed.is_sealed_for(wanted)
-        return SetSeal(0, wanted, StepKind.SEAL) if is_due else None
+def _plan_freeze(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
+    """Lift any freeze that no move wants, so that a move which ends in any way leaves a serving engine."""
+    if wanted := desired.placement.frozen_for:
+        is_due = is_steady(desired, observed) and not observed.is_frozen_for(wanted)
+        return SetFreeze(0, wanted, StepKind.FREEZE) if is_due else None
     for node in observed.nodes:
         # A higher number belongs to a move that began after this desired state was read.
-        if 0 < node.sealed_for <= desired.spec_generation and (node.healthy or node.has_caught_up):
-            return SetSeal(node.node_id, node.sealed_for, StepKind.UNSEAL)
+        if 0 < node.frozen_for <= desired.spec_generation and (node.healthy or node.has_caught_up):
+            return SetFreeze(node.node_id, node.frozen_for, StepKind.UNFREEZE)
     return None
 
 
@@ -354,9 +354,9 @@ def expected_after(action: Action, desired: DesiredCluster, observed: ObservedCl
             nodes = tuple(_as_stopped(node) if node.node_id in action.node_ids else node for node in observed.nodes)
             all_stopped = not any(node.running for node in nodes)
             return replace(observed, nodes=nodes, available=not all_stopped and observed.available)
-        case SetSeal():
-            number = desired.placement.sealed_for
-            nodes = tuple(replace(node, sealed_for=number, is_sealed=bool(number)) for node in observed.nodes)
+        case SetFreeze():
+            number = desired.placement.frozen_for
+            nodes = tuple(replace(node, frozen_for=number, is_frozen=bool(number)) for node in observed.nodes)
             return replace(observed, nodes=nodes)
         case RepairDrift():
             return replace(observed, drift="")

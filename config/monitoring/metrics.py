@@ -23,7 +23,7 @@ from provisioning import workqueue
 from provisioning.domain.enums import OPEN_STATES, BackupState, ConditionStatus, ConditionType, OrphanState, PauseReason
 from provisioning.models import Backup, Cluster, Operation, OperationStep, Orphan, Region
 from provisioning.monitoring import installation
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.monitoring.survey import load_survey
 from provisioning.services import stale_database
 from tenants import mail
@@ -269,15 +269,15 @@ def _authority() -> Iterator[Metric]:
 
 def _survey() -> Iterator[Metric]:
     survey = load_survey()
-    concerns = GaugeMetricFamily(
+    alerts = GaugeMetricFamily(
         "flowplane_concerns",
         "What calls for an operator: the tiles of the operator site.",
         labels=["concern", "region"],
     )
-    for name, concern in CONCERNS.items():
-        for region in survey.regions if concern.region_path else [""]:
-            concerns.add_metric([name, region], survey.counts[name].get(region, 0))
-    yield concerns
+    for name, alert in OPERATOR_ALERTS.items():
+        for region in survey.regions if alert.region_path else [""]:
+            alerts.add_metric([name, region], survey.counts[name].get(region, 0))
+    yield alerts
     for name, resource, unit in (
         ("flowplane_region_memory_bytes", "memory_mib", 2**20),
         ("flowplane_region_cpu_cores", "cpu_millis", 0.001),

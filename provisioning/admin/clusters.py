@@ -24,7 +24,7 @@ from provisioning import conditions, planner, reconciler, selectors, workqueue
 from provisioning.admin import status
 from provisioning.admin.actions import SuspensionFilter
 from provisioning.admin.nodes import describe_nodes
-from provisioning.admin.operator_alerts import ConcernFilter
+from provisioning.admin.operator_alerts import OperatorAlertFilter
 from provisioning.backends.engine.names import parse_id
 from provisioning.domain.enums import STEP_TITLES, ConditionStatus, ConditionType, PauseReason, label_of
 from provisioning.domain.spec import DesiredCluster
@@ -89,8 +89,8 @@ class DeletedFilter(admin.SimpleListFilter):
         return [("yes", "Only deleted clusters")]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Cluster]) -> QuerySet[Cluster]:
-        """Return deleted clusters if selected, and existing ones otherwise. A concern and a page find both."""
-        if "/change/" in request.path or (ConcernFilter.parameter_name in request.GET and not self.value()):
+        """Return deleted clusters if selected, and existing ones otherwise. An alert and a page find both."""
+        if "/change/" in request.path or (OperatorAlertFilter.parameter_name in request.GET and not self.value()):
             return queryset
         return queryset.exclude(deleted_at=None) if self.value() else queryset.filter(deleted_at=None)
 

@@ -17,7 +17,7 @@ from provisioning.domain.enums import OPEN_STATES, OperationState
 from provisioning.domain.releases import version_order
 from provisioning.domain.spec import Lifecycle
 from provisioning.models import ClusterReading, FleetUpgrade, Installation, Operation, Release
-from provisioning.monitoring.operator_alerts import CONCERNS, RELEASE_CHANGES
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS, RELEASE_CHANGES
 from provisioning.monitoring.survey import load_survey
 from tenants.admin.display import list_of
 
@@ -29,7 +29,7 @@ def overview() -> dict[str, Any]:
     survey, regions = load_survey(), list(selectors.regions())
     add_rooms(regions, survey)
     return {
-        "sections": sorted((build_section(name, survey) for name in CONCERNS), key=lambda it: not it.is_urgent),
+        "sections": sorted((build_section(name, survey) for name in OPERATOR_ALERTS), key=lambda it: not it.is_urgent),
         "cluster_count": sum(region.cluster_count for region in regions),
         "regions": [(region, status.region_badges(region, survey.regions.get(region.pk, {}))) for region in regions],
         "stale_installation": Installation.objects.exclude(stale_since=None).first(),

@@ -15,35 +15,35 @@ from django.utils.timesince import timesince
 from provisioning import selectors
 from provisioning.admin import status
 from provisioning.models import Cluster, Operation
-from provisioning.monitoring.operator_alerts import CONCERNS
-from provisioning.monitoring.survey import Survey, select_concerned
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
+from provisioning.monitoring.survey import Survey, select_alerting
 from tenants.admin.display import link, list_of, page_of
 from tenants.models import Organization
 
 SHOWN_ROWS = 5
 
 
-class ConcernFilter(admin.SimpleListFilter):
+class OperatorAlertFilter(admin.SimpleListFilter):
     """Filters a list by the tiles of the overview."""
 
     title = "problem"
     parameter_name = "concern"
 
     def lookups(self, request: HttpRequest, model_admin: Any) -> Iterable[tuple[str, str]]:
-        """Return the concerns of the list's model."""
-        return [(name, concern.title) for name, concern in CONCERNS.items() if concern.model is model_admin.model]
+        """Return the alerts of the list's model."""
+        return [(name, alert.title) for name, alert in OPERATOR_ALERTS.items() if alert.model is model_admin.model]
 
     def queryset(self, request: HttpRequest, queryset: QuerySet[Any]) -> QuerySet[Any]:
-        """Return the rows that have the selected concern."""
+        """Return the rows that have the selected alert."""
         name = self.value() or ""
-        return select_concerned(name, queryset) if name in dict(self.lookup_choices) else queryset
+        return select_alerting(name, queryset) if name in dict(self.lookup_choices) else queryset
 
 
 def add_filters() -> None:
-    """Put the filter on every list that has a concern, including those of apps that cannot import this one."""
-    for model in {concern.model for concern in CONCERNS.values()}:
+    """Put the filter on every list that has an alert, including those of apps that cannot import this one."""
+    for model in {alert.model for alert in OPERATOR_ALERTS.values()}:
         page: Any = admin.site.get_model_admin(model)
-        page.list_filter = (ConcernFilter, *page.list_filter)
+        page.list_filter = (OperatorAlertFilter, *page.list_filter)
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,24 +69,25 @@ class Section:
 
 
 def build_section(name: str, survey: Survey) -> Section:
-    """Return a concern's tile. It reads only the rows that it shows."""
-    concern, keys = CONCERNS[name], survey.keys[name][:SHOWN_ROWS]
+    """Return an alert's tile. It reads only the rows that it shows."""
+    alert = OPERATOR_ALERTS[name]
+    keys = survey.keys[name][:SHOWN_ROWS]
     lines: list[SectionRow] = []
-    if keys and concern.model is Operation:
+    if keys and alert.model is Operation:
         lines = describe_operations(Operation.objects.filter(pk__in=keys).order_by("created_at"))
-    elif keys and concern.explain:
-        rows = selectors.with_operation(concern.select(Cluster.objects.filter(pk__in=keys))).order_by("created_at")
+    elif keys and alert.explain:
+        rows = selectors.with_operation(alert.select(Cluster.objects.filter(pk__in=keys))).order_by("created_at")
         lines = [
             SectionRow(
                 link(page_of(row), row),
                 row.organization,
                 status.cluster_badges(row),
                 row.region.name,
-                concern.explain(row),
+                alert.explain(row),
             )
             for row in rows.select_related("organization", "region", "channel")
         ]
-    return Section(concern.title, survey.count(name), list_of(concern.model, concern=name), lines, concern.is_urgent)
+    return Section(alert.title, survey.count(name), list_of(alert.model, concern=name), lines, alert.is_urgent)
 
 
 def describe_operations(operations: QuerySet[Operation]) -> list[SectionRow]:

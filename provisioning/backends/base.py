@@ -150,8 +150,8 @@ class ClusterBackend(Protocol):
         A failed fetch is retried.
         """
 
-    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
-        """Ask a node to seal its cluster for this move if that is desired, or else to lift that seal."""
+    def set_freeze(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+        """Ask a node to freeze its cluster for this move if that is desired, or else to lift that freeze."""
 
     def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
         """Tell a surviving node to continue without the data that most nodes have lost. The node then exits."""

@@ -16,7 +16,7 @@ MAX_KNOWN_FAULT = timedelta(seconds=10)
 
 def can_fail_over(size: DesiredSize, observed: ObservedCluster) -> bool:
     """Return whether a cluster that was just seen not to serve has all it needs to serve again in a moment."""
-    if size.replication_factor == 1 or observed.sealed_for or observed.damage or observed.data_loss:
+    if size.replication_factor == 1 or observed.frozen_for or observed.damage or observed.data_loss:
         return False
     if any(node.has_fault for node in observed.nodes):
         return False

@@ -157,11 +157,11 @@ class StepKind(OpenEnum):
     FENCE = "fence"
     COPY_BACKUPS = "copy_backups"
     START_TARGET = "start_target"
-    SEAL = "seal"
+    FREEZE = "seal"
     FINAL_BACKUP = "final_backup"
     CATCH_UP = "catch_up"
     SWITCH_REGION = "switch_region"
-    UNSEAL = "unseal"
+    UNFREEZE = "unseal"
     CONTINUE = "continue"
     # Never stored as a step: a repair happens during whichever step is in progress.
     REPAIR_DRIFT = "repair_drift"
@@ -288,11 +288,11 @@ STEP_TITLES: dict[StepKind, str] = {
     StepKind.FENCE: "Tell the old engine to stop, and give it time to do so",
     StepKind.COPY_BACKUPS: "Copy the backups to the new region",
     StepKind.START_TARGET: "Download the data in the new region",
-    StepKind.SEAL: "Pause the engine",
+    StepKind.FREEZE: "Pause the engine",
     StepKind.FINAL_BACKUP: "Back up the last changes",
     StepKind.CATCH_UP: "Load the data in the new region",
     StepKind.SWITCH_REGION: "Switch the address to the new region",
-    StepKind.UNSEAL: "Serve clients again",
+    StepKind.UNFREEZE: "Serve clients again",
     StepKind.CONTINUE: "Continue from the remaining data",
     StepKind.REPAIR_DRIFT: "Repair changed objects",
 }

@@ -32,12 +32,12 @@ class Feature(Enum):
     LIMITS = auto()  # adjustable limits and paused processes
     RESOURCES = auto()  # the console can deploy, list and download models
     ARCHIVE_STATUS = auto()  # a node says whether its archive is current
-    SEALED_SETTINGS = auto()  # the view's settings are replicated and backed up
+    ENCRYPTED_SETTINGS = auto()  # the view's settings are replicated and backed up
     KEPT_HISTORY = auto()  # so are the history and outside events, and any node with a log server can run the view
     STORE_KEY_FILE = auto()  # the key for the store is in a file, and may be temporary and scoped
     MANUAL_STEPS = auto()  # a person can start instances and continue their steps
     GROWTH = auto()  # existing data can get more partitions, and a single node's can get replicas
-    MOVES = auto()  # it can be sealed and continued elsewhere, and stops when it has been replaced
+    MOVES = auto()  # it can be frozen and continued elsewhere, and stops when it has been replaced
     OUTBOUND_PROXY = auto()
     CONNECTORS = auto()
     ALERT_CHANNELS = auto()  # Slack, Teams and PagerDuty, with links to the console, and secret headers
@@ -97,7 +97,7 @@ TABLE = (
             Feature.LIMITS,
             Feature.RESOURCES,
             Feature.ARCHIVE_STATUS,
-            Feature.SEALED_SETTINGS,
+            Feature.ENCRYPTED_SETTINGS,
             Feature.KEPT_HISTORY,
             Feature.ERASURES,
             Feature.STORE_KEY_FILE,

@@ -117,8 +117,8 @@ class DesiredPlacement:
         owner_url: where the engine asks for that number while its store does not answer.
         client_port: the port that clients know from the previous region, or 0.
         earlier_audiences: those of the tokens from before a recovery.
-        sealed_for: the number of the move for which the engine must do nothing, or 0.
-        starts_sealed: it must not even run briefly, because the cluster is suspended.
+        frozen_for: the number of the move for which the engine must do nothing, or 0.
+        starts_frozen: it must not even run briefly, because the cluster is suspended.
         prefetch: the backup that a move's target downloads while it waits for the final one, or 0.
     """
 
@@ -126,8 +126,8 @@ class DesiredPlacement:
     owner_url: str = ""
     client_port: int = 0
     earlier_audiences: tuple[str, ...] = ()
-    sealed_for: int = 0
-    starts_sealed: bool = False
+    frozen_for: int = 0
+    starts_frozen: bool = False
     prefetch: int = 0
 
 
@@ -235,8 +235,8 @@ class ObservedNode:
         lacks_memory: it rejects work for lack of memory.
         has_fault: it reports a problem of its own, such as a full disk, and does not just wait for other nodes.
         has_caught_up: it would be healthy if it had enough memory and disk.
-        sealed_for: the number of the move for which it takes no clients, or 0.
-        is_sealed: the whole cluster has come to rest for that move.
+        frozen_for: the number of the move for which it takes no clients, or 0.
+        is_frozen: the whole cluster has come to rest for that move.
         awaits_backup: it is a move's target, and has all but the final backup.
     """
 
@@ -253,8 +253,8 @@ class ObservedNode:
     lacks_memory: bool = False
     has_fault: bool = False
     has_caught_up: bool = False
-    sealed_for: int = 0
-    is_sealed: bool = False
+    frozen_for: int = 0
+    is_frozen: bool = False
     awaits_backup: bool = False
     # The number of the last revocation that it has; None if it does not respond, or its release takes none.
     revoked_through: int | None = None
@@ -351,13 +351,13 @@ class ObservedCluster:
         return any(node.running for node in self.nodes)
 
     @property
-    def sealed_for(self) -> int:
+    def frozen_for(self) -> int:
         """The number of the latest move for which any node takes no clients, or 0."""
-        return max((node.sealed_for for node in self.nodes), default=0)
+        return max((node.frozen_for for node in self.nodes), default=0)
 
-    def is_sealed_for(self, number: int) -> bool:
+    def is_frozen_for(self, number: int) -> bool:
         """Return whether the whole cluster has come to rest for this move."""
-        return bool(self.nodes) and all(node.is_sealed and node.sealed_for == number for node in self.nodes)
+        return bool(self.nodes) and all(node.is_frozen and node.frozen_for == number for node in self.nodes)
 
     def node(self, node_id: int) -> ObservedNode:
         """Return the node with this id, or an empty observation if it does not exist."""

@@ -49,11 +49,11 @@ PRIORS: dict[StepKind, Baseline] = {
     StepKind.FENCE: Baseline(median=30.0, p95=45.0),
     StepKind.COPY_BACKUPS: Baseline(median=2.0, p95=600.0),
     StepKind.START_TARGET: Baseline(median=10.0, p95=180.0),
-    StepKind.SEAL: Baseline(median=1.0, p95=10.0),
+    StepKind.FREEZE: Baseline(median=1.0, p95=10.0),
     StepKind.FINAL_BACKUP: Baseline(median=3.0, p95=30.0),
     StepKind.CATCH_UP: Baseline(median=4.0, p95=30.0),
     StepKind.SWITCH_REGION: Baseline(median=0.5, p95=5.0),
-    StepKind.UNSEAL: Baseline(median=1.0, p95=10.0),
+    StepKind.UNFREEZE: Baseline(median=1.0, p95=10.0),
     StepKind.CONTINUE: Baseline(median=10.0, p95=120.0),
     StepKind.REPAIR_DRIFT: Baseline(median=0.5, p95=5.0),
 }
@@ -70,8 +70,8 @@ REPEATING_STEPS = frozenset(
         StepKind.REMOVE,
         StepKind.STOP_FORMER,
         StepKind.DELETE_FORMER,
-        StepKind.SEAL,
-        StepKind.UNSEAL,
+        StepKind.FREEZE,
+        StepKind.UNFREEZE,
         StepKind.CONTINUE,
     }
 )

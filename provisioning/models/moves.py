@@ -27,7 +27,7 @@ class Move(OwnedByOrganization):
     target = models.ForeignKey(Region, on_delete=models.PROTECT, related_name="+", db_index=False)
     step = models.CharField(max_length=16, choices=choices_of(StepKind))
     step_since = models.DateTimeField(db_default=Now())
-    # When the first of the steps began during which clients wait.
+    # When the move began to freeze the engine. Clients wait from then on.
     sealed_since = models.DateTimeField(null=True, editable=False)
     # Since when the current step has been failing without a break, while clients wait.
     failing_since = models.DateTimeField(null=True, editable=False)

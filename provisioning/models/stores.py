@@ -38,7 +38,7 @@ class StoredFolder(models.Model):
     # A new home had all of its source's objects then.
     current_at = models.DateTimeField(null=True)
     last_point = models.TextField(default="")
-    # The sealed erasures that were last copied: their tag in a second site's source, or their digest in a new home.
+    # The encrypted erasures last copied: their tag in a second site's source, or their digest in a new home.
     last_erasures = models.TextField(default="", db_default="")
     # Short work: a second site's latest objects, or a home's key.
     poll_at = models.DateTimeField(null=True)

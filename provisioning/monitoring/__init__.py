@@ -1,1 +1,1 @@
-"""What operators see of the whole fleet: concerns, capacity, the nodes' figures and revenue."""
+"""What operators see of the whole fleet: their alerts, capacity, the nodes' figures and revenue."""

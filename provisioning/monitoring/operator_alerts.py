@@ -1,4 +1,8 @@
-"""All that calls for an operator. Each of `CONCERNS` gets a tile, a filter and a metric, and needs an alert rule."""
+"""The operators' alerts: everything in the fleet that an operator has to look at.
+
+Each entry of `OPERATOR_ALERTS` gets a tile and a filter on the operator site, and a series of `flowplane_concerns`. It
+also needs a rule in the chart's `alerts.yaml`. The metric's label and the filter's parameter are spelled `concern`.
+"""
 
 from __future__ import annotations
 
@@ -77,7 +81,7 @@ _REGION_PATHS: dict[type[Model], str] = {
 
 
 @dataclass(frozen=True, slots=True)
-class Concern:
+class OperatorAlert:
     """A reason to look at some rows of a model. `explain` takes a cluster that `select` returned."""
 
     title: str
@@ -238,72 +242,72 @@ def _orphans(state: OrphanState) -> Callable[[QuerySet[Orphan]], QuerySet[Orphan
     return lambda rows: rows.filter(state=state, ended_at=None)
 
 
-CONCERNS = {
-    "unhealthy": Concern("Unhealthy", Cluster, _unhealthy, problem_of, is_urgent=True),
-    "data_loss": Concern(
+OPERATOR_ALERTS = {
+    "unhealthy": OperatorAlert("Unhealthy", Cluster, _unhealthy, problem_of, is_urgent=True),
+    "data_loss": OperatorAlert(
         "Data lost on most nodes",
         Cluster,
         lambda rows: rows.managed().filter(lifecycle=Lifecycle.RUNNING, data_loss__isnull=False),
         lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.AVAILABLE),
         is_urgent=True,
     ),
-    "degraded": Concern("Serving with an unhealthy node", Cluster, _degraded, _pending_action_of),
-    "stalled": Concern(
+    "degraded": OperatorAlert("Serving with an unhealthy node", Cluster, _degraded, _pending_action_of),
+    "stalled": OperatorAlert(
         "Stalled", Cluster, lambda rows: rows.managed().filter(conditions__contains=_STALLED), problem_of
     ),
-    "failing": Concern(
+    "failing": OperatorAlert(
         "Repairs failing", Cluster, _failing, lambda row: row.operation_error or _pending_action_of(row)
     ),
-    "restarting": Concern("Restarting often", Cluster, _restarting, lambda row: row.exits[-1]["cause"]),
-    "archive": Concern(
+    "restarting": OperatorAlert("Restarting often", Cluster, _restarting, lambda row: row.exits[-1]["cause"]),
+    "archive": OperatorAlert(
         "Archive behind",
         Cluster,
         lambda rows: rows.managed().filter(conditions__contains=[{"reason": conditions.ARCHIVE_FAILING}]),
         problem_of,
         is_urgent=True,
     ),
-    "management": Concern(
+    "management": OperatorAlert(
         "Management port unreachable",
         Cluster,
         lambda rows: rows.managed().filter(IS_UNMANAGEABLE),
         lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.MANAGEABLE),
         is_urgent=True,
     ),
-    "revocation": Concern(
+    "revocation": OperatorAlert(
         "Revocations not delivered",
         Cluster,
         _revocation_overdue,
         lambda _row: conditions.REVOCATION_UNDELIVERED,
         is_urgent=True,
     ),
-    "history": Concern(
+    "history": OperatorAlert(
         "History paused or lost",
         Cluster,
         _losing_history,
         lambda row: conditions.message_of(conditions.from_json(row.conditions), ConditionType.HISTORY_KEPT),
     ),
-    "certificate": Concern("Certificate expiring", Cluster, _certificate_due, _pending_action_of),
-    "cleanup": Concern(
+    "certificate": OperatorAlert("Certificate expiring", Cluster, _certificate_due, _pending_action_of),
+    "cleanup": OperatorAlert(
         "Store cleanup failing", Cluster, lambda rows: rows.exclude(cleanup_error=""), lambda row: row.cleanup_error
     ),
-    "second_site": Concern("Second site behind", Cluster, stores.select_lagging, lambda row: row.store_problem),
-    "store": Concern(
+    "second_site": OperatorAlert("Second site behind", Cluster, stores.select_lagging, lambda row: row.store_problem),
+    "store": OperatorAlert(
         "Backup store keys or copies failing", Cluster, stores.select_failing, lambda row: row.store_problem
     ),
-    "overdue": Concern(
+    "overdue": OperatorAlert(
         "Waiting for a control plane worker",
         Cluster,
         lambda rows: rows.filter(due_at__lt=Now() - timedelta(seconds=installation.MAX_OVERDUE_RECONCILE_SECONDS)),
         is_urgent=True,
     ),
-    "held": Concern(
+    "held": OperatorAlert(
         "Paused",
         Cluster,
         lambda rows: rows.managed().exclude(pause_reason=""),
         lambda row: f"{label_of(row.pause_reason)}. Workers change nothing until an operator unpauses the cluster.",
         is_urgent=True,
     ),
-    "backup": Concern(
+    "backup": OperatorAlert(
         "Backup overdue",
         Cluster,
         ClusterQuerySet.backup_overdue,
@@ -311,101 +315,101 @@ CONCERNS = {
             f"It has had no backup for {timesince(row.newest_at)}. One is due every {row.backup_every_hours} h."
         ),
     ),
-    "behind": Concern(
+    "behind": OperatorAlert(
         "Behind their channel",
         Cluster,
         _behind_channel,
         lambda row: f"It runs {row.release_id}. The channel “{row.channel}” is at {row.channel.default_release_id}.",
     ),
-    "former": Concern(
+    "former": OperatorAlert(
         "On a former engine",
         Cluster,
         lambda rows: rows.live().exclude(IS_MANAGED),
         lambda row: f"It is on {row.release_id}. Only its owner can move it to the new engine.",
     ),
-    "operations": Concern("Stuck or slow operations", Operation, _stuck),
-    "upgrade_failed": Concern(
+    "operations": OperatorAlert("Stuck or slow operations", Operation, _stuck),
+    "upgrade_failed": OperatorAlert(
         "Upgrades failed in 24 h",
         Operation,
         lambda rows: rows.filter(kind__in=RELEASE_CHANGES, state=OperationState.FAILED, finished_at__gt=Now() - _DAY),
     ),
-    "fleet_upgrade": Concern(
+    "fleet_upgrade": OperatorAlert(
         "Fleet upgrade stopped or stuck",
         FleetUpgrade,
         lambda rows: rows.filter(Q(state=FleetState.STOPPED) | Q(waiting_since__lt=Now() - _DAY)),
         is_urgent=True,
     ),
-    "unsupported": Concern(
+    "unsupported": OperatorAlert(
         "Past their release’s support",
         Cluster,
         lambda rows: rows.counted().filter(release__supported_until__lt=Now() - _DAY),
         lambda row: f"It runs {row.release_id}.",
     ),
-    "log_server": Concern("Log server outdated", Cluster, _with_outdated_log_server, _explain_log_server),
-    "unverified": Concern("Regions lacking an image", Region, lambda rows: rows.exclude(unverified_releases=[])),
-    "backup_failed": Concern(
+    "log_server": OperatorAlert("Log server outdated", Cluster, _with_outdated_log_server, _explain_log_server),
+    "unverified": OperatorAlert("Regions lacking an image", Region, lambda rows: rows.exclude(unverified_releases=[])),
+    "backup_failed": OperatorAlert(
         "Backups failed in 24 h",
         Backup,
         lambda rows: rows.filter(~is_cancelled(), state=BackupState.FAILED, created_at__gt=Now() - _DAY),
     ),
-    "backup_damaged": Concern(
+    "backup_damaged": OperatorAlert(
         "Backups damaged", Backup, lambda rows: rows.filter(state=BackupState.COMPLETED).exclude(damage="")
     ),
-    "restore_test": Concern("Restore tests failed", Backup, _failed_restore_test),
-    "move_failed": Concern(
+    "restore_test": OperatorAlert("Restore tests failed", Backup, _failed_restore_test),
+    "move_failed": OperatorAlert(
         "Moves failed in 24 h",
         Operation,
         lambda rows: rows.filter(kind=OperationKind.MOVE, state=OperationState.FAILED, finished_at__gt=Now() - _DAY),
     ),
-    "move_remains": Concern("Clearing up after a move fails", Cluster, _with_remains, lambda row: row.move_error),
-    "undrained": Concern(
+    "move_remains": OperatorAlert("Clearing up after a move fails", Cluster, _with_remains, lambda row: row.move_error),
+    "undrained": OperatorAlert(
         "Not moved by the deadline",
         Cluster,
         lambda rows: rows.named().filter(region__drain_deadline__lt=Now() - _HOUR),
         lambda _row: "Its region’s list of clusters to relocate says why.",
     ),
-    "lost": Concern(
+    "lost": OperatorAlert(
         "Lost and not recovered",
         Cluster,
         lambda rows: rows.named().filter(is_lost=True),
         lambda _row: "Its region was declared lost. An operator or its team can recover it.",
         is_urgent=True,
     ),
-    "missing": Concern("Missing from their region", Orphan, _orphans(OrphanState.MISSING), is_urgent=True),
-    "orphans": Concern("Orphans to decide", Orphan, _orphans(OrphanState.FOUND)),
-    "removing": Concern("Orphans being deleted", Orphan, _orphans(OrphanState.REMOVING)),
-    "unreachable": Concern(
+    "missing": OperatorAlert("Missing from their region", Orphan, _orphans(OrphanState.MISSING), is_urgent=True),
+    "orphans": OperatorAlert("Orphans to decide", Orphan, _orphans(OrphanState.FOUND)),
+    "removing": OperatorAlert("Orphans being deleted", Orphan, _orphans(OrphanState.REMOVING)),
+    "unreachable": OperatorAlert(
         "Regions unreachable", Region, lambda rows: rows.exclude(unreachable_since=None), is_urgent=True
     ),
-    "unwatched": Concern(
+    "unwatched": OperatorAlert(
         "Regions not watched",
         Region,
         lambda rows: rows.filter(pk__in=[row.pk for row in rows if not workqueue.is_watched(row.pk)]),
     ),
-    "full": Concern("Regions nearly full", Region, _nearly_full),
-    "stale": Concern("Database stale", Installation, lambda rows: rows.exclude(stale_since=None), is_urgent=True),
-    "own_backup": Concern(
+    "full": OperatorAlert("Regions nearly full", Region, _nearly_full),
+    "stale": OperatorAlert("Database stale", Installation, lambda rows: rows.exclude(stale_since=None), is_urgent=True),
+    "own_backup": OperatorAlert(
         "Flowplane’s backup overdue",
         Installation,
         _if(lambda: installation.measure_backup_seconds() > 2 * _DAY.total_seconds()),
     ),
-    "authority": Concern(
+    "authority": OperatorAlert(
         "Certificate authority expiring",
         Installation,
         _if(lambda: installation.measure_authority_seconds() < 90 * _DAY.total_seconds()),
     ),
-    "mail": Concern(
+    "mail": OperatorAlert(
         "Mails unsent",
         OutgoingMail,
         lambda rows: rows.filter(
             pk__in=mail.backlog(), created_at__lt=Now() - timedelta(seconds=installation.MAX_UNSENT_MAIL_SECONDS)
         ),
     ),
-    "closures": Concern("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
-    "notice": Concern("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),
-    "payments": Concern("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
-    "drafts": Concern("Held draft invoices", Invoice, select_for_operators),
-    "numbers": Concern("Invoice numbers to confirm", NumberSeries, lambda rows: rows.filter(is_held=True)),
+    "closures": OperatorAlert("Closures stuck", Closure, lambda rows: rows.filter(expected_at__lt=Now() - _DAY)),
+    "notice": OperatorAlert("Notices to publish", Announcement, lambda rows: rows.filter(is_automatic=True)),
+    "payments": OperatorAlert("Payment errors", Payer, lambda rows: rows.exclude(last_error="")),
+    "drafts": OperatorAlert("Held draft invoices", Invoice, select_for_operators),
+    "numbers": OperatorAlert("Invoice numbers to confirm", NumberSeries, lambda rows: rows.filter(is_held=True)),
 }
 
 

@@ -11,11 +11,11 @@ from django.db.models import Count, QuerySet, Value
 
 from provisioning.models import Cluster
 from provisioning.monitoring import capacity, kept
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 
 INTERVAL = timedelta(seconds=20)
 MAX_AGE = 3 * INTERVAL
-# Where more rows have a concern, a scan soon finds a page of them.
+# Where more rows have an alert, a scan soon finds a page of them.
 MAX_KEYS = 300
 _NAME = "survey"
 
@@ -25,8 +25,8 @@ class Survey:
     """The fleet at one time.
 
     Attributes:
-        counts: by concern and region. Rows without a region count under "".
-        keys: by concern, the keys of its oldest rows.
+        counts: by alert and region. Rows without a region count under "".
+        keys: by alert, the keys of its oldest rows.
         regions: the result of `capacity.sum_regions`.
         releases: how many clusters run each release.
     """
@@ -36,9 +36,9 @@ class Survey:
     regions: dict[str, dict[str, int]]
     releases: dict[str, int]
 
-    def count(self, concern: str) -> int:
-        """Return how many rows have a concern."""
-        return sum(self.counts[concern].values())
+    def count(self, alert: str) -> int:
+        """Return how many rows have an alert."""
+        return sum(self.counts[alert].values())
 
 
 def load_survey() -> Survey:
@@ -53,24 +53,25 @@ def keep_survey() -> None:
     capacity.record_day(survey.regions)
 
 
-def select_concerned(concern: str, rows: QuerySet[Any]) -> QuerySet[Any]:
-    """Return the rows that a tile has counted, if they still have its concern."""
-    if (survey := _find_kept()) and survey.count(concern) <= MAX_KEYS:
-        rows = rows.filter(pk__in=survey.keys[concern])
-    return CONCERNS[concern].select(rows)
+def select_alerting(alert: str, rows: QuerySet[Any]) -> QuerySet[Any]:
+    """Return the rows that a tile has counted, if they still have its alert."""
+    if (survey := _find_kept()) and survey.count(alert) <= MAX_KEYS:
+        rows = rows.filter(pk__in=survey.keys[alert])
+    return OPERATOR_ALERTS[alert].select(rows)
 
 
 def _find_kept() -> Survey | None:
     row = kept.query_fresh(_NAME, MAX_AGE).first()
-    # During an upgrade, the clock process may know other concerns.
-    return Survey(**row.figures) if row and row.figures["counts"].keys() >= CONCERNS.keys() else None
+    # During an upgrade, the clock process may know other alerts.
+    return Survey(**row.figures) if row and row.figures["counts"].keys() >= OPERATOR_ALERTS.keys() else None
 
 
 def _take_survey() -> Survey:
-    counts, keys = {}, {}
-    for name, concern in CONCERNS.items():
-        rows = concern.select(concern.model._default_manager.all()).order_by(concern.order)
-        found = list(rows.values_list("pk", concern.region_path or Value("")))
+    counts = {}
+    keys = {}
+    for name, alert in OPERATOR_ALERTS.items():
+        rows = alert.select(alert.model._default_manager.all()).order_by(alert.order)
+        found = list(rows.values_list("pk", alert.region_path or Value("")))
         counts[name] = dict(Counter(region for _, region in found))
         keys[name] = [str(key) for key, _ in found[:MAX_KEYS]]
     releases = dict(Cluster.objects.named().values_list("release").annotate(Count("pk")))

@@ -103,7 +103,7 @@ def maintenance_refusal(situation: Situation) -> InMaintenance | None:
 
 def action_refusal(action: Action, known: Reconciliation) -> ControlPlaneError | None:
     """Return why the action must not be executed: it was just tried and failed, or it would do harm. Otherwise None."""
-    if action.step is StepKind.UNSEAL:  # a maintenance that interrupts a move must not keep clients waiting
+    if action.step is StepKind.UNFREEZE:  # a maintenance that interrupts a move must not keep clients waiting
         return pause_refusal(known.situation)
     return (
         _maintenance_or_pause(known.situation)
@@ -123,7 +123,7 @@ def may_run_while_stalled(action: Action, known: Reconciliation) -> bool:
     existing = {node.node_id for node in known.observed.nodes}
     is_restart = isinstance(action, StartEngine) and existing.issuperset(action.node_ids)
     is_upkeep = (
-        isinstance(action, RepairDrift) or action.step is StepKind.UNSEAL or (is_restart and known.observed.available)
+        isinstance(action, RepairDrift) or action.step is StepKind.UNFREEZE or (is_restart and known.observed.available)
     )
     return is_upkeep and _maintenance_or_pause(known.situation) is None
 

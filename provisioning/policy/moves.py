@@ -20,7 +20,7 @@ def not_moving(situation: Situation) -> OperationInProgress | None:
 
 
 def movable(situation: Situation) -> ControlPlaneError | None:
-    """A suspended cluster can move too, because its engine starts sealed."""
+    """A suspended cluster can move too, because its engine starts frozen."""
     if not supports(situation.release, Feature.MOVES):
         return UnsupportedChange(f"Release {situation.release} cannot move. Upgrade the cluster to {_FIRST} first.")
     if not situation.has_store:

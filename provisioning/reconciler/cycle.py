@@ -92,7 +92,7 @@ def _reconcile(row: Cluster, span: Span) -> bool:
 def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
     move = moving.find_move(inputs)
     if inputs.row.worker_crashes >= MAX_WORKER_CRASHES:
-        if move and move.switched_at is None:  # a quarantine could leave it sealed
+        if move and move.switched_at is None:  # a quarantine could leave it frozen
             return moving.give_up(
                 move, ReconcileResult(None, None, error_message="Flowplane’s control plane worker keeps crashing.")
             )

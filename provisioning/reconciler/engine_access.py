@@ -121,8 +121,8 @@ def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster)
     if behind:
         Audience.objects.filter(pk=row.audience_id, delivery_due_at=None).update(delivery_due_at=Now())
     for node in observed.nodes:
-        # A sealed node is about to be left behind, and its status may be seconds old.
-        if node.unaudited_changes or (node.is_sealed and node.revoked_through is not None):
+        # A frozen node is about to be left behind, and its status may be seconds old.
+        if node.unaudited_changes or (node.is_frozen and node.revoked_through is not None):
             _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
 
 

@@ -1,6 +1,6 @@
 """Reconcile a cluster that is on its way to another region (docs/adr/0032).
 
-The ordinary reconciliation keeps the source running, seals it and backs it up. This module adds the other steps.
+The ordinary reconciliation keeps the source running, freezes it and backs it up. This module adds the other steps.
 """
 
 from __future__ import annotations
@@ -52,12 +52,12 @@ EXTRA_TIME_WITHOUT_STORE = timedelta(seconds=45)
 # Leaves most of the lease to a slow store.
 COPY_SECONDS = 5.0
 
-_SEALED_STEPS = (StepKind.SEAL, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
+_FROZEN_STEPS = (StepKind.FREEZE, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
 # A target that restarts is silent too, so its silence gets more time than a fault that it reports.
 MIN_SILENCE_TIMEOUT = timedelta(seconds=30)
 _TARGET_SILENT = "The engine does not respond in the new region."
-# Clients wait during the sealed steps, so those share one short timeout.
-_TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_SEALED_STEPS, timedelta(minutes=5))}
+# Clients wait during the frozen steps, so those share one short timeout.
+_TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_FROZEN_STEPS, timedelta(minutes=5))}
 _COPYING = "The backups are being copied."
 
 Reconcile = Callable[[read.ReconcileInput], ReconcileResult]
@@ -84,17 +84,17 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
         return give_up(move, replace(result, error_message=source.observed.waits_for))
     if is_source_ready and source.error_code != Fenced.code:
         result = _run_step(_Steps(inputs, move, source.observed))
-    if step in _SEALED_STEPS:
+    if step in _FROZEN_STEPS:
         if move.step == step and not result.error_code:
             result = _with_known_fault(inputs, step, result)
         result = replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.WAITING_SECONDS))
     if move.step != step:
         return result
-    if step in _SEALED_STEPS and _keeps_clients_waiting(inputs, move, result):
+    if step in _FROZEN_STEPS and _keeps_clients_waiting(inputs, move, result):
         return give_up(move, result)
     started_at = min(move.sealed_since or move.step_since, move.step_since)
     is_late = not move.is_recovery and inputs.now > started_at + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
-    is_held = step in _SEALED_STEPS and result.error_code == InMaintenance.code
+    is_held = step in _FROZEN_STEPS and result.error_code == InMaintenance.code
     return give_up(move, result) if result.is_permanent or is_late or is_held else result
 
 
@@ -104,7 +104,7 @@ def _with_known_fault(inputs: read.ReconcileInput, step: StepKind, result: Recon
     if step is not StepKind.CATCH_UP and source is not None and _has_failed_node(inputs, source):
         cause = source.waits_for or source.last_exit or "A node is not healthy."
         return replace(result, error_code=Temporary.code, error_message=cause)
-    if step is StepKind.SEAL or result.executed:
+    if step is StepKind.FREEZE or result.executed:
         return result
     try:
         # An engine waits for minutes before it reports a store that hangs.
@@ -127,14 +127,14 @@ def _probe_store(bucket: Bucket, row: Cluster) -> None:
 
 
 def _keeps_clients_waiting(inputs: read.ReconcileInput, move: Move, result: ReconcileResult) -> bool:
-    """Record since when a sealed step has been failing, and return whether that is too long."""
+    """Record since when a frozen step has been failing, and return whether that is too long."""
     # Only the next observation shows whether an action, such as another start, has ended the error.
     if move.failing_since and not result.error_code and not result.executed:
         with suppress(Fenced):
             progress.record_failing_since(inputs.row, move, None)
     if result.error_code in ("", Fenced.code) or inputs.desired.lifecycle is not Lifecycle.RUNNING:
         return False
-    if move.step == StepKind.SEAL and result.observed is not None and not result.observed.sealed_for:
+    if move.step == StepKind.FREEZE and result.observed is not None and not result.observed.frozen_for:
         return False
     if move.failing_since is None:
         # Without the lease, this reconciliation's result is discarded anyway.
@@ -164,8 +164,8 @@ def give_up(move: Move, result: ReconcileResult) -> ReconcileResult:
 
 def _for_source(inputs: read.ReconcileInput, move: Move) -> read.ReconcileInput:
     is_suspended = inputs.desired.lifecycle is not Lifecycle.RUNNING
-    sealed_for = move.number if is_suspended or move.step in _SEALED_STEPS else 0
-    placement = replace(inputs.desired.placement, sealed_for=sealed_for, starts_sealed=is_suspended)
+    frozen_for = move.number if is_suspended or move.step in _FROZEN_STEPS else 0
+    placement = replace(inputs.desired.placement, frozen_for=frozen_for, starts_frozen=is_suspended)
     return replace(inputs, desired=replace(inputs.desired, lifecycle=Lifecycle.RUNNING, placement=placement))
 
 
@@ -218,7 +218,7 @@ class _Steps:
             StepKind.TAKE_BACKUP: lambda: progress.complete_backup(self._row, self.move, StepKind.COPY_BACKUPS),
             StepKind.COPY_BACKUPS: self._copy_and_switch if self.move.is_recovery else self._copy_all,
             StepKind.START_TARGET: self._start_target,
-            StepKind.SEAL: self._begin_final_backup,
+            StepKind.FREEZE: self._begin_final_backup,
             StepKind.FINAL_BACKUP: self._end_final_backup,
             StepKind.CATCH_UP: self._catch_up,
         }
@@ -357,7 +357,7 @@ class _Steps:
         # A store that has failed since the first backup must show now, while clients are still served.
         _probe_store(bucket_of(row.region), row)
         _probe_store(self._backend.bucket(), row)
-        progress.advance(row, self.move, StepKind.SEAL, sealed_since=Now())
+        progress.advance(row, self.move, StepKind.FREEZE, sealed_since=Now())
         return None
 
     def _begin_final_backup(self) -> None:
@@ -370,7 +370,7 @@ class _Steps:
         progress.complete_backup(self._row, self.move, StepKind.CATCH_UP)
 
     def _catch_up(self) -> str | None:
-        """The target refuses a backup unless each of its partitions ends with this move's seal."""
+        """The target refuses a backup unless each of its partitions ends with this move's freeze."""
         final, target = self._row.backups.get(number=self._final_number), self._target
         if not self._copy(final):
             return _COPYING
@@ -381,7 +381,7 @@ class _Steps:
             raise Temporary(with_note(cause, note))
         if any(node.running and not node.responds for node in observed.nodes):
             raise Temporary(with_note(_TARGET_SILENT, note))
-        if not (planner.is_steady(target, observed) and observed.is_sealed_for(self.move.number)):
+        if not (planner.is_steady(target, observed) and observed.is_frozen_for(self.move.number)):
             return observed.waits_for or "The engine is reading its data."
         progress.switch_region(self._row, self.move, final)
         return None

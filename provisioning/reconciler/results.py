@@ -27,7 +27,7 @@ from provisioning.planner import (
     DiscardPrevious,
     RemoveCluster,
     RestoreData,
-    SetSeal,
+    SetFreeze,
     TakeBackup,
 )
 from provisioning.reconciler import delays
@@ -98,8 +98,8 @@ def temporary_failure(
         if not resumes_smaller and not returns_to_one_node:
             return _failed_resize(inputs, observed, action, error)
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
-    if action is not None and action.step is StepKind.UNSEAL:
-        # Clients wait until the seal is lifted, so earlier failures must not add to the delay.
+    if action is not None and action.step is StepKind.UNFREEZE:
+        # Clients wait until the freeze is lifted, so earlier failures must not add to the delay.
         seconds = max(error.retry_after_seconds, delays.WAITING_SECONDS)
     if isinstance(error, RegionDiskUnusable):
         seconds = min(seconds, delays.MAX_DISK_BACKOFF_SECONDS)
@@ -116,7 +116,7 @@ def _word_temporary(error: Temporary, observed: ObservedCluster | None, action: 
         return with_note(STORE_TEXT, error.message)
     if isinstance(error, RegionDiskUnusable):
         return with_note(DISK_TEXT, error.message)
-    needs_port = isinstance(action, TakeBackup | RestoreData | SetSeal | DiscardPrevious)
+    needs_port = isinstance(action, TakeBackup | RestoreData | SetFreeze | DiscardPrevious)
     if needs_port and observed is not None and observed.management_failure and error.code == Temporary.code:
         return observed.management_failure
     return word_error(error.code, error.message)

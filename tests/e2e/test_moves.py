@@ -131,7 +131,7 @@ def test_no_crash_during_a_move_loses_a_command(fleet, size):
 
 
 @pytest.mark.chaos
-def test_a_store_that_hangs_during_the_seal_ends_the_move(fleet):
+def test_a_store_that_hangs_during_the_freeze_ends_the_move(fleet):
     ledger = Ledger()
     store_pid = fleet.supervisor.pid_of("store")
     with running_cluster(fleet, fleet.team, **with_size("resilient")) as cluster, fleet.superuser() as database:

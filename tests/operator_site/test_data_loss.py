@@ -11,7 +11,7 @@ from config.web.openapi import OPERATOR_API
 from provisioning import selectors, services
 from provisioning.domain.data_loss import DataLoss
 from provisioning.models import Cluster, Release
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from tenants import mail
 from tenants.admin.display import page_of
 from tenants.models import OutgoingMail
@@ -49,7 +49,7 @@ def test_a_loss_is_reported_and_an_operator_continues_after_a_preview(site, alic
 
     assert selectors.cluster(alice.actor, cluster.pk).phase == "unhealthy"
     assert "The data is missing on nodes 0 and 1" in browser(alice).get(f"/clusters/{cluster.pk}").text
-    assert list(CONCERNS["data_loss"].select(Cluster.objects.all())) == [cluster]
+    assert list(OPERATOR_ALERTS["data_loss"].select(Cluster.objects.all())) == [cluster]
     assert url in site.get(page_of(cluster)).text
     preview = site.post(url, {"reason": "The disks are gone."})
     assert "Data remains on node 2, and is complete up to 2025-05-01 12:00:00 UTC" in preview.text
@@ -62,7 +62,7 @@ def test_a_loss_is_reported_and_an_operator_continues_after_a_preview(site, alic
 
     assert cluster.operations.get(kind="continue").state == "succeeded"
     assert selectors.cluster(alice.actor, cluster.pk).phase == "healthy"
-    assert not CONCERNS["data_loss"].select(Cluster.objects.all())
+    assert not OPERATOR_ALERTS["data_loss"].select(Cluster.objects.all())
     assert "The disks are gone." in browser(alice).get("/audit").text
     assert "gave up the lost data" in mail.render(OutgoingMail.objects.get(kind="operator_action")).subject
 

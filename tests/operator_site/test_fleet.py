@@ -54,8 +54,8 @@ def test_idle_fleet_needs_no_attention(site, alice, region):
     assert ">Deletion scheduled<" in page(site, "provisioning_cluster_changelist")
 
 
-def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region):
-    concerns = {
+def test_each_alert_counts_its_clusters_and_links_to_them(site, acorn, region):
+    alerts = {
         "Unhealthy": {"was_healthy": True},
         "Paused": {"pause_reason": PauseReason.STALE_DATABASE},
         "Backup overdue": {"backup_every_hours": 1, "created_at": Now() - timedelta(hours=3)},
@@ -64,14 +64,14 @@ def test_each_concern_counts_its_clusters_and_links_to_them(site, acorn, region)
     }
     *rows, ahead = make_clusters(acorn, 6)
     Cluster.objects.filter(pk=ahead.pk).update(release=LATER_RELEASE)
-    for row, fields in zip(rows, concerns.values(), strict=True):
+    for row, fields in zip(rows, alerts.values(), strict=True):
         Cluster.objects.filter(pk=row.pk).update(**fields)
     Region.objects.filter(pk="pretend").update(max_clusters=6, maintenance_since=Now(), unreachable_since=Now())
 
     found = sections(site)
 
-    assert {title: section.count for title, section in found.items()} == dict.fromkeys(concerns, 1)
-    for row, title in zip(rows, concerns, strict=True):
+    assert {title: section.count for title, section in found.items()} == dict.fromkeys(alerts, 1)
+    for row, title in zip(rows, alerts, strict=True):
         listed = site.get(found[title].url)
         assert list(listed.context["cl"].result_list) == [row]
         assert "Region in maintenance" in listed.text

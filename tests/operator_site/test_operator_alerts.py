@@ -22,7 +22,7 @@ from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.enums import BackupState, OrphanState, PauseReason
 from provisioning.models import Announcement, Cluster, ClusterReading, Installation, KeptFigures, Region, Release
 from provisioning.monitoring import survey
-from provisioning.monitoring.operator_alerts import CONCERNS, FAILURES_IN_A_ROW, RESTARTS_PER_HOUR
+from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS, RESTARTS_PER_HOUR
 from tenants.models import MailKind, OutgoingMail
 from tests.billing.invoice_rows import make_draft
 from tests.factories import make_closure
@@ -38,7 +38,7 @@ RULES = yaml.safe_load((FILES / "alerts.yaml").read_text())["groups"][0]["rules"
 EARLIER = Now() - timedelta(hours=3)
 
 CALLS_FOR_OPERATOR = re.compile(r"\b(an operator (must|has to)|(until|when) an operator)\b", re.IGNORECASE)
-# The modules with such messages, and the concerns under which an operator finds them.
+# The modules with such messages, and the alerts under which an operator finds them.
 MESSAGES = {
     "billing/pricing/holds.py": {"drafts"},
     "billing/services/invoicing/numbers.py": {"numbers"},
@@ -66,7 +66,7 @@ def update(row, **fields):
 
 
 def break_engines(person, region):
-    """Return clusters in which the reconciler has found one fault each, by concern."""
+    """Return clusters in which the reconciler has found one fault each, by alert."""
     options = {"degraded": {"size": "resilient"}}
     rows = {
         name: create_healthy(person, cluster_request(name=name, **options.get(name, {})))
@@ -76,7 +76,7 @@ def break_engines(person, region):
         region.clusters[rows[name].pk].blocked = {0: NodeStatus.LOG_UNAVAILABLE}
         reconcile_now(rows[name])
     for _ in range(RESTARTS_PER_HOUR):
-        assert not CONCERNS["restarting"].select(Cluster.objects.all())
+        assert not OPERATOR_ALERTS["restarting"].select(Cluster.objects.all())
         region.kill(rows["restarting"].pk)
         reconcile_now(rows["restarting"], 2)
     for name, drift, times in (("certificate", CERTIFICATE_DRIFT, 1), ("failing", "a Service", FAILURES_IN_A_ROW)):
@@ -88,7 +88,7 @@ def break_engines(person, region):
 
 
 def break_rows(person):
-    """Return a row for each other concern."""
+    """Return a row for each other alert."""
     draining = Region.objects.create(slug="old", backend="pretend", drain_deadline=EARLIER)
     fields = {
         "cleanup": {"cleanup_error": "Refused.", "lifecycle": "deleted", "deleted_at": Now()},
@@ -153,7 +153,7 @@ def scrape(client):
 
 
 @pytest.mark.product
-def test_each_concern_has_a_tile_a_filter_and_a_metric(site, alice, region, settings, tmp_path, monkeypatch):
+def test_each_alert_has_a_tile_a_filter_and_a_metric(site, alice, region, settings, tmp_path, monkeypatch):
     monkeypatch.setattr(workqueue, "is_watched", lambda slug: slug == "old")
     Plan.objects.update(max_clusters=20)
     Region.objects.exclude(pk="pretend").delete()
@@ -167,26 +167,26 @@ def test_each_concern_has_a_tile_a_filter_and_a_metric(site, alice, region, sett
     }
     samples = scrape(site)
     gauges = {(it.labels["concern"], it.labels["region"]): it.value for it in samples if "concern" in it.labels}
-    assert rows.keys() == CONCERNS.keys(), "give each concern a row here"
+    assert rows.keys() == OPERATOR_ALERTS.keys(), "give each alert a row here"
     for name, row in rows.items():
         url, count = tiles[name]
         slug = "old" if name == "undrained" else "pretend"
-        assert (count, gauges[name, slug if CONCERNS[name].region_path else ""]) == ("1", 1), name
+        assert (count, gauges[name, slug if OPERATOR_ALERTS[name].region_path else ""]) == ("1", 1), name
         assert list(site.get(url).context["cl"].result_list) == [row], name
     panels = json.loads((FILES / "dashboard.json").read_text())["panels"]
     queries = " ".join(target["expr"] for panel in panels for target in panel["targets"])
     assert set(re.findall(r"flowplane_\w+", queries)) <= {sample.name for sample in samples}
 
 
-def test_each_concern_has_an_alert_rule_and_each_rule_a_concern():
+def test_each_alert_has_a_rule_and_each_rule_an_alert():
     rules = [rule for rule in RULES if not rule["expr"].startswith("absent(")]
-    assert {rule["annotations"]["concern"] for rule in rules} == CONCERNS.keys()
+    assert {rule["annotations"]["concern"] for rule in rules} == OPERATOR_ALERTS.keys()
     for rule in rules:
         assert set(re.findall(r'concern="(\w+)"', rule["expr"])) <= {rule["annotations"]["concern"]}
 
 
-def test_each_message_that_calls_for_an_operator_has_a_concern():
-    assert set().union(*MESSAGES.values()) <= CONCERNS.keys()
+def test_each_message_that_calls_for_an_operator_has_an_alert():
+    assert set().union(*MESSAGES.values()) <= OPERATOR_ALERTS.keys()
     unknown = []
     for path in (*CHECKOUT.glob("provisioning/**/*.py"), *CHECKOUT.glob("billing/**/*.py")):
         name, source = str(path.relative_to(CHECKOUT)), path.read_text()
@@ -214,4 +214,4 @@ def test_a_filter_lists_more_rows_than_the_survey_names(acorn, region, monkeypat
     make_clusters(acorn, 2)
     Cluster.objects.update(was_healthy=True)
     survey.keep_survey()
-    assert survey.select_concerned("unhealthy", Cluster.objects.all()).count() == 2
+    assert survey.select_alerting("unhealthy", Cluster.objects.all()).count() == 2

@@ -33,7 +33,7 @@ POLL_SECONDS = 2.5
 # An operation may wait for a fault to end. This is enough for one that gives up instead.
 GIVE_UP_SECONDS = 40
 _OPEN_STATES = ("pending", "running")
-_IS_SEALING = "SELECT 1 FROM provisioning_move WHERE cluster_id = %s AND sealed_since IS NOT NULL"
+_IS_FREEZING = "SELECT 1 FROM provisioning_move WHERE cluster_id = %s AND sealed_since IS NOT NULL"
 
 
 def run_pair(installation: Installation, pair: Pair, log: Path) -> Evidence:
@@ -145,7 +145,7 @@ class Experiment:
             return
         if self._pair.operation == "move":
             with self._stack.superuser() as database:
-                _wait_until(lambda: database.execute(_IS_SEALING, [self._cluster.id]).fetchone(), "The seal")
+                _wait_until(lambda: database.execute(_IS_FREEZING, [self._cluster.id]).fetchone(), "The seal")
             return
         count = 3 if self._pair.operation in ("growth", "restore") else 1
         _wait_until(lambda: len(self._list_processes() - self._first_processes) >= count, "The restart")

@@ -75,7 +75,7 @@ class FakeCluster:
     drift: str = ""
     damage: str = ""
     data_loss: DataLoss | None = None
-    sealed_for: int = 0
+    frozen_for: int = 0
     # The final backup for which a move's target waits.
     awaited: BackupRef | None = None
     # Node id -> the fault of the log that it reports.
@@ -184,9 +184,9 @@ class FakeRegion:
         nodes = tuple(replace(node, has_caught_up=cluster.has_caught_up) for node in nodes)
         if cluster.awaited and _manifest_key(cluster.awaited) not in self.store.objects:
             nodes = tuple(replace(node, healthy=False, awaits_backup=node.running) for node in nodes)
-        elif cluster.sealed_for:
-            sealed = {"sealed_for": cluster.sealed_for, "is_sealed": True}
-            nodes, cluster.awaited = tuple(replace(node, **sealed) if node.running else node for node in nodes), None
+        elif cluster.frozen_for:
+            frozen = {"frozen_for": cluster.frozen_for, "is_frozen": True}
+            nodes, cluster.awaited = tuple(replace(node, **frozen) if node.running else node for node in nodes), None
         replicas = 1 if any(node.is_single for node in nodes) else desired.size.replication_factor
         has_majority = sum(node.healthy for node in nodes if node.node_id < replicas) > replicas // 2
         observed = replace(
@@ -289,9 +289,9 @@ class FakeRegion:
             if not node.running:
                 self._launch(cluster, node, desired)
         if desired.placement.prefetch:
-            cluster.awaited, cluster.sealed_for = desired.data.source, desired.data.timeline
-        elif desired.placement.starts_sealed:
-            cluster.sealed_for = desired.placement.sealed_for
+            cluster.awaited, cluster.frozen_for = desired.data.source, desired.data.timeline
+        elif desired.placement.starts_frozen:
+            cluster.frozen_for = desired.placement.frozen_for
         cluster.address = f"{desired.host_name}:26500"
         cluster.drift = ""
         cluster.manifest = {**desired.manifest, "audience": desired.audience}
@@ -355,9 +355,9 @@ class FakeRegion:
             self.store.write(_manifest_key(desired.backup), manifest_of(now, since=now))
         self._raise("back_up", self.faults_after)
 
-    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
-        self._enter_cluster("set_seal", desired.cluster_id, fencing_token).sealed_for = desired.placement.sealed_for
-        self._raise("set_seal", self.faults_after)
+    def set_freeze(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+        self._enter_cluster("set_freeze", desired.cluster_id, fencing_token).frozen_for = desired.placement.frozen_for
+        self._raise("set_freeze", self.faults_after)
 
     def restore(self, desired: DesiredCluster, *, fencing_token: int) -> None:
         cluster = self._enter_cluster("restore", desired.cluster_id, fencing_token)

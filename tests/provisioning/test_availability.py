@@ -10,7 +10,7 @@ from common.errors import Temporary
 from provisioning import selectors, services
 from provisioning.backends.engine.node import NodeStatus
 from provisioning.models import Cluster, Operation
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services.cluster.clusters import restart_cluster
 from tests.provisioning.conftest import cluster_request, put_on_plan
 from tests.provisioning.helpers import create_healthy, reconcile_now, reconcile_until_idle, reloaded
@@ -25,7 +25,7 @@ def create(alice, region):
 def report_of(cluster):
     """Return the phase, and the concerns that an operator is alerted to."""
     rows = Cluster.objects.filter(pk=cluster.pk)
-    raised = [name for name in ("unhealthy", "degraded", "failing") if CONCERNS[name].select(rows)]
+    raised = [name for name in ("unhealthy", "degraded", "failing") if OPERATOR_ALERTS[name].select(rows)]
     return selectors.phase_of(selectors.with_operation(rows).get()), raised
 
 

@@ -134,7 +134,7 @@ def request_change_with_drift(harness: Harness) -> Operation:
 def request_change_after_a_failed_move(harness: Harness) -> Operation:
     cluster = harness.healthy()
     with harness.region.opened() as region:
-        region.clusters[cluster.pk].sealed_for = cluster.spec_generation
+        region.clusters[cluster.pk].frozen_for = cluster.spec_generation
     return harness.request_change(services.revoke_access, cluster)
 
 
@@ -188,7 +188,7 @@ SCENARIOS = [
     Scenario("start on the new engine", from_former(start_on_new_engine)),
     Scenario("delete a former engine's data", from_former(delete_former_data, is_stopped=True)),
     Scenario("repair drift before a change", request_change_with_drift),
-    Scenario("lift a seal", request_change_after_a_failed_move),
+    Scenario("lift a freeze", request_change_after_a_failed_move),
     Scenario("continue after a loss", continue_after_loss),
 ]
 # These have every action between them. Crashes and repeated actions in the others are left to `make chaos`.
@@ -202,7 +202,7 @@ CRASHED_IN_CI = [
         "rolled-back upgrade",
         "restore a backup",
         "drill",
-        "lift a seal",
+        "lift a freeze",
         "continue after a loss",
         "delete",
         "stop a former engine",
@@ -356,7 +356,7 @@ def test_every_action_is_idempotent(make_harness: Callable[[], Harness], scenari
 VERBS = {
     planner.PrepareRelease: "prepare",
     planner.TakeBackup: "back_up",
-    planner.SetSeal: "set_seal",
+    planner.SetFreeze: "set_freeze",
     planner.ContinueAfterLoss: "continue_after_loss",
     planner.RestoreData: "restore",
     planner.StartEngine: "start",

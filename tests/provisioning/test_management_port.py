@@ -13,7 +13,7 @@ from provisioning.backends.engine.node import NodeStatus
 from provisioning.backends.kubernetes.observation import MANAGEMENT_FAILURE
 from provisioning.models import Cluster
 from provisioning.monitoring import readings
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.reconciler import engine_access
 from tenants.models import Audience
 from tests.provisioning.conftest import cluster_request
@@ -26,11 +26,11 @@ def cluster(alice, region):
 
 
 def report_of(cluster):
-    """Reconcile the cluster if it is due. Return its unusual conditions and its concerns."""
+    """Reconcile the cluster if it is due. Return its unusual conditions and its alerts."""
     reconciler.reconcile_once(cluster.pk)
     false = {condition["type"] for condition in reloaded(cluster).conditions if condition["status"] == "False"}
     rows = Cluster.objects.filter(pk=cluster.pk)
-    raised = {name for name in ("unhealthy", "management", "revocation") if CONCERNS[name].select(rows)}
+    raised = {name for name in ("unhealthy", "management", "revocation") if OPERATOR_ALERTS[name].select(rows)}
     return (false - {"Stalled", "Deleting"}) | raised
 
 

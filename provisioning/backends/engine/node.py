@@ -175,7 +175,9 @@ class NodeReport:
         attention: as in `ObservedCluster`. Before release 1.7.0, only node 0 reports it.
         history, damaged_backups: as in `ObservedCluster`.
         partitions, open_partitions: how many it runs, and how many of them take instances; 0 if it does not say.
-        has_caught_up, sealed_for, is_sealed: as in `ObservedNode`.
+        has_caught_up: as in `ObservedNode`.
+        sealed_for, is_sealed: `frozen_for` and `is_frozen` of `ObservedNode`. These fields keep the spelling of the
+            node's status, because a local region saves reports under the names of their fields.
     """
 
     status: NodeStatus
@@ -199,7 +201,7 @@ class NodeReport:
         node = replace(node, has_fault=self.status.is_fault)
         node = replace(node, revoked_through=self.revoked_through, unaudited_changes=self.unaudited_changes)
         awaits_backup = self.status is NodeStatus.AWAITING_BACKUP
-        return replace(node, sealed_for=self.sealed_for, is_sealed=self.is_sealed, awaits_backup=awaits_backup)
+        return replace(node, frozen_for=self.sealed_for, is_frozen=self.is_sealed, awaits_backup=awaits_backup)
 
     def has_all_leaders(self, desired_partitions: int) -> bool:
         """Return whether all its partitions accept commands. While a cluster grows, it may run fewer than desired."""
@@ -274,9 +276,12 @@ class Node:
         fallback = (TaskState.RUNNING, "The engine is slow to respond.") if is_serving else (TaskState.DONE, "")
         return self._progress(_restore_path(data), "The engine is fetching the backup.") or fallback
 
-    def set_seal(self, placement: DesiredPlacement, number: int) -> None:
+    def set_freeze(self, placement: DesiredPlacement, number: int) -> None:
         """See `ClusterBackend`."""
-        self._command(f"{'seal' if placement.sealed_for == number else 'unseal'}?for={number}")
+        if placement.frozen_for == number:
+            self._command(f"seal?for={number}")
+        else:
+            self._command(f"unseal?for={number}")
 
     def continue_after_loss(self) -> None:
         """See `ClusterBackend`. A node refuses if the loss has changed, which the next observation shows."""

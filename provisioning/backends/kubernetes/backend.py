@@ -313,9 +313,9 @@ class KubernetesBackend:
             self._apply_all(desired, fenced, workload, starts=workload.starts + sum(pod.restarts + 1 for pod in failed))
             self._delete_pods(fenced, failed)
 
-    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+    def set_freeze(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
-        self._node(self._acquire(desired, fencing_token), node_id).set_seal(desired.placement, number)
+        self._node(self._acquire(desired, fencing_token), node_id).set_freeze(desired.placement, number)
 
     def continue_after_loss(self, desired: DesiredCluster, node_id: int, *, fencing_token: int) -> None:
         """See `ClusterBackend`. The kubelet starts the node again."""

@@ -24,7 +24,7 @@ from kubernetes.utils import parse_quantity
 
 from common.errors import Permanent
 from provisioning.backends.engine.node import restore_from
-from provisioning.backends.engine.stores.encryption import derive_sealing_keys
+from provisioning.backends.engine.stores.encryption import derive_encryption_keys
 from provisioning.backends.engine.stores.store_access import NO_KEY, profile_of
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.chart_errors import explain_helm_error, refuse_reserved_values
@@ -60,7 +60,7 @@ KEYS = '{"keys": [], "of": "placeholder"}'
 ACCESS_KEY = "placeholder-access-key"
 STORE_SECRET = "placeholder-store-secret"  # noqa: S105
 KEY_FILE = "placeholder-file-of-credentials"
-SEALING_KEYS = "placeholder-for-sealing"
+ENCRYPTION_KEYS = "placeholder-for-sealing"
 SHARED_SECRET = "placeholder-secret-that-the-nodes-share"  # noqa: S105
 
 
@@ -171,8 +171,8 @@ class Charts:
             fixed["consoleUrl"] = desired.console_url.replace(str(desired.cluster_id), CLUSTER_ID)
         if desired.keeps_connector_jobs:
             fixed["keepConnectorJobs"] = True
-        if derive_sealing_keys(desired, self._settings.store):
-            fixed["sealingKeys"] = {"value": SEALING_KEYS}
+        if derive_encryption_keys(desired, self._settings.store):
+            fixed["sealingKeys"] = {"value": ENCRYPTION_KEYS}
         # The region's values may still describe the shared store.
         if self._settings.store and not self._settings.store.is_shared:
             fixed["backupStore"] = {**self._store_values(desired), "existingSecret": ""}
@@ -217,7 +217,7 @@ class Charts:
             PRIVATE_KEY: secrets.pair.key.decode(),
             KEYS: secrets.jwks,
             SHARED_SECRET: secrets.cluster_secret,
-            SEALING_KEYS: derive_sealing_keys(desired, store),
+            ENCRYPTION_KEYS: derive_encryption_keys(desired, store),
             ACCESS_KEY: (store.access_key if store else "") or NO_KEY,
             STORE_SECRET: (store.secret_key if store else "") or NO_KEY,
             KEY_FILE: secrets.store_key,
@@ -272,7 +272,7 @@ def _placement_values(desired: DesiredCluster) -> dict[str, Any]:
         "number": placement.number,
         "ownerUrl": placement.owner_url.replace(own_id, CLUSTER_ID),
         "earlierAudiences": [audience.replace(own_id, CLUSTER_ID) for audience in placement.earlier_audiences],
-        "sealedFor": placement.sealed_for if placement.starts_sealed else 0,
+        "sealedFor": placement.frozen_for if placement.starts_frozen else 0,
         "prefetch": placement.prefetch,
     }
 

@@ -105,7 +105,7 @@ class ClusterObserver:
         return replace(observed, client_failure=self._find_client_failure(observed))
 
     def _find_client_failure(self, observed: ObservedCluster) -> str:
-        if not observed.available or observed.endpoint is None or observed.sealed_for:
+        if not observed.available or observed.endpoint is None or observed.frozen_for:
             return ""
         if self.settings.checks_edge:
             return find_client_failure(observed.endpoint.grpc, self.settings.ca_cert)

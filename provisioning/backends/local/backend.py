@@ -226,12 +226,12 @@ class LocalBackend:
             self.start(desired, desired.node_ids, fencing_token=fencing_token)
 
     @translate_os_errors()
-    def set_seal(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
+    def set_freeze(self, desired: DesiredCluster, node_id: int, number: int, *, fencing_token: int) -> None:
         """See `ClusterBackend`."""
         self._require_region()
         cluster = self._region.cluster(desired.cluster_id)
         with fence.acquire(cluster, fencing_token):
-            node_of(cluster.node(node_id)).set_seal(desired.placement, number)
+            node_of(cluster.node(node_id)).set_freeze(desired.placement, number)
             forget_reports(cluster.nodes())
 
     @translate_os_errors()
@@ -333,7 +333,7 @@ class LocalBackend:
         is_up = observed.running and all(node.responds for node in observed.nodes)
         if is_up and needs_renewal(KeyPairFiles(cluster.tls), desired, self._settings):
             observed = replace(observed, drift=CERTIFICATE_DRIFT)
-        if not observed.available or observed.endpoint is None or observed.sealed_for:
+        if not observed.available or observed.endpoint is None or observed.frozen_for:
             return observed
         failure = find_client_failure(observed.endpoint.grpc, self._settings.ca_cert)
         return replace(observed, client_failure=failure)

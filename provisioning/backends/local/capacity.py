@@ -55,7 +55,7 @@ def check_capacity(
         log_nodes = [node.node_id for node in starting if node.node_id < replicas]
         require_free(port for node_id in log_nodes for port in (ports.log_server(node_id), ports.log_route(node_id)))
     else:
-        # A move's source keeps the client port until it is sealed.
+        # A move's source keeps the client port until it is frozen.
         require_free(ports.all if desired.placement.prefetch else sorted({ports.grpc, *ports.all}))
     return ports
 

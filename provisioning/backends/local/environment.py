@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from provisioning.backends.engine.node import restore_from
-from provisioning.backends.engine.stores.encryption import derive_sealing_keys
+from provisioning.backends.engine.stores.encryption import derive_encryption_keys
 from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.engine.stores.store_access import NO_KEY, profile_of
 from provisioning.backends.local.layout import ClusterFolder, RegionFolder
@@ -63,7 +63,7 @@ def build_environment(
         values |= _store_values(desired, settings.store)
         if desired.archives_log:
             values["ARCHIVE_INTERVAL"] = ARCHIVE_INTERVAL_SECONDS
-    if keys := derive_sealing_keys(desired, settings.store):
+    if keys := derive_encryption_keys(desired, settings.store):
         values["SEALING_KEYS"] = keys
     prefixed = {f"FLOWPLANE_ENGINE_{name}": str(value) for name, value in values.items()}
     has_proxy = settings.proxy.host and supports(desired.release.version, Feature.OUTBOUND_PROXY)
@@ -87,7 +87,7 @@ def _placement_values(placement: DesiredPlacement) -> dict[str, object]:
     optional = {
         "OWNER_URL": placement.owner_url,
         "EARLIER_AUDIENCES": ",".join(placement.earlier_audiences),
-        "SEALED_FOR": placement.sealed_for if placement.starts_sealed else 0,
+        "SEALED_FOR": placement.frozen_for if placement.starts_frozen else 0,
         "PREFETCH": placement.prefetch,
     }
     return {"PLACEMENT": placement.number, **{name: value for name, value in optional.items() if value}}

@@ -32,7 +32,7 @@ from provisioning.services.validating.release_changes import can_change_back
 from tenants.actor import Actor
 
 # Steps during which clients cannot reach the engine.
-INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE, StepKind.SEAL})
+INTERRUPTING_STEPS = frozenset({StepKind.STOP_ENGINE, StepKind.STOP_FORMER, StepKind.REMOVE, StepKind.FREEZE})
 
 _is_previewing = ContextVar("is_previewing", default=False)
 

@@ -59,7 +59,7 @@ def complete_backup(row: Cluster, move: Move, next_step: StepKind) -> None:
 
 @transaction.atomic
 def begin_final_backup(row: Cluster, move: Move, number: int) -> None:
-    """Request the backup of the sealed engine."""
+    """Request the backup of the frozen engine."""
     advance(row, move, StepKind.FINAL_BACKUP)
     request_backup(row, BackupReason.FOR_MOVE, number)
 

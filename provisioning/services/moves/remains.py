@@ -122,7 +122,7 @@ def _clear_engine(move: Move) -> None:
 
 @transaction.atomic
 def _record_engine_gone(move: Move) -> None:
-    # A delayed request may have sealed the engine after its move was abandoned.
+    # A delayed request may have frozen the engine after its move was abandoned.
     workqueue.enqueue(move.cluster_id)
     _save(move, has_old_engine=False)
     if move.backup and not move.is_recovery:

@@ -22,7 +22,7 @@ MOVE_STEPS = (
     StepKind.TAKE_BACKUP,
     StepKind.COPY_BACKUPS,
     StepKind.START_TARGET,
-    StepKind.SEAL,
+    StepKind.FREEZE,
     StepKind.FINAL_BACKUP,
     StepKind.CATCH_UP,
     StepKind.SWITCH_REGION,
@@ -43,7 +43,7 @@ def move_cluster(
     row, _ = lock_for_change(actor, cluster_id, expected_generation, Change.MOVE)
     if not row.requires_data or row.previous_size_id:
         raise NotAvailable("This cluster has not run with its present data and size yet. Resume it first.")
-    last = StepKind.UNSEAL if row.lifecycle == Lifecycle.RUNNING else StepKind.STOP_ENGINE
+    last = StepKind.UNFREEZE if row.lifecycle == Lifecycle.RUNNING else StepKind.STOP_ENGINE
     return _begin(actor, row, OperationKind.MOVE, _resolve(row, region), (*MOVE_STEPS, last))
 
 

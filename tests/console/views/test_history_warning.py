@@ -9,7 +9,7 @@ from django.utils import timezone
 from provisioning import executor
 from provisioning.backends.engine.losses import read_history
 from provisioning.models import Cluster
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from tests.console.conftest import REGION
 from tests.console.pages import page, text_of
 from tests.provisioning.conftest import cluster_request
@@ -35,7 +35,7 @@ def observe(fake, cluster, **status):
     fake.history = read_history(status)
     reconcile_repeatedly(cluster, 1)
     messages = [it["message"] for it in reloaded(cluster).conditions if it["type"] == "HistoryKept"]
-    return "".join(messages), CONCERNS["history"].select(Cluster.objects.all()).exists()
+    return "".join(messages), OPERATOR_ALERTS["history"].select(Cluster.objects.all()).exists()
 
 
 @pytest.mark.parametrize(("cause", "is_alerted"), [("disk_shortage", True), ("size_limit", False)])

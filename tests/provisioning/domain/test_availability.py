@@ -26,7 +26,7 @@ def test_a_failover_needs_a_majority_of_the_log_servers():
     "observed",
     [
         observe(0, 1, 2, has_fault=True),
-        observe(0, 1, 2, sealed_for=1),
+        observe(0, 1, 2, frozen_for=1),
         replace(observe(0, 1, 2), damage="The data is damaged."),
         replace(observe(0, 1, 2), data_loss=DataLoss((0, 1), (2,))),
         replace(observe(0, 1, 2, healthy=True), client_failure="The edge refuses connections."),

@@ -82,5 +82,5 @@ def clear_remains():
 
 def serves(region, cluster):
     return (
-        cluster.pk in region.clusters and region.is_running(cluster.pk) and not region.clusters[cluster.pk].sealed_for
+        cluster.pk in region.clusters and region.is_running(cluster.pk) and not region.clusters[cluster.pk].frozen_for
     )

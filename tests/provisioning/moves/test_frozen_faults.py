@@ -11,7 +11,7 @@ from provisioning.backends.engine.stores.store import translate_store_errors
 from provisioning.domain.data_loss import DataLoss
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster, Move, Operation
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services.moves.requests import move_cluster
 from tests.provisioning.helpers import latest_operation, reconcile_now
 from tests.provisioning.moves.conftest import run_until, serves
@@ -37,7 +37,7 @@ def refuse_connection():
         ("catch_up", "target", "region is not responding"),
     ],
 )
-def test_a_known_error_lifts_the_seal(alice, cluster, region, other, operation, step, fault, cause):
+def test_a_known_error_lifts_the_freeze(alice, cluster, region, other, operation, step, fault, cause):
     run_until(operation, step)
     failing = other if "target" in fault else region
     region.slow = True
@@ -78,19 +78,19 @@ def test_a_single_error_does_not_end_a_move(other, operation):
     assert run_until(operation).state == "succeeded"
 
 
-def test_a_cluster_is_not_sealed_while_a_store_is_down(cluster, region, other, operation):
+def test_a_cluster_is_not_frozen_while_a_store_is_down(cluster, region, other, operation):
     run_until(operation, "start_target")
     other.store.on_request = refuse_connection
     reconcile_now(cluster, 6)
     assert serves(region, cluster)
-    concern = CONCERNS["failing"]
-    assert "backup store" in concern.explain(concern.select(Cluster.objects.filter(pk=cluster.pk)).get())
+    alert = OPERATOR_ALERTS["failing"]
+    assert "backup store" in alert.explain(alert.select(Cluster.objects.filter(pk=cluster.pk)).get())
 
     other.store.on_request = lambda: None
     assert run_until(operation).state == "succeeded"
 
 
-def test_the_sealed_steps_share_their_five_minutes(alice, cluster, region, operation):
+def test_the_frozen_steps_share_their_five_minutes(alice, cluster, region, operation):
     run_until(operation, "final_backup")
     region.slow = True
     Move.objects.update(sealed_since=F("sealed_since") - timedelta(minutes=5))

@@ -13,7 +13,7 @@ from common.errors import Conflict, Temporary
 from provisioning import services
 from provisioning.errors import NoCapacity, RegionUnreachable
 from provisioning.models import Cluster, Move, OperationStep, Orphan, PendingMaintenance, Region
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.reconciler import periodic
 from provisioning.services import orphans, regions, stale_database
 from provisioning.services.maintenance.periodic import run_maintenance
@@ -100,7 +100,7 @@ def test_a_worker_may_crash_after_any_step(cluster, region, other, move, monkeyp
 
     monkeypatch.setattr(services, "record_reconciliation", crash_or_record)
     for faults in (region.faults, region.faults_after, other.faults, other.faults_after):
-        faults |= {verb: [Crash()] for verb in ("start", "back_up", "set_seal")}
+        faults |= {verb: [Crash()] for verb in ("start", "back_up", "set_freeze")}
     operation = move()
     for _ in range(30):
         with suppress(Crash):
@@ -111,7 +111,7 @@ def test_a_worker_may_crash_after_any_step(cluster, region, other, move, monkeyp
 @pytest.mark.parametrize("step", MOVE_STEPS[:-1])
 def test_a_move_can_be_cancelled_until_the_switch(alice, cluster, region, other, move, step):
     services.cancel_operation(actor=alice.actor, operation_id=run_until(move(), step).pk)
-    assert not CONCERNS["backup_failed"].select(cluster.backups.all())
+    assert not OPERATOR_ALERTS["backup_failed"].select(cluster.backups.all())
     assert not OperationStep.objects.filter(started_at__isnull=False, finished_at=None)
     assert_stays(cluster, region, other)
 
@@ -137,7 +137,7 @@ def test_a_revocation_does_not_wait_for_a_move(alice, cluster, region, other, mo
     assert_stays(cluster, region, other)
 
 
-def test_a_maintenance_does_not_keep_a_cluster_sealed(alice, cluster, region, other, move):
+def test_a_maintenance_does_not_keep_a_cluster_frozen(alice, cluster, region, other, move):
     operation = run_until(move(), "final_backup")
     regions.start_maintenance(actor=OPERATOR, slug="pretend")
     assert run_until(operation).state == "failed"

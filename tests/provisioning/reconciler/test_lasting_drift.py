@@ -9,7 +9,7 @@ from provisioning import services
 from provisioning.backends.kubernetes.repair_limit import MAX_REPAIRS, RepairLimit
 from provisioning.errors import RepairLimitReached
 from provisioning.models import Cluster
-from provisioning.monitoring.operator_alerts import CONCERNS, FAILURES_IN_A_ROW
+from provisioning.monitoring.operator_alerts import FAILURES_IN_A_ROW, OPERATOR_ALERTS
 from tests.provisioning.conftest import cluster_request
 from tests.provisioning.helpers import (
     create_backup,
@@ -30,7 +30,7 @@ def cluster(alice, region):
 def test_operations_go_on_once_repairs_have_changed_nothing(alice, region, cluster):
     limit = RepairLimit()
     region.repair = lambda *_, **__: limit.run(cluster.pk, lambda: None)
-    failing = CONCERNS["failing"].select(Cluster.objects.filter(pk=cluster.pk))
+    failing = OPERATOR_ALERTS["failing"].select(Cluster.objects.filter(pk=cluster.pk))
 
     assert create_backup(alice, cluster)
     reconcile_now(cluster, FAILURES_IN_A_ROW)

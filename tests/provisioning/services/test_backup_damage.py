@@ -11,7 +11,7 @@ from provisioning import selectors, services
 from provisioning.api.schemas.backups import BackupSchema
 from provisioning.backends.engine.node import explain_failed_restore
 from provisioning.models import Backup
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.stores import backup_damage
 from tests.provisioning.conftest import cluster_request
@@ -41,7 +41,7 @@ def manifest_key(backup):
 
 
 def list_damaged():
-    return list(CONCERNS["backup_damaged"].select(Backup.objects.order_by("number")))
+    return list(OPERATOR_ALERTS["backup_damaged"].select(Backup.objects.order_by("number")))
 
 
 def check_store():

@@ -30,7 +30,7 @@ from provisioning.domain.enums import (
 from provisioning.domain.verdicts import Verdict
 from provisioning.errors import NoCapacity, RegionUnreachable, ReleaseUnavailable
 from provisioning.models import Backup, Channel, Cluster, Operation, Orphan, Region, Release
-from provisioning.monitoring.operator_alerts import CONCERNS
+from provisioning.monitoring.operator_alerts import OPERATOR_ALERTS
 from provisioning.services import orphans
 from provisioning.services.cluster import schedules
 from tenants.paging import Page
@@ -689,7 +689,7 @@ def test_only_a_fault_of_the_backup_undoes_its_passed_test(alice, healthy, regio
     copy = services.drill_backup(actor=alice.actor, backup_id=backup.pk).cluster
     for _ in range(3):
         reconcile_until_idle(copy)
-    assert (CONCERNS["restore_test"].select(Backup.objects.all()).get().verified_at is not None) == stays_tested
+    assert (OPERATOR_ALERTS["restore_test"].select(Backup.objects.all()).get().verified_at is not None) == stays_tested
 
 
 def test_failed_drill_is_recorded_on_the_backup(alice: Person, healthy: Cluster, region: FakeRegion) -> None:
@@ -701,7 +701,7 @@ def test_failed_drill_is_recorded_on_the_backup(alice: Person, healthy: Cluster,
     backup.refresh_from_db()
     assert backup.verified_at is None
     assert "The last restore test failed. The backup cannot be read." in backup.error_message
-    concerned = CONCERNS["restore_test"].select(Backup.objects.all())
+    concerned = OPERATOR_ALERTS["restore_test"].select(Backup.objects.all())
     make_backup(backup.cluster, verified_at=backup.created_at)
     assert concerned.get() == backup
     make_backup(backup.cluster, verified_at=Now())

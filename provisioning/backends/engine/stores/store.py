@@ -77,7 +77,7 @@ class BackupStore:
         endpoint: address such as "https://s3.example:9000", without a path.
         access_key: "" if each process uses its own `identity`.
         path_style: True if the bucket is named in the path instead of the host name.
-        master_keys: what the keys for sealing settings in the store are derived from.
+        master_keys: what the keys for encrypting settings in the store are derived from.
         labels: where a second site is, in the terms of regions' labels.
         sts_endpoint, role_arn: where engines' keys come from. With a role, they never get this store's own key.
         is_shared: it is the store of all regions that have none of their own.

@@ -73,7 +73,7 @@ def start_for_end_of_support() -> None:
     paths = ending.values_list("release__supported_until", "release", "channel__default_release").distinct()
     for day, source, target in sorted(paths):
         fields = {"support_ends": day, "from_release": source, "release_id": target}
-        # Another upgrade is open, or no path exists yet. At the date, these clusters become a concern.
+        # Another upgrade is open, or no path exists yet. At the date, these clusters raise an alert.
         with suppress(Conflict, InvalidRequest), transaction.atomic():
             lock_starts()
             if not FleetUpgrade.objects.filter(**fields).exclude(state=waves.FleetState.COMPLETED).exists():

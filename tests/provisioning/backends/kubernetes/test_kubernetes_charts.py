@@ -16,7 +16,7 @@ import yaml
 from django.conf import settings
 from django.core.management import CommandError, call_command
 
-from provisioning.backends.engine.stores.encryption import derive_sealing_keys
+from provisioning.backends.engine.stores.encryption import derive_encryption_keys
 from provisioning.backends.engine.stores.store import BackupStore
 from provisioning.backends.engine.tls import KeyPair
 from provisioning.backends.kubernetes.backend import KubernetesBackend
@@ -110,7 +110,7 @@ def test_placeholder_substitution_matches_a_direct_helm_run(data: DesiredData) -
         "digest": desired.digest,
         "tls": {"certificate": pair.chain.decode(), "key": pair.key.decode()},
         "tokenKeys": {"jwks": secrets.jwks},
-        "sealingKeys": {"value": derive_sealing_keys(desired, store)},
+        "sealingKeys": {"value": derive_encryption_keys(desired, store)},
     }
     values["backupStore"] |= {"credentials": secrets.store_key}
 
@@ -124,7 +124,7 @@ def test_a_cluster_opens_only_its_own_settings_and_those_of_its_original() -> No
     def derive(number, *master_keys, source=None):
         store = BackupStore("http://store.example", "local", "backups", "access", "secret", master_keys=master_keys)
         desired = replace(DESIRED, cluster_id=UUID(int=number), release=DesiredRelease(CURRENT_RELEASE))
-        return derive_sealing_keys(replace(desired, data=DesiredData(1, source)), store).split(",")
+        return derive_encryption_keys(replace(desired, data=DesiredData(1, source)), store).split(",")
 
     assert derive(1, "old") != derive(2, "old") != derive(2, "new")
     assert derive(1, "new", "old") == derive(1, "new") + derive(1, "old")
