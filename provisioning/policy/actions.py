@@ -309,6 +309,17 @@ def _missed_deadline(known: Reconciliation) -> Permanent | None:
     return _rollout_error(known, f"The engine was not healthy in time. {known.observed.waits_for}".strip())
 
 
+def rollback_discards_work(kind: OperationKind | None, *, replication_factor: int) -> bool:
+    """Return whether a rollback returns to a copy of the data, which lacks the work since the engine's restart.
+
+    A restore keeps such a copy, and so does the upgrade of a single node. After any other change of release, the
+    previous release continues on the same data.
+    """
+    if kind is OperationKind.UPGRADE:
+        return replication_factor == 1
+    return kind is OperationKind.RESTORE_BACKUP
+
+
 def _rollout_error(known: Reconciliation, reason: str) -> Permanent:
     rollout = known.situation.rollout
     if rollout is None and known.resize:
@@ -318,7 +329,6 @@ def _rollout_error(known: Reconciliation, reason: str) -> Permanent:
     rollback = f"{reason} The cluster is rolled back to {rollout.previous_release}"
     if known.observed.data_loss is not None:
         return UpgradeFailed(f"{rollback}.")
-    # Only a single node's upgrade keeps a copy. Otherwise the previous release continues on the same data.
-    has_copy = known.desired.size.replication_factor == 1 and known.situation.operation is OperationKind.UPGRADE
-    data = f"with its previous data. {DISCARDED_WORK}" if has_copy else "and keeps its data."
-    return UpgradeFailed(f"{rollback}, {data}")
+    if rollback_discards_work(known.situation.operation, replication_factor=known.desired.size.replication_factor):
+        return UpgradeFailed(f"{rollback}, with its previous data. {DISCARDED_WORK}")
+    return UpgradeFailed(f"{rollback}, and keeps its data.")

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -12,7 +13,7 @@ from provisioning.domain.enums import MOVE_KINDS, OperationKind, StepKind
 from provisioning.domain.spec import ObservedCluster
 from provisioning.errors import Fenced
 from provisioning.models import Cluster, Operation, OperationStep
-from provisioning.policy.actions import DISCARDED_WORK, has_known_fault
+from provisioning.policy.actions import DISCARDED_WORK, has_known_fault, rollback_discards_work
 
 # A rollout that is not healthy within this time is rolled back. Half a minute is typical, but replaying a long log
 # takes minutes.
@@ -47,35 +48,50 @@ def rolled_back_fields(operation: Operation) -> dict[str, Any]:
     return {**{field: before[name] for name, field in names.items() if name in before}, **_END_FIELDS}
 
 
-def fields_before_deletion(row: Cluster) -> dict[str, Any]:
-    """Return the fields that end a rollout before a deletion or an operator's suspension, which cannot wait for it.
+@dataclass(frozen=True, slots=True)
+class RolloutInterruption:
+    """How a deletion or an operator's suspension ends a rollout. Neither of them can wait for the rollout.
 
-    The rollout is rolled back if possible. Otherwise the new state is kept.
+    Attributes:
+        fields: the cluster's new field values.
+        rolled_back: the rollout's operation if it is rolled back, otherwise None.
+        warning: says which work is discarded, or is "" if the cluster keeps all its work.
     """
+
+    fields: Mapping[str, Any]
+    rolled_back: Operation | None = None
+    warning: str = ""
+
+
+def plan_interruption(row: Cluster) -> RolloutInterruption:
+    """Return how the cluster's rollout would end now. It is rolled back if possible, and otherwise its result stays."""
     if not row.is_rolling_out and row.previous_release_id is None:
-        return {}
+        return RolloutInterruption({})
     operation = find_undoable_rollout(row)
-    return rolled_back_fields(operation) if operation else {"previous_release_id": None, **_END_FIELDS}
-
-
-def warn_of_discarded_work(row: Cluster) -> str:
-    """Return what `fields_before_deletion` costs, or "" if the cluster keeps all its work."""
-    operation = find_undoable_rollout(row)
-    if operation is None or row.rollout_deadline is None:
-        return ""
-    if operation.kind == OperationKind.RESTORE_BACKUP:
-        return f"The restore is rolled back. {DISCARDED_WORK}"
-    # Only a single node's upgrade goes back to a copy of its data.
-    if operation.kind == OperationKind.UPGRADE and row.size.replication_factor == 1:
-        return f"The upgrade is rolled back. {DISCARDED_WORK}"
-    return ""
+    if operation is None:
+        return RolloutInterruption({"previous_release_id": None, **_END_FIELDS})
+    return RolloutInterruption(rolled_back_fields(operation), operation, _warn_of_discarded_work(row, operation))
 
 
 def find_undoable_rollout(row: Cluster) -> Operation | None:
     """Return the cluster's rollout, if it has one that can still be rolled back."""
     # A rollout is committed before its last step is recorded as started.
-    operation = read.latest_rollout(row) if row.is_rolling_out else None
-    return operation if operation and policy.can_undo(read.operation_situation_of(operation)) else None
+    if not row.is_rolling_out:
+        return None
+    operation = read.latest_rollout(row)
+    if operation is not None and policy.can_undo(read.operation_situation_of(operation)):
+        return operation
+    return None
+
+
+def _warn_of_discarded_work(row: Cluster, operation: Operation) -> str:
+    kind = OperationKind(operation.kind)
+    has_restarted = row.rollout_deadline is not None
+    if not has_restarted or not rollback_discards_work(kind, replication_factor=row.size.replication_factor):
+        return ""
+    if kind is OperationKind.RESTORE_BACKUP:
+        return f"The restore is rolled back. {DISCARDED_WORK}"
+    return f"The upgrade is rolled back. {DISCARDED_WORK}"
 
 
 def find_start_of_fault(inputs: read.ReconcileInput, observed: ObservedCluster | None) -> datetime | None:

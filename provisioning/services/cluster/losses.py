@@ -14,6 +14,7 @@ from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
 from provisioning.models import Backup, Cluster, Operation, Size
 from provisioning.selectors.backups import surplus_backups
 from provisioning.services.moves.warnings import describe_lost_labels, describe_move
+from provisioning.services.rollouts import plan_interruption
 from provisioning.services.validating.validation import Changes
 
 _FIRST_KEEPING = FIRST_RELEASE_WITH[Feature.KEPT_HISTORY]
@@ -43,7 +44,8 @@ class Losses:
 
 def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
     """Return what an operation that has not begun would lose."""
-    row, changes = operation.cluster, operation.changes
+    row = operation.cluster
+    changes = operation.changes
     if row.drill_of_id is not None:
         return Losses()
     match operation.kind:
@@ -54,8 +56,8 @@ def find_losses(operation: Operation, steps: Sequence[StepKind]) -> Losses:
         case OperationKind.DELETE if StepKind.UNDO_WINDOW not in steps:
             count = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED).count()
             return Losses(_describe_backups(count, "with the cluster"), count)
-        case OperationKind.DELETE if supports(row.release_id, Feature.VIEW):
-            return Losses(_describe_deletion(row, steps))
+        case OperationKind.DELETE:
+            return Losses((*_describe_interrupted_rollout(row), *_describe_deletion(row, steps)))
         case OperationKind.RESTORE_BACKUP if supports(row.release_id, Feature.VIEW) and row.is_rolling_out:
             secrets = (_SECRETS_STAY,) if supports(row.release_id, Feature.CONNECTORS) else ()
             return Losses((*_describe_restore(row), *secrets))
@@ -95,7 +97,16 @@ def _describe_restore(row: Cluster) -> tuple[str, ...]:
     )
 
 
+def _describe_interrupted_rollout(row: Cluster) -> tuple[str, ...]:
+    # The previewed deletion has ended the rollout in `row`, so only the stored row still shows it.
+    stored = Cluster.objects.get(pk=row.pk)
+    warning = plan_interruption(stored).warning
+    return (warning,) if warning else ()
+
+
 def _describe_deletion(row: Cluster, steps: Sequence[StepKind]) -> tuple[str, ...]:
+    if not supports(row.release_id, Feature.VIEW):
+        return ()
     if StepKind.TAKE_BACKUP in steps and supports(row.release_id, Feature.KEPT_HISTORY):
         return ()
     backups = Backup.objects.filter(cluster=row.pk, state=BackupState.COMPLETED)

@@ -15,7 +15,7 @@ from provisioning.policy.actions import DISCARDED_WORK
 from provisioning.selectors.sleep import CLOSURE_SUSPENSION, OPERATOR_SUSPENSION
 from provisioning.services.changes import lock_for_change, save_change
 from provisioning.services.operator.run import ActionRun
-from provisioning.services.rollouts import fields_before_deletion, find_undoable_rollout, warn_of_discarded_work
+from provisioning.services.rollouts import RolloutInterruption, plan_interruption
 from provisioning.services.validating.validation import validate_resume, validate_suspend
 from tenants.actor import Actor
 from tenants.models import Membership, Organization
@@ -111,19 +111,30 @@ def _stop_if_running(run: ActionRun, row: Cluster, cause: str = OPERATOR_SUSPENS
     elif row.lifecycle == Lifecycle.SUSPENDED:
         run.notes.append(f"“{row.name}” is already suspended.")
     else:
-        if find_undoable_rollout(row):
-            run.notes.append(
-                f"The change of release or restore of “{row.name}” is rolled back, as if it had been cancelled."
-            )
-        if warn_of_discarded_work(row):
-            run.notes.append(DISCARDED_WORK)
-        undo = "Lift the suspension" if cause == OPERATOR_SUSPENSION else "Undo the closure in its undo window"
-        run.change(_stop, row, cause=cause, how_to_undo=f"{undo}. The cluster’s data is kept.")
+        _stop_running(run, row, cause)
     if is_managed(row.release_id) and (awaited := _awaited_by(row)):
         run.notes.append(
             f"If the engine of “{row.name}” still runs, its stop waits until {awaited}. Its clients get no new tokens, "
             "but work until theirs expire."
         )
+
+
+def _stop_running(run: ActionRun, row: Cluster, cause: str) -> None:
+    interruption = plan_interruption(row)
+    if interruption.rolled_back:
+        run.notes.append(
+            f"The change of release or restore of “{row.name}” is rolled back, as if it had been cancelled."
+        )
+    if cause == OPERATOR_SUSPENSION:
+        how_to_undo = "Lift the suspension."
+    else:
+        how_to_undo = "Undo the closure in its undo window."
+    if interruption.warning:
+        run.notes.append(DISCARDED_WORK)
+        how_to_undo += " That does not bring back the work that the rollback discards."
+    else:
+        how_to_undo += " The cluster’s data is kept."
+    run.change(_stop, row, cause=cause, interruption=interruption, how_to_undo=how_to_undo)
 
 
 def _awaited_by(row: Cluster) -> str:
@@ -135,16 +146,17 @@ def _awaited_by(row: Cluster) -> str:
     return " and ".join(text for text, applies in obstacles.items() if applies)
 
 
-def _stop(*, actor: Actor, cluster_id: UUID, cause: str) -> Operation:
+def _stop(*, actor: Actor, cluster_id: UUID, cause: str, interruption: RolloutInterruption) -> Operation:
     """Suspend a locked cluster without asking the policy, or a team could delay that with rollouts."""
     row = Cluster.objects.get(pk=cluster_id)
-    change, rollback = validate_suspend(row), fields_before_deletion(row)
-    was_running = rollback.get("lifecycle", row.lifecycle) == Lifecycle.RUNNING
-    rollout = find_undoable_rollout(row)
-    undone = {name: pair[::-1] for name, pair in rollout.changes.items()} if rollout else {}
-    fields = {**rollback, **change.fields, "resumes_when_lifted": was_running}
+    change = validate_suspend(row)
+    was_running = interruption.fields.get("lifecycle", row.lifecycle) == Lifecycle.RUNNING
+    undone = {}
+    if interruption.rolled_back:
+        undone = {name: pair[::-1] for name, pair in interruption.rolled_back.changes.items()}
+    fields = {**interruption.fields, **change.fields, "resumes_when_lifted": was_running}
     changes = {**undone, **change.changes, cause: [False, True]}
-    return save_change(actor, row, replace(change, fields=fields, changes=changes, warning=warn_of_discarded_work(row)))
+    return save_change(actor, row, replace(change, fields=fields, changes=changes, warning=interruption.warning))
 
 
 def _resume(*, actor: Actor, cluster_id: UUID, cause: str) -> Operation:

@@ -387,12 +387,12 @@ def validate_deletion(purge: bool) -> ChangeValidator:
             steps = (*_simulate_lifecycle(row, Lifecycle.SUSPENDED), StepKind.UNDO_WINDOW, *steps)
         if row.release.is_managed and row.former_engine_state == FormerState.STOPPING:
             steps = (StepKind.STOP_FORMER, *steps)
-        rollback = rollouts.fields_before_deletion(row)
+        interruption = rollouts.plan_interruption(row)
         changes = dict(describe_changes(row, deletion))
-        if "lifecycle" in rollback:
-            changes["lifecycle"] = [rollback["lifecycle"], Lifecycle.DELETED.value]
-        warning = rollouts.warn_of_discarded_work(row)
-        return ValidatedChange(OperationKind.DELETE, rollback | deletion, changes, steps, warning=warning)
+        if "lifecycle" in interruption.fields:
+            changes["lifecycle"] = [interruption.fields["lifecycle"], Lifecycle.DELETED.value]
+        fields = {**interruption.fields, **deletion}
+        return ValidatedChange(OperationKind.DELETE, fields, changes, steps, warning=interruption.warning)
 
     return validate
 

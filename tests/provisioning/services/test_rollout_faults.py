@@ -14,6 +14,7 @@ from provisioning.backends.local.files import translate_os_errors
 from provisioning.domain.data_loss import DataLoss
 from provisioning.errors import RegionUnreachable
 from provisioning.models import Cluster
+from provisioning.policy.actions import DISCARDED_WORK
 from tests.engine_releases import CURRENT_RELEASE, LATER_RELEASE
 from tests.operator_site.operators import act
 from tests.provisioning.conftest import cluster_request, put_on_plan
@@ -216,3 +217,32 @@ def test_a_deletion_or_suspension_says_when_it_discards_a_rollouts_work(
     operation.refresh_from_db()
     assert operation.error_code == "superseded"
     assert ("accepted since its restart is discarded" in operation.error_message) is discards
+
+
+@pytest.mark.parametrize(
+    ("change", "size", "has_restarted", "discards"),
+    [
+        ("restore", "small", True, True),
+        ("upgrade", "small", True, True),
+        ("upgrade", "small", False, False),
+        ("upgrade", "resilient", True, False),
+    ],
+)
+class TestPreviewsDuringARollout:
+    @pytest.fixture
+    def rolling_out(self, begin, change, size, has_restarted):
+        cluster, _ = begin(change, size)
+        if has_restarted:
+            run_until_restart(cluster)
+        return cluster
+
+    def test_a_deletion_warns_of_discarded_work(self, alice, rolling_out, discards):
+        preview = services.preview(services.request_deletion, actor=alice.actor, cluster_id=rolling_out.pk)
+
+        assert (DISCARDED_WORK in " ".join(preview.warnings)) is discards
+
+    def test_a_suspension_says_either_that_work_is_discarded_or_that_data_is_kept(self, rolling_out, discards):
+        run = act("cluster_suspend", rolling_out, is_dry_run=True)
+
+        assert (DISCARDED_WORK in run.notes) is discards
+        assert ("data is kept" in run.effects[0].preview.how_to_undo) is not discards
