@@ -14,13 +14,14 @@ from django.views.decorators.http import require_http_methods, require_POST
 
 from billing import entitlements
 from console.forms import InvitationForm, OrganizationForm, RoleForm
-from console.labels import ROLE_DESCRIPTIONS, label_for
+from console.labels import ROLE_DESCRIPTIONS, format_days, label_for
 from console.views.common import call_and_redirect, call_service, organization_page, status_of
 from provisioning.selectors import cluster_names
 from tenants import selectors, services
 from tenants.actor import Actor
 from tenants.paging import MAX_LIMIT, Page
 from tenants.roles import Permission
+from tenants.services.invitations import INVITATION_LIFETIME
 from tenants.services.support_access import find_grant
 
 
@@ -60,7 +61,8 @@ def members(request: HttpRequest, actor: Actor) -> HttpResponse:
     if form.is_valid():
         invite = partial(services.invite_member, actor=actor, member_limit=member_limit, **form.cleaned_data)
         if invitation := call_service(form, invite):
-            messages.success(request, f"Invitation sent to {invitation.email}. It is valid for 7 days.")
+            lifetime = format_days(INVITATION_LIFETIME.days)
+            messages.success(request, f"Invitation sent to {invitation.email}. It is valid for {lifetime}.")
             return redirect("console:members")
     may_write = Permission.MEMBERS_WRITE in actor.permissions
     may_revoke = Permission.MEMBERS_WRITE in actor.for_revoking().permissions
