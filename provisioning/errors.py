@@ -279,6 +279,10 @@ class ResizeFailed(Permanent):
     code = "resize_failed"
 
 
+class MoveTargetSilent(Temporary):
+    """A move's new engine runs but does not respond. It may still be loading its data."""
+
+
 class MoveFailed(Permanent):
     """The cluster could not be taken to the other region."""
 

@@ -47,6 +47,13 @@ class ReleaseState(StrEnum):
     FAILED = "failed"
 
 
+class RestoreFault(StrEnum):
+    """The cause of a failed restore, as far as it decides whether the backup can still be trusted."""
+
+    BACKUP_UNUSABLE = "backup_unusable"  # the restore would fail again on any node
+    STORE_UNAVAILABLE = "store_unavailable"  # this says nothing about the backup
+
+
 class TaskState(StrEnum):
     """The progress of a region's background task, such as a backup."""
 
@@ -289,6 +296,7 @@ class ObservedCluster:
         release_detail: a progress or error message for `release`.
         data: DONE if the desired data is ready in the region, otherwise the state of its restore.
         data_detail: a message for `data`.
+        restore_fault: why `data` is FAILED, if the cause is known to be the backup or its store.
         backup: the state of the pending backup; ABSENT if there is none.
         backup_detail: a message for `backup`.
         keeps_previous: rollback data from before a restore or an upgrade exists.
@@ -325,6 +333,7 @@ class ObservedCluster:
     release_detail: str = ""
     data: TaskState = TaskState.DONE
     data_detail: str = ""
+    restore_fault: RestoreFault | None = None
     backup: TaskState = TaskState.ABSENT
     backup_detail: str = ""
     keeps_previous: bool = False

@@ -25,7 +25,7 @@ from provisioning.domain.availability import MAX_KNOWN_FAULT
 from provisioning.domain.enums import MOVE_KINDS, OrphanKind, OrphanState, StepKind
 from provisioning.domain.operator_notes import as_final, with_note, word_error
 from provisioning.domain.spec import DesiredCluster, Lifecycle, ObservedCluster, ReleaseState, TaskState
-from provisioning.errors import Fenced, InMaintenance, MoveFailed, NoCapacity
+from provisioning.errors import Fenced, InMaintenance, MoveFailed, MoveTargetSilent, NoCapacity
 from provisioning.models import Backup, Cluster, Move, Orphan
 from provisioning.models.stores import FolderRole
 from provisioning.policy.actions import MAX_ROLLOUT_STARTS
@@ -55,7 +55,6 @@ COPY_SECONDS = 5.0
 _FROZEN_STEPS = (StepKind.FREEZE, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
 # A target that restarts is silent too, so its silence gets more time than a fault that it reports.
 MIN_SILENCE_TIMEOUT = timedelta(seconds=30)
-_TARGET_SILENT = "The engine does not respond in the new region."
 # Clients wait during the frozen steps, so those share one short timeout.
 _TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_FROZEN_STEPS, timedelta(minutes=5))}
 _COPYING = "The backups are being copied."
@@ -140,7 +139,9 @@ def _keeps_clients_waiting(inputs: read.ReconcileInput, move: Move, result: Reco
         # Without the lease, this reconciliation's result is discarded anyway.
         with suppress(Fenced):
             progress.record_failing_since(inputs.row, move, inputs.now)
-    limit = _silence_timeout(move) if result.error_message.startswith(_TARGET_SILENT) else MAX_KNOWN_FAULT
+    limit = MAX_KNOWN_FAULT
+    if result.is_target_silent:
+        limit = _silence_timeout(move)
     # A request that has timed out may have used up the time by itself.
     return database_now() - (move.failing_since or inputs.now) >= limit
 
@@ -180,7 +181,11 @@ def _run_step(steps: _Steps) -> ReconcileResult:
         return ReconcileResult(observed, waiting, error_code=error.code, error_message=message, is_permanent=True)
     except Temporary as error:
         result = results.temporary_failure(inputs, observed, waiting, error)
-        return replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.UNWATCHED_SECONDS))
+        return replace(
+            result,
+            due_in_seconds=min(result.due_in_seconds or 0.0, delays.UNWATCHED_SECONDS),
+            is_target_silent=isinstance(error, MoveTargetSilent),
+        )
     step = StepKind(steps.move.step)
     seconds = delays.WAITING_SECONDS if waits_for else 0.0
     if waits_for and step is StepKind.FENCE:
@@ -380,7 +385,7 @@ class _Steps:
             cause = f"The engine fails in the new region. {observed.waits_for}"
             raise Temporary(with_note(cause, note))
         if any(node.running and not node.responds for node in observed.nodes):
-            raise Temporary(with_note(_TARGET_SILENT, note))
+            raise MoveTargetSilent(with_note("The engine does not respond in the new region.", note))
         if not (planner.is_steady(target, observed) and observed.is_frozen_for(self.move.number)):
             return observed.waits_for or "The engine is reading its data."
         progress.switch_region(self._row, self.move, final)

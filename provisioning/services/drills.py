@@ -12,9 +12,8 @@ from django.db.models.functions import Now
 from common.errors import NotFound
 from provisioning import policy
 from provisioning import selectors as read
-from provisioning.backends.engine.node import STORE_EXIT, explain_failed_restore
 from provisioning.domain.enums import OperationKind, Stage, StepKind
-from provisioning.domain.spec import Lifecycle
+from provisioning.domain.spec import Lifecycle, RestoreFault
 from provisioning.errors import UpgradeFailed
 from provisioning.models import Backup, Cluster, Operation, Region, Release, WaveMember
 from provisioning.services import backups
@@ -132,7 +131,7 @@ def delete_copy(
     return open_operation(SYSTEM, row, OperationKind.DELETE, (StepKind.REMOVE, StepKind.FINISH_DELETION), {})
 
 
-def record_failure(row: Cluster, message: str) -> None:
+def record_failure(row: Cluster, message: str, *, fault: RestoreFault | None = None) -> None:
     """Record on the backup that its temporary copy failed to start, and delete the copy."""
     assert row.drill_of_id is not None, "not a restore test copy"
     if WaveMember.objects.filter(rehearsal__cluster=row).exists():
@@ -142,6 +141,6 @@ def record_failure(row: Cluster, message: str) -> None:
     backup = Backup.objects.filter(pk=row.drill_of_id)
     backup.update(error_message=f"The last restore test failed. {message}")
     # A store's outage says nothing about the backup, and retention spares only one that has passed.
-    if message != explain_failed_restore(STORE_EXIT):
+    if fault is not RestoreFault.STORE_UNAVAILABLE:
         backup.update(verified_at=None, recovery_seconds=None, loss_seconds=None)
     delete_copy(row)

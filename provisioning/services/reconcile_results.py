@@ -36,8 +36,15 @@ from provisioning.domain.enums import (
     StepState,
     is_true,
 )
-from provisioning.domain.spec import Lifecycle, ObservedCluster, TaskState
-from provisioning.errors import ClusterQuarantined, DeletionLimitReached, Fenced, FormerEngineRestarted, InMaintenance
+from provisioning.domain.spec import Lifecycle, ObservedCluster, RestoreFault, TaskState
+from provisioning.errors import (
+    ClusterQuarantined,
+    DeletionLimitReached,
+    Fenced,
+    FormerEngineRestarted,
+    InMaintenance,
+    RestoreFailed,
+)
 from provisioning.models import Cluster, Operation, OperationStep
 from provisioning.services import backups, drills
 from provisioning.services.notifications.webhook_events import announce_health, announce_operation
@@ -74,6 +81,8 @@ class ReconcileResult:
         due_in_seconds: the delay until the next reconciliation; None means not until something changes.
         extra_fields: further cluster fields to write with the result.
         step: the operation's current step, if `action` does not tell it.
+        is_target_silent: the failure is that a move's new engine runs but does not respond.
+        restore_fault: the known cause if the failure is that of a restore, otherwise None.
     """
 
     observed: ObservedCluster | None
@@ -88,6 +97,13 @@ class ReconcileResult:
     due_in_seconds: float | None = None
     extra_fields: Mapping[str, Any] = field(default_factory=dict)
     step: StepKind | None = None
+    is_target_silent: bool = False
+
+    @property
+    def restore_fault(self) -> RestoreFault | None:
+        if self.observed is None or self.error_code != RestoreFailed.code:
+            return None
+        return self.observed.restore_fault
 
     @property
     def is_stall(self) -> bool:
@@ -127,8 +143,9 @@ def _mark_damaged_backups(inputs: read.ReconcileInput, result: ReconcileResult) 
     """This needs no lease, because a backup is damaged whichever worker has learned of it."""
     if result.observed is not None:
         backup_damage.record_reported(inputs.row, result.observed.damaged_backups)
-    if inputs.situation.operation in _RESTORING_KINDS and inputs.row.data_source_id is not None:
-        backup_damage.record_failed_restore(inputs.row.data_source_id, result.error_message)
+    is_unusable = result.restore_fault is RestoreFault.BACKUP_UNUSABLE
+    if is_unusable and inputs.situation.operation in _RESTORING_KINDS and inputs.row.data_source_id is not None:
+        backup_damage.record_unusable(inputs.row.data_source_id)
 
 
 def _write_backup(inputs: read.ReconcileInput, result: ReconcileResult) -> None:
@@ -382,7 +399,7 @@ def _write_progress(operation_id: UUID, inputs: read.ReconcileInput, result: Rec
     if result.reverts_size or (result.is_rolled_back and _takes_size_back(operation, inputs, result)):
         _roll_back_size(operation, inputs.row)
     if result.is_permanent and inputs.row.drill_of_id is not None and operation.kind == OperationKind.CREATE:
-        drills.record_failure(inputs.row, result.error_message)
+        drills.record_failure(inputs.row, result.error_message, fault=result.restore_fault)
     return operation
 
 

@@ -15,7 +15,7 @@ from uuid import UUID
 from provisioning.backends.base import FoundCluster, FoundVolume
 from provisioning.backends.engine.cluster import with_loss
 from provisioning.backends.engine.figures import NodeFigures
-from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.node import NodeStatus, Transfer
 from provisioning.backends.engine.stores.archive import LogArchive
 from provisioning.backends.engine.stores.store_access import StoreAccess
 from provisioning.domain.data_loss import DataLoss
@@ -141,7 +141,7 @@ class FakeRegion:
     damaged: int | None = None
     failing: set[str] = field(default_factory=set)
     volumes: list[FoundVolume] = field(default_factory=list)
-    restore_failure: str = "The backup cannot be read."
+    restore_failure: Transfer = field(default_factory=lambda: Transfer(TaskState.FAILED, "The backup cannot be read."))
     archive_failure: str = ""
     history: tuple[str, str] = ("", "")
     damaged_backups: tuple[tuple[int, int], ...] = ()
@@ -196,7 +196,8 @@ class FakeRegion:
             available=has_majority and self.has_leaders and NodeStatus.LOG_LOST_RECORDS not in cluster.blocked.values(),
             waits_for=next((status.message for status in cluster.blocked.values()), ""),
             data=self._data_of(cluster, desired),
-            data_detail=self.restore_failure if "restore" in self.failing else "",
+            data_detail=self.restore_failure.message if "restore" in self.failing else "",
+            restore_fault=self.restore_failure.fault if "restore" in self.failing else None,
             backup=cluster.backups.get(desired.backup.number, TaskState.ABSENT) if desired.backup else TaskState.ABSENT,
             backup_detail="The store does not answer." if "backup" in self.failing else "",
             keeps_previous=any(node.previous for node in cluster.nodes.values()),

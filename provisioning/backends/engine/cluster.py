@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from provisioning.backends.engine.node import NodeReport, NodeStatus
+from provisioning.backends.engine.node import NodeReport, NodeStatus, Transfer
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.history_losses import HistoryState
 from provisioning.domain.releases import Feature, supports
@@ -22,9 +22,9 @@ _MESSAGE_RANKS = {
 }
 
 
-def least_advanced(downloads: Iterable[tuple[TaskState, str]]) -> tuple[TaskState, str]:
-    """Return the state and message of the node's download that stands for the cluster."""
-    return min(downloads, key=lambda download: _DOWNLOAD_ORDER.index(download[0]), default=(TaskState.DONE, ""))
+def least_advanced(downloads: Iterable[Transfer]) -> Transfer:
+    """Return the node's download that stands for the cluster."""
+    return min(downloads, key=lambda download: _DOWNLOAD_ORDER.index(download.state), default=Transfer())
 
 
 def choose_attention(reported: Iterable[int | None]) -> int | None:

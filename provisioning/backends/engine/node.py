@@ -14,7 +14,15 @@ from provisioning.backends.engine.client import NodeClient, RequestTimeouts
 from provisioning.backends.engine.losses import read_damaged_backups, read_history
 from provisioning.domain.data_loss import DataLoss
 from provisioning.domain.operator_notes import with_note
-from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, DesiredPlacement, ObservedNode, TaskState
+from provisioning.domain.spec import (
+    BackupRef,
+    DesiredCluster,
+    DesiredData,
+    DesiredPlacement,
+    ObservedNode,
+    RestoreFault,
+    TaskState,
+)
 
 # A node responds within milliseconds, even under load.
 TIMEOUTS = RequestTimeouts(connect=1.0, read=2.0)
@@ -45,7 +53,8 @@ EXITS = {
     15: ("replaced", "the cluster now runs in another region"),
     CONTINUING_EXIT: ("continuing", "it continues without the lost data from its next start"),
 }
-_RESTORE_EXITS = frozenset({STORE_EXIT, 11, 12})
+# The exit statuses of a node whose restore has failed.
+_RESTORE_EXITS = {STORE_EXIT: RestoreFault.STORE_UNAVAILABLE, 11: RestoreFault.BACKUP_UNUSABLE, 12: None}
 
 _RESTART_HINT = "Suspend the cluster and resume it, then try again."
 _TRANSFER_FAILURES = {
@@ -70,8 +79,7 @@ _TRANSFER_FAILURES = {
     "disk_full": "The engine's disk has no space for the backup. Try again when an operator has freed some.",
     "timed_out": "The backup was not copied within 15 minutes. Try again when an operator has checked the store.",
 }
-# A failed restore with one of these in its message would fail again on any node.
-UNUSABLE_BACKUP_MESSAGES = (_TRANSFER_FAILURES["backup_missing"], _TRANSFER_FAILURES["backup_damaged"], EXITS[11][1])
+_TRANSFER_FAULTS = {"backup_missing": RestoreFault.BACKUP_UNUSABLE, "backup_damaged": RestoreFault.BACKUP_UNUSABLE}
 _ARCHIVE_FAILURES = {
     "store_unreachable": "The engine cannot reach the backup store.",
     "store_busy": "The backup store throttles requests, or times them out.",
@@ -209,6 +217,15 @@ class NodeReport:
 
 
 @dataclass(frozen=True, slots=True)
+class Transfer:
+    """A node's progress in downloading or uploading a backup. The default means that nothing is left to transfer."""
+
+    state: TaskState = TaskState.DONE
+    message: str = ""
+    fault: RestoreFault | None = None
+
+
+@dataclass(frozen=True, slots=True)
 class Node:
     """A running node. Each method sends one request and is idempotent.
 
@@ -262,19 +279,25 @@ class Node:
     def backup_state(self, backup: BackupRef) -> tuple[TaskState, str]:
         """Return a backup's state and a message."""
         progress = self._progress(f"backup?number={backup.number}", "The engine is writing the backup.")
-        return progress or (TaskState.ABSENT, "")
+        if progress is None:
+            return TaskState.ABSENT, ""
+        return progress.state, progress.message
 
     def restore(self, data: DesiredData) -> None:
         """Start fetching a backup while the node keeps serving its current data."""
         self._command(_restore_path(data))
 
-    def restore_state(self, data: DesiredData, *, is_serving: bool = False) -> tuple[TaskState, str]:
-        """Return a restore's state and a message. DONE means that the node can be restarted on this data.
+    def restore_state(self, data: DesiredData, *, is_serving: bool = False) -> Transfer:
+        """Return a restore's progress. DONE means that the node can be restarted on this data.
 
         A node that neither responds nor serves can also be restarted: it fetches the data at startup.
         """
-        fallback = (TaskState.RUNNING, "The engine is slow to respond.") if is_serving else (TaskState.DONE, "")
-        return self._progress(_restore_path(data), "The engine is fetching the backup.") or fallback
+        progress = self._progress(_restore_path(data), "The engine is fetching the backup.")
+        if progress is not None:
+            return progress
+        if is_serving:
+            return Transfer(TaskState.RUNNING, "The engine is slow to respond.")
+        return Transfer(TaskState.DONE)
 
     def set_freeze(self, placement: DesiredPlacement, number: int) -> None:
         """See `ClusterBackend`."""
@@ -300,19 +323,24 @@ class Node:
         if response is None or response.status != HTTPStatus.OK:
             raise Temporary("The engine is not responding or is not ready.")
 
-    def _progress(self, path: str, running_message: str) -> tuple[TaskState, str] | None:
+    def _progress(self, path: str, running_message: str) -> Transfer | None:
         response = self.client.request("GET", path, timeouts=TIMEOUTS)
         if response is None:
             return None
         try:
             state = TaskState(response.content["state"])
-            failure = _TRANSFER_FAILURES.get(response.content["reason"], _OTHER_FAILURE)
+            reason = response.content["reason"]
+            failure = _TRANSFER_FAILURES.get(reason, _OTHER_FAILURE)
         except (ValueError, LookupError, TypeError):
-            return TaskState.ABSENT, ""
-        if response.content["reason"] == "number_taken":
+            return Transfer(TaskState.ABSENT)
+        if reason == "number_taken":
             # Numbers are never reused, so this same backup completed before the request was repeated.
-            return TaskState.DONE, ""
-        return state, {TaskState.RUNNING: running_message, TaskState.FAILED: failure}.get(state, "")
+            return Transfer(TaskState.DONE)
+        if state is TaskState.FAILED:
+            return Transfer(state, failure, _TRANSFER_FAULTS.get(reason))
+        if state is TaskState.RUNNING:
+            return Transfer(state, running_message)
+        return Transfer(state)
 
 
 def restore_from(data: DesiredData) -> str:
@@ -325,17 +353,20 @@ def explain_exit(status: int) -> str:
     return EXITS.get(status, ("", ""))[1]
 
 
-def find_restore_failure(status: int, desired: DesiredCluster) -> str:
-    """Return a message if this cluster's node has exited because its restore failed, otherwise an empty string."""
+def find_restore_failure(status: int, desired: DesiredCluster) -> Transfer | None:
+    """Return the failed download if this cluster's node has exited because of it, otherwise None."""
     if status == STORE_EXIT and desired.requires_data and desired.size.replication_factor > 1:
         # Such a node loads no backup. It continues without lost data, and needs the store for its erasures.
-        return ""
+        return None
     return explain_failed_restore(status)
 
 
-def explain_failed_restore(status: int) -> str:
-    """Return a message if the exit status means a failed restore, otherwise an empty string."""
-    return f"The engine could not restore the backup: {explain_exit(status)}." if status in _RESTORE_EXITS else ""
+def explain_failed_restore(status: int) -> Transfer | None:
+    """Return the failed download if the exit status means a failed restore, otherwise None."""
+    if status not in _RESTORE_EXITS:
+        return None
+    message = f"The engine could not restore the backup: {explain_exit(status)}."
+    return Transfer(TaskState.FAILED, message, _RESTORE_EXITS[status])
 
 
 def _restore_path(data: DesiredData) -> str:

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from concurrent.futures import ThreadPoolExecutor
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from provisioning.backends.engine.cluster import BACKUP_NODE
-from provisioning.backends.engine.node import Node, NodeReport, NodeStatus
+from provisioning.backends.engine.node import Node, NodeReport, NodeStatus, Transfer
 from provisioning.backends.kubernetes.client.api import Api
 from provisioning.backends.kubernetes.client.node_client import PodProxyClient
 from provisioning.backends.kubernetes.objects.pods import Pod
@@ -27,7 +27,7 @@ class NodeState:
     """
 
     report: NodeReport = _NO_REPORT
-    fetch: tuple[TaskState, str] = (TaskState.DONE, "")
+    fetch: Transfer = field(default_factory=Transfer)
     backup: tuple[TaskState, str] = (TaskState.ABSENT, "")
 
 

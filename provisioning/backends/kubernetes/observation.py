@@ -22,6 +22,7 @@ from provisioning.backends.engine.node import (
     DAMAGED_EXIT,
     NodeReport,
     NodeStatus,
+    Transfer,
     find_restore_failure,
 )
 from provisioning.backends.engine.start_settings import is_outdated
@@ -39,7 +40,6 @@ from provisioning.domain.spec import (
     ObservedCluster,
     ObservedNode,
     ReleaseState,
-    TaskState,
 )
 
 # On some networks the API server cannot reach pods. A pod that has been ready this long still serves clients.
@@ -108,7 +108,8 @@ class Observation:
         if self._objects.namespace is None:
             return absent
         pods = self._workload.pods
-        (data, data_detail), (backup, backup_detail) = self._data, self._state(BACKUP_NODE).backup
+        download = self._download
+        backup, backup_detail = self._state(BACKUP_NODE).backup
         exits = [(node_id, pod.explain_termination()) for node_id, pod in pods.items()]
         reports, partitions = list(self._list_reports_for_clients()), self._desired.size.partitions
         observed = replace(
@@ -121,8 +122,9 @@ class Observation:
             available=any(report.has_all_leaders(partitions) for report in reports),
             healthy_partitions=min(max((report.healthy_partitions for report in reports), default=0), partitions),
             open_partitions=max((report.open_partitions for report in reports), default=0),
-            data=data,
-            data_detail=data_detail,
+            data=download.state,
+            data_detail=download.message,
+            restore_fault=download.fault,
             backup=backup,
             backup_detail=backup_detail,
             keeps_previous=self._keeps_previous,
@@ -133,7 +135,7 @@ class Observation:
             history=choose_history(state.report.history for state in self._objects.nodes.values()),
             damaged_backups=tuple(it for state in self._objects.nodes.values() for it in state.report.damaged_backups),
             attention=choose_attention(state.report.attention for state in self._objects.nodes.values()),
-            waits_for=self._waits_for() or data_detail or backup_detail,
+            waits_for=self._waits_for() or download.message or backup_detail,
             # Each further node is asked for its status, and a replicated cluster's budget is one more kind.
             observe_requests=OBSERVE_REQUESTS + (self._desired.size.nodes if self._is_replicated else 0),
             endpoint=self._endpoint(),
@@ -164,7 +166,7 @@ class Observation:
         if any(node_id not in self._pods for node_id in self._expected_nodes):
             return self._age(self._workload.stateful_set) > 5
         waiting = (pod for pod in self._workload.staying_pods.values() if not pod.is_engine_up)
-        return any(pod.explain_wait() == STARTING_MESSAGE and self._age(pod.raw) > 10 for pod in waiting)
+        return any(not pod.explain_obstacle() and self._age(pod.raw) > 10 for pod in waiting)
 
     @property
     def _expected_nodes(self) -> range:
@@ -250,10 +252,10 @@ class Observation:
         )
 
     @property
-    def _data(self) -> tuple[TaskState, str]:
+    def _download(self) -> Transfer:
         for pod in self._pods.values():
             if pod.has_data(self._desired.data) and (failure := find_restore_failure(pod.exit_status, self._desired)):
-                return TaskState.FAILED, failure
+                return failure
         return least_advanced(state.fetch for state in self._objects.nodes.values())
 
     @property
@@ -291,8 +293,7 @@ class Observation:
         if pod.exit_status == DAMAGED_EXIT and self._is_replicated and not self._is_damaged:
             advice = with_note("An operator can replace it from the other nodes.", "Delete its claim and pod.")
             return with_view_warning(pod.release, node_id, f"Its data is damaged. {advice}")
-        message = pod.explain_wait()
-        return self._add_warning(message) if message == STARTING_MESSAGE else message
+        return pod.explain_obstacle() or self._add_warning(STARTING_MESSAGE)
 
     def _add_warning(self, message: str) -> str:
         """Append the latest Kubernetes warning, if any, to a message."""

@@ -220,7 +220,7 @@ class LocalBackend:
             ]
             for node in outdated:
                 # A node that does not respond must not hold up the others. It fetches the data when it restarts.
-                if node.restore_state(desired.data)[0] in {TaskState.ABSENT, TaskState.FAILED}:
+                if node.restore_state(desired.data).state in {TaskState.ABSENT, TaskState.FAILED}:
                     node.restore(desired.data)
         if not outdated:
             self.start(desired, desired.node_ids, fencing_token=fencing_token)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from provisioning.backends.engine.cluster import (
     BACKUP_NODE,
@@ -20,6 +20,7 @@ from provisioning.backends.engine.node import (
     DAMAGED_EXIT,
     NodeReport,
     NodeStatus,
+    Transfer,
     find_restore_failure,
 )
 from provisioning.backends.engine.start_settings import is_outdated
@@ -30,7 +31,7 @@ from provisioning.backends.local.record import EngineRecord, read_exit_status
 from provisioning.backends.local.settings import LocalSettings
 from provisioning.backends.local.status import find_report
 from provisioning.domain.operator_notes import with_note
-from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode, TaskState
+from provisioning.domain.spec import DesiredCluster, Endpoint, NodeExit, ObservedCluster, ObservedNode
 
 DATA_MISSING = with_note(
     "The folder with this cluster's data is missing, and Flowplane does not start an engine on an empty one. An "
@@ -43,14 +44,13 @@ _SHORTAGES = frozenset({NodeStatus.DISK_LOW, NodeStatus.MEMORY_LOW, NodeStatus.M
 
 @dataclass(frozen=True, slots=True)
 class _NodeState:
-    """A node's observed state, and its part of the cluster's. The fields are those of `ObservedCluster`."""
+    """A node's observed state, and its part of the cluster's. Most fields are those of `ObservedCluster`."""
 
     node: ObservedNode
     available: bool = False
     healthy_partitions: int = 0
     open_partitions: int = 0
-    data: TaskState = TaskState.DONE
-    data_detail: str = ""
+    download: Transfer = field(default_factory=Transfer)
     archive_failure: str = ""
     attention: int | None = None
     history: tuple[str, str] = ("", "")
@@ -79,7 +79,7 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
         else _NodeState(ObservedNode(folder.node_id))
         for folder in folders
     ]
-    data, data_detail = least_advanced((state.data, state.data_detail) for state in states)
+    download = least_advanced(state.download for state in states)
     # Reported damage stops the restarts of all nodes.
     is_damaged = is_majority_damaged(desired.size, (state.node.node_id for state in states if state.is_damaged))
     # A node that is down now matters more than an earlier exit of one that runs again.
@@ -91,8 +91,9 @@ def observe_cluster(desired: DesiredCluster, cluster: ClusterFolder, settings: L
         available=any(state.available for state in states),
         healthy_partitions=max(state.healthy_partitions for state in states),
         open_partitions=max(state.open_partitions for state in states),
-        data=data,
-        data_detail=data_detail,
+        data=download.state,
+        data_detail=download.message,
+        restore_fault=download.fault,
         has_outdated_settings=any(_has_outdated_settings(record, settings) for record in running),
         keeps_previous=any(folder.keeps_previous for folder in folders),
         damage=DAMAGE_MESSAGE if is_damaged else "",
@@ -151,8 +152,8 @@ def _observe_node(
     if not folder.has_data:
         state = _as_lost(state, can_rejoin=cluster.has_data(desired.size.replication_factor))
     if not node.has_desired_data:
-        data, detail = node_of(folder).restore_state(desired.data, is_serving=state.node.responds)
-        return replace(state, data=data, data_detail=detail)
+        download = node_of(folder).restore_state(desired.data, is_serving=state.node.responds)
+        return replace(state, download=download)
     return state
 
 
@@ -163,14 +164,14 @@ def _observe_exited(
     is_current = node.has_desired_data and record.release == desired.release.version
     status = read_exit_status(folder) if is_current else 0
     failure = find_restore_failure(status, desired)
-    cause, was_requested = record.describe_exit(folder), record.was_exit_requested(folder)
+    cause = record.describe_exit(folder)
+    was_requested = record.was_exit_requested(folder)
     return _NodeState(
         node,
         last_exit=cause,
         exit=None if was_requested else NodeExit(node.node_id, f"{record.process.pid}/{record.starts}", cause),
         is_damaged=status == DAMAGED_EXIT,
-        data=TaskState.FAILED if failure else TaskState.DONE,
-        data_detail=failure,
+        download=failure or Transfer(),
     )
 
 

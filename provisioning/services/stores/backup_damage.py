@@ -15,7 +15,6 @@ from django.db.models.functions import Now
 
 from common.errors import Permanent, Temporary
 from provisioning import executor
-from provisioning.backends.engine.node import UNUSABLE_BACKUP_MESSAGES
 from provisioning.backends.engine.stores.backup_check import BackupCheck
 from provisioning.backends.engine.stores.manifests import EPOCH, MILLISECOND
 from provisioning.domain.enums import BackupDamage, BackupState
@@ -39,11 +38,10 @@ def record_reported(row: Cluster, damaged_backups: Iterable[tuple[int, int]]) ->
         backup.update(damage=BackupDamage.UNREADABLE, damage_found_at=found_at, check_due_at=Now())
 
 
-def record_failed_restore(backup_id: UUID, message: str) -> None:
-    """Mark a backup if the engine blames it, and have those checked that may share its segments."""
-    if any(known in message for known in UNUSABLE_BACKUP_MESSAGES):
-        unmarked = _completed().filter(pk=backup_id, damage=BackupDamage.NONE)
-        unmarked.update(damage=BackupDamage.UNREADABLE, damage_found_at=Now(), check_due_at=Now())
+def record_unusable(backup_id: UUID) -> None:
+    """Mark a backup that an engine could not restore, and have those checked that may share its segments."""
+    unmarked = _completed().filter(pk=backup_id, damage=BackupDamage.NONE)
+    unmarked.update(damage=BackupDamage.UNREADABLE, damage_found_at=Now(), check_due_at=Now())
 
 
 def record_restored(backup_id: UUID) -> None:

@@ -20,7 +20,15 @@ from provisioning.backends.engine.log_excerpt import RESTARTED
 from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeStatus
 from provisioning.backends.engine.stores.archive import RestorePoint
 from provisioning.backends.engine.stores.cleanup import StoreFolder
-from provisioning.domain.spec import BackupRef, DesiredCluster, DesiredData, ObservedCluster, ReleaseState, TaskState
+from provisioning.domain.spec import (
+    BackupRef,
+    DesiredCluster,
+    DesiredData,
+    ObservedCluster,
+    ReleaseState,
+    RestoreFault,
+    TaskState,
+)
 from provisioning.errors import Fenced, RegionUnreachable
 from provisioning.planner import DiscardPrevious, next_action
 from tests.e2e.clusters import mark_time
@@ -372,6 +380,7 @@ def test_a_failed_restore_leaves_the_engine_serving(harness: Harness, shared: De
     failed = reach(harness, wrong, lambda observed: observed.data is TaskState.FAILED)
 
     assert "does not have this backup" in failed.data_detail
+    assert failed.restore_fault is RestoreFault.BACKUP_UNUSABLE
     assert not failed.node(0).has_desired_data
     assert reconcile_fully(harness, shared).available
     assert (find_nodes(shared), waiting(harness, shared)) == (nodes, {1, 2})
@@ -382,6 +391,7 @@ def test_a_clone_starts_from_its_backup_and_never_empty(harness: Harness, shared
     with new_cluster(harness, data=DesiredData(1, BackupRef(shared.cluster_id, 1))) as clone:
         failed = reach(harness, clone, lambda observed: observed.data is TaskState.FAILED)
         assert "the backup is missing" in failed.data_detail
+        assert failed.restore_fault is RestoreFault.BACKUP_UNUSABLE
         assert not failed.available
 
         back_up(harness, shared, 1)

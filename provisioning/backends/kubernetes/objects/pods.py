@@ -190,6 +190,10 @@ class Pod:
 
     def explain_wait(self) -> str:
         """Return why the node's process is not running yet."""
+        return self.explain_obstacle() or STARTING_MESSAGE
+
+    def explain_obstacle(self) -> str:
+        """Return what keeps the node's process from starting, or "" if the pod's status shows nothing."""
         scheduled = self._condition("PodScheduled")
         if scheduled.get("status") == "False":
             message = str(scheduled.get("message", ""))
@@ -205,7 +209,7 @@ class Pod:
             return with_note("The engine cannot be started.", format_message(str(waiting.get("message", ""))))
         if termination := self.explain_termination():
             return f"{termination} The region will restart it after a delay."
-        return STARTING_MESSAGE
+        return ""
 
     @property
     def _containers(self) -> Sequence[Object]:

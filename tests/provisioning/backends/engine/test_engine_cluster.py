@@ -3,7 +3,7 @@
 import pytest
 
 from provisioning.backends.engine.cluster import choose_message, is_majority_damaged, least_advanced
-from provisioning.backends.engine.node import NodeStatus
+from provisioning.backends.engine.node import NodeStatus, Transfer
 from provisioning.domain.spec import DesiredSize, TaskState
 
 SINGLE = DesiredSize(nodes=1, partitions=1, replication_factor=1, memory_mib=1, heap_mib=1, disk_mib=1)
@@ -28,7 +28,7 @@ def test_only_nodes_with_a_log_count_as_damage(size, damaged, expected):
 
 
 def test_a_download_that_has_not_begun_stands_for_the_cluster():
-    downloads = [(TaskState.DONE, ""), (TaskState.RUNNING, "Running"), (TaskState.ABSENT, "")]
+    downloads = [Transfer(TaskState.DONE, ""), Transfer(TaskState.RUNNING, "Running"), Transfer(TaskState.ABSENT, "")]
 
-    assert least_advanced(downloads) == (TaskState.ABSENT, "")
-    assert least_advanced([*downloads, (TaskState.FAILED, "Failed")]) == (TaskState.FAILED, "Failed")
+    assert least_advanced(downloads) == Transfer(TaskState.ABSENT, "")
+    assert least_advanced([*downloads, Transfer(TaskState.FAILED, "Failed")]) == Transfer(TaskState.FAILED, "Failed")

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from common.errors import Permanent, Temporary
-from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
+from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, Transfer
 from provisioning.backends.kubernetes.checks.preflight import check_management_port
 from provisioning.backends.kubernetes.node_states import NodeState, query_nodes
 from provisioning.backends.kubernetes.objects.drift import first_difference
@@ -51,7 +51,7 @@ def objects_of(pod: dict[str, Any] | None = None, **parts: Any) -> ObservedObjec
     claims = parts.pop("claims", ({"metadata": {"name": "data-engine-0"}},))
     cluster_workload = Workload(parts.pop("stateful_set", workload()), {0: Pod(pod)} if pod else {}, claims)
     report = NodeReport(parts.pop("status", NodeStatus.NO_RESPONSE), parts.pop("keeps_previous", False), 1)
-    nodes = {0: NodeState(report, parts.pop("fetch", (TaskState.DONE, "")))}
+    nodes = {0: NodeState(report, parts.pop("fetch", Transfer(TaskState.DONE, "")))}
     return ObservedObjects(parts.pop("namespace", namespace()), cluster_workload, nodes=nodes, now=NOW, **parts)
 
 
@@ -343,7 +343,7 @@ def test_a_former_engines_claim_is_not_the_new_engines_data() -> None:
     ],
 )
 def test_a_node_serves_until_it_has_fetched_the_backup(state: TaskState, action: object) -> None:
-    observed = observe(RESTORED, pod=ready(), fetch=(state, ""))
+    observed = observe(RESTORED, pod=ready(), fetch=Transfer(state, ""))
 
     assert observed.available
     assert next_action(RESTORED, observed) == action
@@ -355,7 +355,7 @@ def test_lost_response_does_not_stop_a_serving_node_for_a_restore(tmp_path: Path
         with pytest.raises(Temporary, match="is not responding"):
             query_nodes(api, "ns", RESTORED, objects_of(ready()).workload)
         restarted = objects_of(exited(6, state="running")).workload
-        assert query_nodes(api, "ns", RESTORED, restarted)[0].fetch == (TaskState.DONE, "")
+        assert query_nodes(api, "ns", RESTORED, restarted)[0].fetch == Transfer(TaskState.DONE, "")
 
 
 def test_a_fetch_that_failed_at_the_start_counts_for_that_data_only() -> None:

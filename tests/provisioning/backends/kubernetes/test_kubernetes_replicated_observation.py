@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from provisioning.backends.engine.cluster import with_view_warning
-from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus
+from provisioning.backends.engine.node import DAMAGE_MESSAGE, NodeReport, NodeStatus, Transfer
 from provisioning.backends.kubernetes.node_states import NodeState
 from provisioning.backends.kubernetes.objects.pods import Pod
 from provisioning.backends.kubernetes.observation import Observation, ObservedObjects
@@ -133,7 +133,9 @@ def test_only_a_damaged_majority_needs_a_backup() -> None:
      ("absent failed running", "failed")],
 )  # fmt: skip
 def test_a_restore_is_as_far_as_its_slowest_node(states: str, expected: str) -> None:
-    assert observe(*(replace(SERVING, fetch=(TaskState(state), "")) for state in states.split())).data == expected
+    assert (
+        observe(*(replace(SERVING, fetch=Transfer(TaskState(state), "")) for state in states.split())).data == expected
+    )
 
 
 def test_rollback_data_on_any_node_counts() -> None:
