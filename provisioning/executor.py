@@ -62,10 +62,10 @@ def _create_local_backend(region_slug: str) -> ClusterBackend:
 
 
 def _list_local_client_ports() -> set[int]:
-    """The model is looked up late, so that a backend can be driven without Django's settings."""
-    rows = (
-        apps.get_model("provisioning", "Cluster").objects.live().filter(region__backend="local").only("endpoint_grpc")
-    )
+    """Return the ports on which the clusters of all local regions take clients."""
+    # The model is not imported, so that a backend can be used without Django's settings.
+    clusters = apps.get_model("provisioning", "Cluster").objects.live()
+    rows = clusters.filter(region__backend="local").only("endpoint_grpc")
     return {row.client_port for row in rows}
 
 
@@ -77,19 +77,25 @@ def _create_kubernetes_backend(region_slug: str) -> ClusterBackend:
     return backend_class(
         KubernetesSettings(
             region=region_slug,
-            kubeconfig=settings.KUBECONFIG_DIR and settings.KUBECONFIG_DIR / f"{region_slug}.yaml",
+            kubeconfig=_region_file(settings.KUBECONFIG_DIR, region_slug),
             chart=settings.CHART,
             ca_cert=settings.CA_CERT_FILE,
             ca_key=settings.CA_KEY_FILE,
             helm=settings.HELM,
             image=settings.ENGINE_IMAGE,
-            values=read_values(settings.REGION_VALUES_DIR and settings.REGION_VALUES_DIR / f"{region_slug}.yaml"),
+            values=read_values(_region_file(settings.REGION_VALUES_DIR, region_slug)),
             endpoint_port=settings.EDGE_PORT,
             checks_edge=settings.EDGE_CHECK,
             store=store_of(region_slug),
             budget=_budget(max(1, settings.REGION_REQUESTS_PER_SECOND)),
         )
     )
+
+
+def _region_file(folder: Path | None, region_slug: str) -> Path | None:
+    if not folder:
+        return None
+    return folder / f"{region_slug}.yaml"
 
 
 def _budget(per_second: int) -> RequestBudget:
@@ -107,24 +113,33 @@ def shared_store() -> BackupStore | None:
 
 
 def second_site_of(region_slug: str) -> BackupStore | None:
-    """Return the store with a copy of a region's store. It lacks the clusters whose required labels it lacks."""
+    """Return the store with a copy of a region's store.
+
+    A cluster is copied there only if that store has all the labels that the cluster requires.
+    """
     return _build_store(settings.SECOND_SITES.get(region_slug))
 
 
 def previous_store_of(region_slug: str) -> BackupStore | None:
     """Return the store that a region had before its own, which may still have its clusters' folders."""
-    own, previous = store_of(region_slug), _build_store(settings.PREVIOUS_STORES.get(region_slug)) or shared_store()
-    return previous if own and previous and previous.location != own.location else None
+    own = store_of(region_slug)
+    previous = _build_store(settings.PREVIOUS_STORES.get(region_slug)) or shared_store()
+    if own and previous and previous.location != own.location:
+        return previous
+    return None
 
 
 def all_stores() -> dict[str, BackupStore]:
     """Return every store that the settings name, by location."""
     named = (*settings.PREVIOUS_STORES.values(), *settings.SECOND_SITES.values(), *settings.REGION_STORES.values())
-    return {store.location: store for store in (shared_store(), *map(_build_store, named)) if store}
+    stores = [shared_store(), *map(_build_store, named)]
+    return {store.location: store for store in stores if store}
 
 
 def _build_store(values: Mapping[str, Any] | None, *, is_shared: bool = False) -> BackupStore | None:
-    return BackupStore(**values, master_keys=settings.MASTER_KEYS, is_shared=is_shared) if values else None
+    if not values:
+        return None
+    return BackupStore(**values, master_keys=settings.MASTER_KEYS, is_shared=is_shared)
 
 
 # Backend factories, by `Region.backend`.
@@ -142,7 +157,7 @@ def backend_of(region_slug: str, backend: str) -> ClusterBackend:
 
 @cache
 def dns_records() -> DnsRecords:
-    """Return the records of moved clusters. The import is lazy, like the backend's."""
+    """Return the DNS records of moved clusters. The import is lazy, because it loads the Kubernetes client."""
     records_class: Callable[[Path | None], DnsRecords] = import_string(
         "provisioning.backends.kubernetes.dns.ExternalNameRecords"
     )
@@ -176,7 +191,7 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
             backend.retire(desired, node_ids, fencing_token=fencing_token)
         case RemoveCluster():
             is_completed = backend.delete(desired.cluster_id, fencing_token=fencing_token)
-            return ActionResult.COMPLETED if is_completed else ActionResult.STARTED
+            return _result_of(is_completed=is_completed)
         case FinishDeletion():
             # Nothing is left to delete, but the call gives the region the current fencing token. A soft-deleted row is
             # never reconciled again, so a delayed worker must not be able to start an engine for it.
@@ -185,11 +200,17 @@ def execute(action: Action, backend: ClusterBackend, desired: DesiredCluster, *,
             return ActionResult.NONE
         case StopFormerEngine() | DeleteFormerData():
             is_completed = FormerHook.EXECUTE(action, backend, desired, fencing_token)
-            return ActionResult.COMPLETED if is_completed else ActionResult.STARTED
+            return _result_of(is_completed=is_completed)
         case Wait():
             return ActionResult.NONE
         case _:
             _start_task(action, backend, desired, fencing_token)
+    return ActionResult.STARTED
+
+
+def _result_of(*, is_completed: bool) -> ActionResult:
+    if is_completed:
+        return ActionResult.COMPLETED
     return ActionResult.STARTED
 
 

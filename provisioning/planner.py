@@ -1,4 +1,4 @@
-"""Choose the next action from the desired and the observed state alone. Pure.
+"""Choose the next action from the desired and the observed state alone. This module has no side effects.
 
 The planner is level-triggered. It never sees the triggering event, so a lost or repeated one cannot change the result.
 """
@@ -85,7 +85,7 @@ class DiscardPrevious:
 
 @dataclass(frozen=True, slots=True)
 class SetFreeze:
-    """Ask a node to freeze its cluster for a move, or to lift that freeze. `step` says which."""
+    """Ask a node to freeze its cluster for a move, or to unfreeze it. `step` says which."""
 
     node_id: int
     number: int
@@ -159,9 +159,13 @@ def next_action(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
     """Return the single next action that brings `observed` closer to `desired`; None means converged."""
     match desired.lifecycle:
         case Lifecycle.DELETED:
-            return RemoveCluster() if observed.exists else FinishDeletion()
+            if observed.exists:
+                return RemoveCluster()
+            return FinishDeletion()
         case Lifecycle.SUSPENDED:
-            return _stop_all(observed) if observed.running else None
+            if observed.running:
+                return _stop_all(observed)
+            return None
         case Lifecycle.RUNNING:
             return _plan_freeze(desired, observed) or _plan_running(desired, observed)
         case _:
@@ -179,10 +183,15 @@ def is_steady(desired: DesiredCluster, observed: ObservedCluster) -> bool:
 
 
 def _plan_freeze(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
-    """Lift any freeze that no move wants, so that a move which ends in any way leaves a serving engine."""
-    if wanted := desired.placement.frozen_for:
-        is_due = is_steady(desired, observed) and not observed.is_frozen_for(wanted)
-        return SetFreeze(0, wanted, StepKind.FREEZE) if is_due else None
+    """Freeze the engine for a move, or unfreeze an engine that no move needs frozen.
+
+    The engine therefore serves again however its move has ended.
+    """
+    move_number = desired.placement.frozen_for
+    if move_number:
+        if is_steady(desired, observed) and not observed.is_frozen_for(move_number):
+            return SetFreeze(0, move_number, StepKind.FREEZE)
+        return None
     for node in observed.nodes:
         # A higher number belongs to a move that began after this desired state was read.
         if 0 < node.frozen_for <= desired.spec_generation and (node.healthy or node.has_caught_up):
@@ -196,14 +205,17 @@ def _plan_running(desired: DesiredCluster, observed: ObservedCluster) -> Action 
         return RepairDrift()
     if observed.data is not TaskState.DONE:
         return _plan_restore(observed)
-    # Nodes on other data than desired belong to a restore, which replaces what is left.
+    # If a node has other data than desired, a restore is in progress. That restore replaces the surviving data too.
     if observed.data_loss is not None and all(node.has_desired_data for node in observed.nodes):
         return _plan_after_loss(desired, observed, observed.data_loss)
     return _plan_nodes(desired, observed)
 
 
 def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: DataLoss) -> Action:
-    """Wait for a person's decision. No change begins to stop a node, whose memory may have records that no disk has."""
+    """After most nodes have lost their data, wait for a person's decision and then carry it out.
+
+    No further node is stopped meanwhile, because a node's memory may hold records that no disk has.
+    """
     nodes = _observed_nodes(desired.node_ids, observed)
     is_accepted = loss.is_accepted(desired.loss_accepted_at)
     if stopping := [node for node in nodes if node.stopping]:
@@ -214,7 +226,7 @@ def _plan_after_loss(desired: DesiredCluster, observed: ObservedCluster, loss: D
         return StartEngine(_next_to_start(absent, observed))
     if not is_accepted:
         return Wait(StepKind.AWAIT_HEALTHY)
-    # A silent node may be the previous survivor, which is still preparing its data.
+    # A node that does not respond may be the one that was last told to continue, and may still be preparing its data.
     if loss.next_node is None or not all(node.responds for node in nodes):
         return Wait(StepKind.CONTINUE)
     return ContinueAfterLoss(loss.next_node, is_last=loss.surviving_nodes == (loss.next_node,))
@@ -233,13 +245,17 @@ def _plan_nodes(desired: DesiredCluster, observed: ObservedCluster) -> Action | 
         return _plan_release(observed)
     if _needs_full_restart(desired, observed):
         return _stop_all(observed)
-    step = StepKind.ROLLING_RESTART if _is_rolling(desired, nodes) else StepKind.START_ENGINE
+    step = _choose_start_step(desired, nodes)
     if stopping:
-        return _stop_nodes(stopping, StepKind.STOP_ENGINE if desired.size.nodes == 1 else step)
+        if desired.size.nodes == 1:
+            step = StepKind.STOP_ENGINE
+        return _stop_nodes(stopping, step)
     if absent:
         return StartEngine(_next_to_start(absent, observed), step)
     next_node = _next_to_replace(desired, observed, outdated)
-    return Wait(step) if next_node is None else StopEngine((next_node.node_id,), step)
+    if next_node is None:
+        return Wait(step)
+    return StopEngine((next_node.node_id,), step)
 
 
 def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> Action | None:
@@ -248,24 +264,31 @@ def _plan_after_startup(desired: DesiredCluster, observed: ObservedCluster) -> A
         return Wait(StepKind.AWAIT_HEALTHY)
     if surplus := tuple(node.node_id for node in observed.nodes if node.node_id not in desired.node_ids):
         return RetireNodes(surplus)
-    # Only now, because a surplus node that runs fewer partitions keeps the added ones closed.
+    # Surplus nodes are retired first, because added partitions stay closed while any node runs fewer partitions.
     if 0 < observed.open_partitions < desired.size.partitions:
         return Wait(StepKind.AWAIT_HEALTHY)
     if desired.backup is not None and observed.backup is not TaskState.DONE:
-        return Wait(StepKind.TAKE_BACKUP) if observed.backup is TaskState.RUNNING else TakeBackup()
-    return DiscardPrevious() if observed.keeps_previous else None
+        if observed.backup is TaskState.RUNNING:
+            return Wait(StepKind.TAKE_BACKUP)
+        return TakeBackup()
+    if observed.keeps_previous:
+        return DiscardPrevious()
+    return None
 
 
 def _plan_release(observed: ObservedCluster) -> Action:
-    is_preparing = observed.release is ReleaseState.PREPARING
-    return Wait(StepKind.PREPARE_RELEASE) if is_preparing else PrepareRelease()
+    if observed.release is ReleaseState.PREPARING:
+        return Wait(StepKind.PREPARE_RELEASE)
+    return PrepareRelease()
 
 
 def _plan_restore(observed: ObservedCluster) -> Action:
     """Fetch the desired data. A running engine serves the previous data until the download is complete."""
     if observed.release is not ReleaseState.READY:
         return _plan_release(observed)
-    return Wait(StepKind.RESTORE_DATA) if observed.data is TaskState.RUNNING else RestoreData()
+    if observed.data is TaskState.RUNNING:
+        return Wait(StepKind.RESTORE_DATA)
+    return RestoreData()
 
 
 def _observed_nodes(node_ids: Iterable[int], observed: ObservedCluster) -> list[ObservedNode]:
@@ -279,7 +302,9 @@ def _next_to_start(absent: NodeIds, observed: ObservedCluster) -> NodeIds:
     which there may be no capacity.
     """
     exited = tuple(node.node_id for node in observed.nodes if node.node_id in absent)
-    return exited if exited and observed.running else absent
+    if exited and observed.running:
+        return exited
+    return absent
 
 
 def _next_to_replace(
@@ -293,13 +318,16 @@ def _next_to_replace(
     """
     if not observed.available:
         return None
-    # All nodes store the same data, so they run short together, and a size with more partitions has no less room.
+    # A growing cluster may restart nodes that are short of memory or disk. All nodes store the same data, so they run
+    # short together, and a size with more partitions never has less memory or disk.
     is_growing = 0 < observed.open_partitions < desired.size.partitions
     nodes = _observed_nodes(desired.node_ids, observed)
     unhealthy = [node for node in nodes if not (node.healthy or (is_growing and node.has_caught_up))]
     if not unhealthy:
         return outdated[-1]
-    return unhealthy[0] if len(unhealthy) == 1 and unhealthy[0] in outdated else None
+    if len(unhealthy) == 1 and unhealthy[0] in outdated:
+        return unhealthy[0]
+    return None
 
 
 def _needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> bool:
@@ -311,15 +339,17 @@ def _needs_full_restart(desired: DesiredCluster, observed: ObservedCluster) -> b
     outdated = [node for node in running if node.digest != desired.digest]
     if not outdated:
         return False
-    others = {node.release for node in outdated} - {desired.release.version}
+    other_releases = {node.release for node in outdated} - {desired.release.version}
     is_single = desired.size.replication_factor == 1 or any(node.is_single for node in outdated)
-    return is_single or not others <= set(desired.release.rolls_from)
+    return is_single or not other_releases <= set(desired.release.rolls_from)
 
 
-def _is_rolling(desired: DesiredCluster, nodes: list[ObservedNode]) -> bool:
-    """Return whether a rolling restart is in progress: some nodes are running, and some have an outdated digest."""
+def _choose_start_step(desired: DesiredCluster, nodes: list[ObservedNode]) -> StepKind:
+    """Return the step of a start. It is a rolling restart if some nodes run, and some have an outdated digest."""
     started = [node for node in nodes if node.running or node.digest]
-    return any(node.running for node in nodes) and any(node.digest != desired.digest for node in started)
+    if any(node.running for node in nodes) and any(node.digest != desired.digest for node in started):
+        return StepKind.ROLLING_RESTART
+    return StepKind.START_ENGINE
 
 
 def _stop_all(observed: ObservedCluster) -> Action:
@@ -328,7 +358,9 @@ def _stop_all(observed: ObservedCluster) -> Action:
 
 def _stop_nodes(nodes: list[ObservedNode], step: StepKind) -> Action:
     in_grace_period = all(node.stopping and node.stopping_seconds < STOP_GRACE_SECONDS for node in nodes)
-    return Wait(step) if in_grace_period else StopEngine(tuple(node.node_id for node in nodes), step)
+    if in_grace_period:
+        return Wait(step)
+    return StopEngine(tuple(node.node_id for node in nodes), step)
 
 
 def simulate(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKind, ...]:
@@ -345,13 +377,13 @@ def simulate(desired: DesiredCluster, observed: ObservedCluster) -> tuple[StepKi
 
 def expected_after(action: Action, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
     """Return the state that should be observed once the action has succeeded."""
-    # Nothing succeeds unless a loss ends, and a simulation would wait for that forever.
+    # Assume that a data loss is resolved. No action succeeds before that, so a simulation would never end.
     observed = replace(observed, data_loss=None)
     match action:
         case StartEngine():
             return _after_start(action.node_ids, desired, observed)
         case StopEngine():
-            nodes = tuple(_as_stopped(node) if node.node_id in action.node_ids else node for node in observed.nodes)
+            nodes = _with_stopped(observed.nodes, action.node_ids)
             all_stopped = not any(node.running for node in nodes)
             return replace(observed, nodes=nodes, available=not all_stopped and observed.available)
         case SetFreeze():
@@ -379,7 +411,7 @@ def _after_start(node_ids: NodeIds, desired: DesiredCluster, observed: ObservedC
     ]
     is_upgraded = any(node.release not in ("", desired.release.version) for node in before)
     is_restored = any(not node.has_desired_data for node in before)
-    # With replicas, an upgrade keeps no copy: each node's would lack what the cluster has acknowledged since.
+    # With replicas, an upgrade keeps no copy of the data. A node's copy would lack what the others acknowledge later.
     keeps_copy = is_restored or (is_upgraded and desired.size.replication_factor == 1)
     return replace(
         observed,
@@ -391,18 +423,26 @@ def _after_start(node_ids: NodeIds, desired: DesiredCluster, observed: ObservedC
     )
 
 
-def _as_stopped(node: ObservedNode) -> ObservedNode:
-    return replace(node, running=False, stopping=False, responds=False, healthy=False)
+def _with_stopped(nodes: Iterable[ObservedNode], stopped_ids: NodeIds) -> tuple[ObservedNode, ...]:
+    """Return all nodes as they are observed once those with these ids have stopped."""
+    updated = []
+    for node in nodes:
+        if node.node_id in stopped_ids:
+            updated.append(replace(node, running=False, stopping=False, responds=False, healthy=False))
+        else:
+            updated.append(node)
+    return tuple(updated)
 
 
 def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedCluster) -> ObservedCluster:
+    stopping_ids = tuple(node.node_id for node in observed.nodes if node.stopping)
     match step:
         case StepKind.PREPARE_RELEASE:
             return replace(observed, release=ReleaseState.READY)
         case StepKind.RESTORE_DATA:
             return replace(observed, data=TaskState.DONE)
         case StepKind.AWAIT_HEALTHY | StepKind.ROLLING_RESTART:
-            nodes = [_as_stopped(node) if node.stopping else node for node in observed.nodes]
+            nodes = _with_stopped(observed.nodes, stopping_ids)
             healthy = tuple(replace(node, healthy=node.running, responds=node.running) for node in nodes)
             return replace(observed, nodes=healthy, available=True, open_partitions=desired.size.partitions)
         case StepKind.TAKE_BACKUP:
@@ -410,5 +450,4 @@ def _after_step(step: StepKind, desired: DesiredCluster, observed: ObservedClust
         case StepKind.DISCARD_PREVIOUS:
             return replace(observed, keeps_previous=False)
         case _:
-            updated = tuple(_as_stopped(node) if node.stopping else node for node in observed.nodes)
-            return replace(observed, nodes=updated)
+            return replace(observed, nodes=_with_stopped(observed.nodes, stopping_ids))

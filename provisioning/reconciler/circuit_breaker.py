@@ -1,4 +1,4 @@
-"""A circuit breaker that keeps an unreachable region from occupying all threads of a process. Pure.
+"""A circuit breaker that keeps an unreachable region from occupying all threads of a process.
 
 A call to an unresponsive API server blocks for seconds, in a thread that could serve other regions.
 """
@@ -44,6 +44,9 @@ class RegionBreaker:
             raise
         finally:
             with self._lock:
-                (self._unreachable.add if is_unreachable else self._unreachable.discard)(region)
+                if is_unreachable:
+                    self._unreachable.add(region)
+                else:
+                    self._unreachable.discard(region)
                 if is_probe:
                     self._probing.discard(region)

@@ -56,15 +56,20 @@ def reconcile_claimed(row: Cluster) -> bool:
 def _reconcile(row: Cluster, span: Span) -> bool:
     inputs = read.build_reconcile_input(row)
     if inputs.situation.is_observe_only:
-        # Never act, whatever the desired state. If the region fails, users see the last observation with its age.
+        # This cluster has a former engine, which is only observed, whatever the desired state says.
+        # If the region fails, users see the last observation with its age.
         engine = observing.observe_former_engine(row)
         delay = former.poll_seconds(row.region, delays.RESYNC_REQUESTS_PER_SECOND)
         record_former_observation(inputs, engine, due_in_seconds=delay)
         return False
-    reconcile_id, started = uuid.uuid4().hex, time.monotonic()
+    reconcile_id = uuid.uuid4().hex
+    started = time.monotonic()
     result = _decide(inputs, reconcile_id)
+    step_name = "observed"
+    if result.action:
+        step_name = str(result.action.step)
     span.set_attribute("flowplane.reconcile_id", reconcile_id)
-    span.set_attribute("flowplane.step", str(result.action.step) if result.action else "observed")
+    span.set_attribute("flowplane.step", step_name)
     if result.error_code:
         mark_failed(span, result.error_code)
     try:
@@ -75,7 +80,7 @@ def _reconcile(row: Cluster, span: Span) -> bool:
     if result.action is not None or result.error_code:
         logger.info(
             "reconcile: %s%s",
-            result.action.step if result.action else "observed",
+            step_name,
             "" if result.executed else " (waiting)",
             extra={
                 "cluster_id": row.pk,
@@ -92,7 +97,8 @@ def _reconcile(row: Cluster, span: Span) -> bool:
 def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
     move = moving.find_move(inputs)
     if inputs.row.worker_crashes >= MAX_WORKER_CRASHES:
-        if move and move.switched_at is None:  # a quarantine could leave it frozen
+        if move and move.switched_at is None:
+            # End the move first, because a quarantine could leave the engine frozen.
             return moving.give_up(
                 move, ReconcileResult(None, None, error_message="Flowplane’s control plane worker keeps crashing.")
             )
@@ -102,7 +108,7 @@ def _decide(inputs: read.ReconcileInput, reconcile_id: str) -> ReconcileResult:
     reconcile = partial(_observe_and_act, reconcile_id=reconcile_id, is_leaving=move.switched_at is None)
     try:
         return moving.reconcile_move(inputs, move, reconcile)
-    except Exception as error:  # error boundary: as below
+    except Exception as error:  # error boundary: a bug must end the move, so that the engine does not stay frozen
         if is_unavailable(error):
             raise
         logger.exception("a move failed", extra={"cluster_id": inputs.row.pk, "reconcile_id": reconcile_id})
@@ -148,7 +154,7 @@ def _observe_and_act(inputs: read.ReconcileInput, reconcile_id: str, *, is_leavi
 def _try_repair(
     inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster, *, is_leaving: bool
 ) -> ReconcileResult | None:
-    """Repair drift. Return None if that fails, and the open operation goes on without it."""
+    """Repair drift. Return None if the repair has failed and the open operation may continue without it."""
     try:
         return _check_and_act(inputs, backend, observed, RepairDrift())
     except (Temporary, Permanent) as error:
@@ -163,7 +169,8 @@ def _check_and_act(
 ) -> ReconcileResult:
     policy.enforce(policy.action_refusal(action, inputs.with_observed(observed)))
     former.check_stopped(inputs.row, backend, action)
-    if waits_for := _provide_backup(action, backend, inputs) or _reserve_for_restart(action, backend, inputs):
+    waits_for = _provide_backup(action, backend, inputs) or _reserve_for_restart(action, backend, inputs)
+    if waits_for:
         return ReconcileResult(observed, action, waits_for=waits_for, due_in_seconds=delays.WAITING_SECONDS)
     if isinstance(action, DiscardPrevious):
         services.commit_rollout(inputs.row)
@@ -176,32 +183,47 @@ def _check_and_act(
             retained_volumes.record_at_deletion(inputs.row, volumes)
     action_result = _act(action, backend, inputs, observed)
     executed = action_result is not ActionResult.NONE
+    due_in_seconds = delays.WAITING_SECONDS
+    if executed:
+        due_in_seconds = delays.after_action(action, action_result, inputs)
     return ReconcileResult(
         observed,
         action,
         executed=executed,
         waits_for=results.waiting_message(action, observed),
-        due_in_seconds=delays.after_action(action, action_result, inputs) if executed else delays.WAITING_SECONDS,
+        due_in_seconds=due_in_seconds,
         extra_fields=former.fields_after(inputs, backend, action, action_result),
     )
 
 
 def _provide_backup(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> str:
-    return provide_backup(inputs.row, inputs.desired, backend) if isinstance(action, RestoreData | StartEngine) else ""
+    """Bring a backup that the action needs into the region's store. Return what the action must wait for, or ""."""
+    if isinstance(action, RestoreData | StartEngine):
+        return provide_backup(inputs.row, inputs.desired, backend)
+    return ""
 
 
 def _reserve_for_restart(action: Action, backend: ClusterBackend, inputs: read.ReconcileInput) -> str:
-    """Return what a restart's stop or a growth must wait for, or "" if the nodes are known to be able to start."""
-    desired, token = inputs.desired, inputs.row.fencing_token
+    """Reserve capacity before nodes stop for a restart, or before the cluster grows.
+
+    Return what the action must wait for, or "" if the nodes are known to be able to start.
+    """
+    desired = inputs.desired
+    token = inputs.row.fencing_token
     if isinstance(action, StopEngine) and desired.lifecycle is Lifecycle.RUNNING:
         return backend.reserve(desired, action.node_ids, fencing_token=token)
-    return backend.reserve(desired, desired.node_ids, fencing_token=token) if _begins_growth(action, inputs) else ""
+    if _begins_growth(action, inputs):
+        return backend.reserve(desired, desired.node_ids, fencing_token=token)
+    return ""
 
 
 def _begins_growth(action: Action, inputs: read.ReconcileInput) -> bool:
-    """Return whether the action is the first that can give a node a larger layout. Regions may restart nodes too."""
-    applies = isinstance(action, StartEngine | StopEngine | RepairDrift)
-    return applies and inputs.desired.lifecycle is Lifecycle.RUNNING and inputs.row.awaits_growth
+    """Return whether the action is the first that can give a node more partitions or replicas.
+
+    A stop or a repair counts as well as a start, because a region may restart nodes by itself.
+    """
+    may_start_node = isinstance(action, StartEngine | StopEngine | RepairDrift)
+    return may_start_node and inputs.desired.lifecycle is Lifecycle.RUNNING and inputs.row.awaits_growth
 
 
 def _maintain_stalled(
@@ -218,6 +240,10 @@ def _maintain_stalled(
     except (Temporary, Permanent) as error:
         # Recording this error instead would clear the stall, and hide what the user has to act on.
         logger.warning("maintaining a stalled cluster failed: %s", error.message, extra={"cluster_id": inputs.row.pk})
+    if is_allowed:
+        due_in_seconds: float | None = delays.UNWATCHED_SECONDS
+    else:
+        due_in_seconds = delays.after_failure(action, observed)
     return ReconcileResult(
         observed,
         action,
@@ -225,7 +251,7 @@ def _maintain_stalled(
         error_code=code_of(stall),
         error_message=stall.message,
         is_permanent=True,
-        due_in_seconds=delays.UNWATCHED_SECONDS if is_allowed else delays.after_failure(action, observed),
+        due_in_seconds=due_in_seconds,
     )
 
 

@@ -50,20 +50,25 @@ QUARANTINE_SECONDS = 3600.0
 def after_action(action: Action, action_result: ActionResult, inputs: read.ReconcileInput) -> float:
     """Return the delay after an action. It is longer for slow actions."""
     if isinstance(action, RemoveCluster) and action_result is ActionResult.STARTED:
-        is_watched = workqueue.is_watched(inputs.row.region_id)
-        return REMOVE_WATCHED_RETRY_SECONDS if is_watched else REMOVE_RETRY_SECONDS
+        if workqueue.is_watched(inputs.row.region_id):
+            return REMOVE_WATCHED_RETRY_SECONDS
+        return REMOVE_RETRY_SECONDS
     if isinstance(action, StopFormerEngine | DeleteFormerData) and action_result is ActionResult.STARTED:
         return WAITING_SECONDS
-    return WAITING_SECONDS if isinstance(action, RepairDrift) else AFTER_ACTION_SECONDS
+    if isinstance(action, RepairDrift):
+        return WAITING_SECONDS
+    return AFTER_ACTION_SECONDS
 
 
 def after_failure(action: Action | None, observed: ObservedCluster | None) -> float | None:
-    """Return the delay after a permanent failure. None waits for a user; a running engine is still observed."""
+    """Return the delay after a permanent failure, or None to wait for a user. A running engine is still observed."""
     if isinstance(action, TakeBackup | Wait) and action.step is StepKind.TAKE_BACKUP:
         return 0.0  # the failure is recorded, and the engine is unaffected
     if isinstance(action, DeleteFormerData):
         return former.POLL_SECONDS
-    return RESYNC_SECONDS if observed is not None and observed.running else None
+    if observed is not None and observed.running:
+        return RESYNC_SECONDS
+    return None
 
 
 def backoff_seconds(failures: int) -> float:
@@ -73,15 +78,22 @@ def backoff_seconds(failures: int) -> float:
 
 def idle_seconds(region: Region, observed: ObservedCluster) -> float:
     """Return how long a converged cluster goes unobserved, unless it is enqueued."""
-    if observed.client_failure:  # no watch reports its end
+    if observed.client_failure:  # no watch reports that clients can connect again
         return resync_seconds(region.cluster_count, observed, is_watched=False)
     if not observed.observe_requests:
-        return UNWATCHED_SECONDS if observed.running and not observed.age_seconds else RESYNC_SECONDS
+        # The region has no shared API server. There, an observation has an age only if a watch has saved it.
+        if observed.running and not observed.age_seconds:
+            return UNWATCHED_SECONDS
+        return RESYNC_SECONDS
     return resync_seconds(region.cluster_count, observed, is_watched=workqueue.is_watched(region.slug))
 
 
 def resync_seconds(clusters: int, observed: ObservedCluster, *, is_watched: bool) -> float:
     """Return the resync interval that keeps a region's converged clusters within their shared request budget."""
-    per_second = RESYNC_REQUESTS_PER_SECOND if is_watched else UNWATCHED_REQUESTS_PER_SECOND
-    minimum = RESYNC_SECONDS if is_watched or not observed.running else UNWATCHED_SECONDS
+    per_second = RESYNC_REQUESTS_PER_SECOND
+    minimum = RESYNC_SECONDS
+    if not is_watched:
+        per_second = UNWATCHED_REQUESTS_PER_SECOND
+        if observed.running:
+            minimum = UNWATCHED_SECONDS
     return max(minimum, clusters * observed.observe_requests / per_second)

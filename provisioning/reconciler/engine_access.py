@@ -1,7 +1,8 @@
-"""Brings revocations to engines, and their changes into the audit trail (ADR 38).
+"""Send revocations to engines, and copy the changes that clients made there into the audit trail (docs/adr/0038).
 
-The clock process delivers a new revocation, whatever the queue holds. A reconciliation serves each node whose status
-shows that it lacks one, or has changes. Neither a pause nor maintenance holds this up, and it holds up nothing.
+The clock process delivers each new revocation, so that it does not wait in the workers' queue. In addition, a
+reconciliation contacts each node whose status shows a missing revocation or unaudited changes. Both also happen while
+the cluster is paused or its region is in maintenance, and a failure does not block the reconciliation.
 """
 
 from __future__ import annotations
@@ -41,16 +42,17 @@ RETRY_AFTER = timedelta(seconds=10)
 # The attempts never end, because a node that Flowplane cannot reach may still take clients.
 FAST_RETRIES_FOR = timedelta(hours=1)
 SLOW_RETRY_AFTER = timedelta(minutes=1)
-# No further request begins after this, because the lease must last.
+# A reconciliation begins no further request to a node after this time, so that its lease does not expire.
 SYNC_SECONDS = 3.0
-# A later release may have further operations.
+# The audit action for an unknown operation, which a later engine release may report.
 UNKNOWN_CHANGE = "cluster.setting_changed"
 CONTINUED_AFTER_LOSS = "cluster.continued_after_loss"
+# The kinds of setting, by the first two letters of a setting's id.
 _SETTINGS = {"wh": "webhook", "ex": "export", "so": "source", "er": "erasure", "sk": "sender_key"}
 
 
 def _due() -> QuerySet[Cluster]:
-    # A later time than a retry's means that the clock has gone back.
+    # If a delivery is due later than the slowest retry would be, the database's clock has gone back.
     is_due = Q(audience__delivery_due_at__lte=Now()) | Q(audience__delivery_due_at__gt=Now() + SLOW_RETRY_AFTER)
     return Cluster.objects.filter(is_due)
 
@@ -68,24 +70,35 @@ def deliver_due() -> None:
             sent = []
             for row in rows:
                 revocations = list_revocations(row.audience_id)
-                nodes = row.size.nodes if supports(row.release_id, Feature.SCOPES) and not row.deleted_at else 0
-                sent.append([pool.submit(_deliver, row, node_id, revocations) for node_id in range(nodes)])
+                node_ids = _list_receiving_nodes(row)
+                sent.append([pool.submit(_deliver, row, node_id, revocations) for node_id in node_ids])
         now = database_now()
         for row, outcomes in zip(rows, sent, strict=True):
             has_failed = any(outcome.exception() for outcome in outcomes)
             _record_delivery(row, now, has_failed=has_failed)
 
 
+def _list_receiving_nodes(row: Cluster) -> Sequence[int]:
+    if supports(row.release_id, Feature.SCOPES) and not row.deleted_at:
+        return range(row.size.nodes)
+    return ()
+
+
 def _record_delivery(row: Cluster, now: datetime, *, has_failed: bool) -> None:
     """Schedule the next attempt, and have the cluster's conditions updated if they are out of date."""
-    since = (row.revocation_undelivered_since or now) if has_failed else None
+    since = None
+    if has_failed:
+        since = row.revocation_undelivered_since or now
     if since != row.revocation_undelivered_since:
         Cluster.objects.filter(pk=row.pk).update(revocation_undelivered_since=since)
     due_at = None
     is_overdue = False
     if since is not None and row.lifecycle == Lifecycle.RUNNING:
         logger.warning("a revocation has not reached every node yet", extra={"cluster_id": row.pk})
-        due_at = now + (RETRY_AFTER if now - since < FAST_RETRIES_FOR else SLOW_RETRY_AFTER)
+        if now - since < FAST_RETRIES_FOR:
+            due_at = now + RETRY_AFTER
+        else:
+            due_at = now + SLOW_RETRY_AFTER
         is_overdue = now - since >= conditions.MAX_REVOCATION_DELAY
     unchanged = Audience.objects.filter(pk=row.audience_id, revocation_number=row.audience.revocation_number)
     unchanged.update(delivery_due_at=due_at)
@@ -95,7 +108,10 @@ def _record_delivery(row: Cluster, now: datetime, *, has_failed: bool) -> None:
 
 
 def _resume_delivery(row: Cluster) -> None:
-    """Send what was revoked during a suspension. A node with an unreachable port cannot show that it lacks this."""
+    """Schedule the delivery of the revocations that were made while the cluster was suspended.
+
+    The nodes' statuses are not enough: a node whose management port is unreachable cannot report what it lacks.
+    """
     is_interrupted = row.revocation_undelivered_since is not None and row.audience.delivery_due_at is None
     if is_interrupted and row.lifecycle == Lifecycle.RUNNING:
         Cluster.objects.filter(pk=row.pk).update(revocation_undelivered_since=Now())
@@ -103,15 +119,33 @@ def _resume_delivery(row: Cluster) -> None:
 
 
 def _deliver(row: Cluster, node_id: int, revocations: Sequence[tuple[str, int]]) -> None:
-    send_revocations(executor.backend_of(row.region_id, row.region.backend).reach_node(row.pk, node_id), revocations)
+    backend = executor.backend_of(row.region_id, row.region.backend)
+    send_revocations(backend.reach_node(row.pk, node_id), revocations)
 
 
 def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
-    """Serve the nodes that need it. Otherwise this takes neither a statement nor a request."""
+    """Send revocations to the nodes that lack some, and collect the nodes' unaudited changes.
+
+    If no node needs either, this sends no SQL statement and no request.
+    """
     _resume_delivery(row)
-    deadline, number = time.monotonic() + SYNC_SECONDS, row.audience.revocation_number
-    behind = [it.node_id for it in observed.nodes if number and it.revoked_through not in (None, number)]
-    revocations = list_revocations(row.audience_id) if behind else []
+    deadline = time.monotonic() + SYNC_SECONDS
+    _send_missing_revocations(row, backend, observed, deadline)
+    for node in observed.nodes:
+        # Always ask a frozen node: its cluster is about to move away, and its status may be seconds old.
+        if node.unaudited_changes or (node.is_frozen and node.revoked_through is not None):
+            _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
+
+
+def _send_missing_revocations(
+    row: Cluster, backend: ClusterBackend, observed: ObservedCluster, deadline: float
+) -> None:
+    """Update the nodes that lack a revocation. The clock process takes over after a failure or the deadline."""
+    latest = row.audience.revocation_number
+    behind = [node.node_id for node in observed.nodes if node.revoked_through not in (None, latest)]
+    if not latest or not behind:
+        return
+    revocations = list_revocations(row.audience_id)
     try:
         while behind and time.monotonic() < deadline:
             send_revocations(backend.reach_node(row.pk, behind[-1]), revocations)
@@ -120,30 +154,26 @@ def sync_nodes(row: Cluster, backend: ClusterBackend, observed: ObservedCluster)
         logger.warning("sending revocations failed: %s", error.message, extra={"cluster_id": row.pk})
     if behind:
         Audience.objects.filter(pk=row.audience_id, delivery_due_at=None).update(delivery_due_at=Now())
-    for node in observed.nodes:
-        # A frozen node is about to be left behind, and its status may be seconds old.
-        if node.unaudited_changes or (node.is_frozen and node.revoked_through is not None):
-            _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
 
 
 def collect_before(action: Action, row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
-    """Ask the nodes that this action stops or removes, because their status may be seconds old."""
+    """Collect the changes of each node that this action stops or removes, because its status may be seconds old."""
     deadline = time.monotonic() + SYNC_SECONDS
-    named = action.node_ids if isinstance(action, StopEngine | RetireNodes) else ()
     for node in observed.nodes:
-        ends = isinstance(action, RemoveCluster) or node.node_id in named
-        if ends and node.revoked_through is not None and not node.stopping:
+        is_stopped = isinstance(action, StopEngine | RetireNodes) and node.node_id in action.node_ids
+        is_ending = is_stopped or isinstance(action, RemoveCluster)
+        if is_ending and node.revoked_through is not None and not node.stopping:
             _collect_or_warn(row, backend.reach_node(row.pk, node.node_id), deadline)
 
 
 def collect_unobserved(row: Cluster, backend: ClusterBackend, observed: ObservedCluster) -> None:
-    """Ask all nodes of a cluster whose removal begins. On Kubernetes, its observation lists none."""
+    """Collect all nodes' changes before a removal. On Kubernetes, a deleted cluster's observation lists no nodes."""
     used = Credential.objects.filter(audience=row.audience_id, last_used_at__isnull=False)
     if observed.nodes or not supports(row.release_id, Feature.SCOPES) or not used.exists():
         return
     deadline = time.monotonic() + SYNC_SECONDS
     for node_id in range(row.size.nodes):
-        # After an undo window, they have stopped.
+        # Errors are expected, because the nodes have already stopped if the deletion had an undo window.
         with suppress(Temporary, Permanent):
             _collect(row, backend.reach_node(row.pk, node_id), deadline)
 
@@ -156,21 +186,38 @@ def _collect_or_warn(row: Cluster, client: NodeClient, deadline: float) -> None:
 
 
 def _collect(row: Cluster, client: NodeClient, deadline: float) -> None:
-    """Outside of a transaction, so that a node forgets only what is committed."""
-    while time.monotonic() < deadline and (changes := read_changes(client)):
-        found = Credential.objects.filter(audience=row.audience_id, client_id__in={it.client_id for it in changes})
-        credentials = {it.client_id: it for it in found}
-        reports = {uuid5(row.pk, it.id.hex): _describe(it, credentials.get(it.client_id)) for it in changes}
+    """Move a node's changes into the audit trail.
+
+    Call this outside of a transaction, so that the node deletes only changes whose audit events are committed.
+    """
+    while time.monotonic() < deadline:
+        changes = read_changes(client)
+        if not changes:
+            return
+        client_ids = {change.client_id for change in changes}
+        found = Credential.objects.filter(audience=row.audience_id, client_id__in=client_ids)
+        credentials = {credential.client_id: credential for credential in found}
+        reports = {}
+        for change in changes:
+            event_id = uuid5(row.pk, change.id.hex)
+            reports[event_id] = _describe(change, credentials.get(change.client_id))
         audit.record_reported(row, reports)
         delete_changes(client, changes)
 
 
 def _describe(change: EngineChange, credential: Credential | None) -> tuple[Actor, str, audit.Changes]:
-    """The event has the time of its arrival, so that a reader who follows the trail misses none."""
+    """Return the actor, the action and the details of a change's audit event.
+
+    The event gets the time of its arrival, so that a reader who follows the trail misses no event. The time of the
+    change itself is the detail `made_at`.
+    """
     if change.operation == "continue_after_loss":
         # No credential is involved. The operator's decision has its own event.
         return SYSTEM, CONTINUED_AFTER_LOSS, {"made_at": (None, change.at)}
-    names = (str(credential.pk), credential.name) if credential else ("", change.client_id)
+    if credential:
+        actor = Actor(PrincipalKind.CREDENTIAL, str(credential.pk), credential.name)
+    else:
+        actor = Actor(PrincipalKind.CREDENTIAL, "", change.client_id)
     details: dict[str, object] = {"made_at": change.at}
     if change.setting_id:
         details[_SETTINGS[change.setting_id[:2]]] = change.setting_id
@@ -178,5 +225,7 @@ def _describe(change: EngineChange, credential: Credential | None) -> tuple[Acto
         details["confirmed"] = False
     if change.covers_repeats:
         details["repeats_omitted"] = True
-    action = RULES[change.operation].action if change.operation in RULES else UNKNOWN_CHANGE
-    return Actor(PrincipalKind.CREDENTIAL, *names), action, {name: (None, value) for name, value in details.items()}
+    action = UNKNOWN_CHANGE
+    if change.operation in RULES:
+        action = RULES[change.operation].action
+    return actor, action, {name: (None, value) for name, value in details.items()}

@@ -65,7 +65,7 @@ def reconcile(cluster_id: UUID) -> int:
 def reconcile_once(cluster_id: UUID) -> bool:
     """Reconcile this cluster if it is due. Return True if an action started and needs a prompt follow-up.
 
-    A converged cluster costs two statements: claim and record.
+    A converged cluster costs two SQL statements: one claims the cluster, and one records the result.
     """
     return bool(_claim_and_run(_reconcile_or_release, cluster_id))
 
@@ -85,7 +85,9 @@ def _claim_and_run(handler: Callable[[Cluster], bool], cluster_id: UUID | None =
     with _isolation_lock.exclusive(timeout_seconds=ISOLATION_TIMEOUT_SECONDS):
         with tracking_outage():
             has_started = Cluster.objects.begin_isolated(row, ttl=LEASE_TTL)
-        return has_started and handler(row)
+        if not has_started:
+            return False
+        return handler(row)
 
 
 @contextmanager

@@ -1,6 +1,7 @@
 """Read an engine's started instances during reconciliations that happen anyway.
 
-A reading that fails holds up nothing. The engine keeps its counts, and billing shows the time as a gap meanwhile.
+A failed reading does not block the reconciliation. The engine keeps its counts, and billing shows the time as a gap
+until a reading succeeds.
 """
 
 from __future__ import annotations
@@ -26,23 +27,31 @@ logger = logging.getLogger(__package__)
 # The time to the next reading, after one with new instances and after one without.
 BUSY_INTERVAL = timedelta(minutes=5)
 IDLE_INTERVAL = timedelta(hours=1)
-# The timeouts of more nodes could outlast the lease.
+# How many nodes are asked at most. With more, their timeouts together could outlast the lease.
 MAX_NODES = 3
 
 
 def read_if_due(inputs: read.ReconcileInput, backend: ClusterBackend, observed: ObservedCluster) -> None:
     """Read an available engine if its interval has passed, or if it has just become available."""
-    row, now = inputs.row, inputs.now
+    row = inputs.row
+    now = inputs.now
     if row.drill_of_id is not None or not observed.available:
         return
-    # It may be on a new timeline, and not every node knows what that has inherited.
+    # An engine that has just become available may run on restored data, which is a new timeline. Several nodes are
+    # then asked, because not every node knows which counts that timeline has inherited from the backup.
     is_first = row.usage_due_at is None or not conditions.is_engine_healthy(conditions.from_json(row.conditions))
-    # A later time than any interval allows means that the clock has gone back.
+    # If the reading is due later than the longest interval allows, the database's clock has gone back.
     if not is_first and row.usage_due_at is not None and now < row.usage_due_at <= now + IDLE_INTERVAL:
         return
-    readings = list(islice(_ask_nodes(inputs, backend, observed), MAX_NODES if is_first else 1))
-    interval = BUSY_INTERVAL if _record(inputs, readings, is_before_stop=False) or is_first else IDLE_INTERVAL
-    due_at = min(now + interval, Period.at(now).until) if readings else None
+    node_count = MAX_NODES if is_first else 1
+    readings = list(islice(_ask_nodes(inputs, backend, observed), node_count))
+    new_instances = _record(inputs, readings, is_before_stop=False)
+    interval = IDLE_INTERVAL
+    if new_instances or is_first:
+        interval = BUSY_INTERVAL
+    due_at = None
+    if readings:
+        due_at = min(now + interval, Period.at(now).until)
     if due_at != row.usage_due_at:
         Cluster.objects.filter(pk=row.pk).update(usage_due_at=due_at)
 
@@ -54,7 +63,7 @@ def read_before(
     running = {node.node_id for node in observed.nodes if node.running}
     is_last = isinstance(action, RemoveCluster) or (isinstance(action, StopEngine) and running <= set(action.node_ids))
     if is_last and inputs.row.drill_of_id is None:
-        # From several nodes, because a follower may lag.
+        # Several nodes are asked, because a follower's counts may lag behind the leader's.
         _record(inputs, list(_ask_nodes(inputs, backend, observed)), is_before_stop=True)
 
 
@@ -73,7 +82,10 @@ def _ask_nodes(inputs: read.ReconcileInput, backend: ClusterBackend, observed: O
 
 
 def _record(inputs: read.ReconcileInput, readings: list[Reading], *, is_before_stop: bool) -> int:
-    """Record the readings, first those that know what their timeline has inherited. Return the new instances."""
+    """Record the readings, and return the number of new instances.
+
+    The readings that know which counts their timeline has inherited are recorded first.
+    """
     return sum(
         record_reading(resource_id=inputs.row.pk, reading=reading, read_at=inputs.now, is_before_stop=is_before_stop)
         for reading in sorted(readings, key=lambda reading: reading.inherited is None)

@@ -1,5 +1,8 @@
 """Reconcile a cluster that is on its way to another region (docs/adr/0032).
 
+The source is the engine in the old region, and the target is the engine in the new one. The switch is the step that
+makes the new region the cluster's own. A recovery is a move away from a lost region, so it works without the source.
+
 The ordinary reconciliation keeps the source running, freezes it and backs it up. This module adds the other steps.
 """
 
@@ -46,14 +49,16 @@ from provisioning.services.rollouts import ROLLOUT_TIMEOUT
 from provisioning.services.store_folders import is_changing_store
 from tenants.db_time import database_now
 
-# An engine asks its store for the placement every 10 s, but Flowplane only once a minute while that store answers.
+# How long a recovery waits for the old engine to learn that it is replaced. An engine asks its store about that every
+# 10 s. While the store answers, the engine asks Flowplane only once a minute, so the recovery waits longer if it could
+# not write to the store.
 FENCE_TIME = timedelta(seconds=30)
 EXTRA_TIME_WITHOUT_STORE = timedelta(seconds=45)
-# Leaves most of the lease to a slow store.
+# How long one reconciliation copies backups. Most of the lease is left over, in case the store is slow.
 COPY_SECONDS = 5.0
 
 _FROZEN_STEPS = (StepKind.FREEZE, StepKind.FINAL_BACKUP, StepKind.CATCH_UP)
-# A target that restarts is silent too, so its silence gets more time than a fault that it reports.
+# A target that restarts does not respond either, so a silent target gets more time than one that reports a fault.
 MIN_SILENCE_TIMEOUT = timedelta(seconds=30)
 # Clients wait during the frozen steps, so those share one short timeout.
 _TIMEOUTS = {StepKind.COPY_BACKUPS: timedelta(hours=12), **dict.fromkeys(_FROZEN_STEPS, timedelta(minutes=5))}
@@ -63,7 +68,7 @@ Reconcile = Callable[[read.ReconcileInput], ReconcileResult]
 
 
 def find_move(inputs: read.ReconcileInput) -> Move | None:
-    """Return the move of the open operation. No query for other operations."""
+    """Return the move of the open operation. For another kind of operation, return None without a query."""
     if inputs.situation.operation not in MOVE_KINDS:
         return None
     return Move.objects.select_related("target", "backup", "operation").get(pk=inputs.open_operation_id)
@@ -74,12 +79,15 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
     if move.switched_at is not None:
         return _finish(inputs, move, reconcile)
     step = StepKind(move.step)
-    source = ReconcileResult(None, None) if move.is_recovery else reconcile(_for_source(inputs, move))
+    if move.is_recovery:
+        source = ReconcileResult(None, None)
+    else:
+        source = reconcile(_for_source(inputs, move))
     # The final backup has everything, so the last step goes on without the source.
     is_source_ready = step is StepKind.CATCH_UP or (source.action is None and not source.error_code)
     result = replace(source, action=source.action or planner.Wait(step), step=step)
     if not is_source_ready and source.observed is not None and source.observed.data_loss is not None:
-        # An open move blocks both cures, which are a restore and continuing without the data.
+        # An open move would block both remedies for a data loss: a restore, and continuing without the lost data.
         return give_up(move, replace(result, error_message=source.observed.waits_for))
     if is_source_ready and source.error_code != Fenced.code:
         result = _run_step(_Steps(inputs, move, source.observed))
@@ -87,18 +95,25 @@ def reconcile_move(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile
         if move.step == step and not result.error_code:
             result = _with_known_fault(inputs, step, result)
         result = replace(result, due_in_seconds=min(result.due_in_seconds or 0.0, delays.WAITING_SECONDS))
-    if move.step != step:
-        return result
-    if step in _FROZEN_STEPS and _keeps_clients_waiting(inputs, move, result):
+    if move.step == step and _must_give_up(inputs, move, result):
         return give_up(move, result)
+    return result
+
+
+def _must_give_up(inputs: read.ReconcileInput, move: Move, result: ReconcileResult) -> bool:
+    """Return whether a move whose step has not completed must be rolled back now."""
+    step = StepKind(move.step)
+    if step in _FROZEN_STEPS:
+        is_failing_too_long = _keeps_clients_waiting(inputs, move, result)
+        if is_failing_too_long or result.error_code == InMaintenance.code:
+            return True
     started_at = min(move.sealed_since or move.step_since, move.step_since)
     is_late = not move.is_recovery and inputs.now > started_at + _TIMEOUTS.get(step, ROLLOUT_TIMEOUT)
-    is_held = step in _FROZEN_STEPS and result.error_code == InMaintenance.code
-    return give_up(move, result) if result.is_permanent or is_late or is_held else result
+    return result.is_permanent or is_late
 
 
 def _with_known_fault(inputs: read.ReconcileInput, step: StepKind, result: ReconcileResult) -> ReconcileResult:
-    """Turn a wait into an error if a node of the source or the store has failed."""
+    """Turn a wait into an error if one of the source's nodes has failed, or if the backup store has."""
     source = result.observed
     if step is not StepKind.CATCH_UP and source is not None and _has_failed_node(inputs, source):
         cause = source.waits_for or source.last_exit or "A node is not healthy."
@@ -147,7 +162,11 @@ def _keeps_clients_waiting(inputs: read.ReconcileInput, move: Move, result: Reco
 
 
 def _silence_timeout(move: Move) -> timedelta:
-    """An engine does not respond while it loads a snapshot. The earlier steps have shown how slow this data is."""
+    """Return how long the target may stay silent.
+
+    An engine does not respond while it loads a snapshot. The duration of the earlier steps shows how long this
+    cluster's data may take to load.
+    """
     preparation = (move.sealed_since or move.step_since) - move.operation.created_at
     return max(MIN_SILENCE_TIMEOUT, 2 * preparation)
 
@@ -158,20 +177,27 @@ def give_up(move: Move, result: ReconcileResult) -> ReconcileResult:
         return result
     cause = as_final(result.error_message) or f"This step took too long. {result.waits_for}".strip()
     source = result.observed or ObservedCluster()
-    lacks_data = move.is_recovery or source.damage or source.data_loss
-    message = f"{cause} The cluster stays in its region{'' if lacks_data else ', with all its data'}."
+    if move.is_recovery or source.damage or source.data_loss:
+        message = f"{cause} The cluster stays in its region."
+    else:
+        message = f"{cause} The cluster stays in its region, with all its data."
     return replace(result, error_code=MoveFailed.code, error_message=message, is_permanent=False, is_rolled_back=True)
 
 
 def _for_source(inputs: read.ReconcileInput, move: Move) -> read.ReconcileInput:
+    """Return the inputs for reconciling the source. A suspended cluster runs too for its backups, but stays frozen."""
     is_suspended = inputs.desired.lifecycle is not Lifecycle.RUNNING
-    frozen_for = move.number if is_suspended or move.step in _FROZEN_STEPS else 0
+    frozen_for = 0
+    if is_suspended or move.step in _FROZEN_STEPS:
+        frozen_for = move.number
     placement = replace(inputs.desired.placement, frozen_for=frozen_for, starts_frozen=is_suspended)
     return replace(inputs, desired=replace(inputs.desired, lifecycle=Lifecycle.RUNNING, placement=placement))
 
 
 def _run_step(steps: _Steps) -> ReconcileResult:
-    inputs, observed, waiting = steps.inputs, steps.source, planner.Wait(StepKind(steps.move.step))
+    inputs = steps.inputs
+    observed = steps.source
+    waiting = planner.Wait(StepKind(steps.move.step))
     try:
         policy.enforce(policy.pause_refusal(inputs.situation))
         services.record_action()
@@ -187,22 +213,26 @@ def _run_step(steps: _Steps) -> ReconcileResult:
             is_target_silent=isinstance(error, MoveTargetSilent),
         )
     step = StepKind(steps.move.step)
-    seconds = delays.WAITING_SECONDS if waits_for else 0.0
-    if waits_for and step is StepKind.FENCE:
+    if not waits_for:
+        seconds = 0.0
+    elif step is StepKind.FENCE:
         seconds = (steps.move.step_since + FENCE_TIME - inputs.now).total_seconds()
+    else:
+        seconds = delays.WAITING_SECONDS
     return ReconcileResult(observed, planner.Wait(step), waits_for=waits_for, due_in_seconds=seconds)
 
 
 def _finish(inputs: read.ReconcileInput, move: Move, reconcile: Reconcile) -> ReconcileResult:
-    """The engine does not wait for its DNS record, but the operation does."""
+    """Publish the DNS record after the switch. If that fails, the engine serves, but the operation stays open."""
     try:
         if move.published_name is None and not inputs.row.pause_reason:
             address.publish_address(move.cluster_id)
     except (Temporary, Permanent) as error:
         result = reconcile(inputs)
+        if result.action or result.error_code:
+            return result
         waiting = planner.Wait(StepKind.SWITCH_REGION)
-        failure = results.temporary_failure(inputs, result.observed, waiting, Temporary(error.message))
-        return result if result.action or result.error_code else failure
+        return results.temporary_failure(inputs, result.observed, waiting, Temporary(error.message))
     return reconcile(inputs)
 
 
@@ -221,7 +251,7 @@ class _Steps:
             StepKind.CHECK_TARGET: self._check_target,
             StepKind.FENCE: self._choose_source,
             StepKind.TAKE_BACKUP: lambda: progress.complete_backup(self._row, self.move, StepKind.COPY_BACKUPS),
-            StepKind.COPY_BACKUPS: self._copy_and_switch if self.move.is_recovery else self._copy_all,
+            StepKind.COPY_BACKUPS: self._copy_backups,
             StepKind.START_TARGET: self._start_target,
             StepKind.FREEZE: self._begin_final_backup,
             StepKind.FINAL_BACKUP: self._end_final_backup,
@@ -249,7 +279,8 @@ class _Steps:
     @property
     def _target(self) -> DesiredCluster:
         """The desired state after the switch, for an engine that has no data yet."""
-        row, final = copy.copy(self._row), Backup(cluster=self._row, number=self._final_number)
+        row = copy.copy(self._row)
+        final = Backup(cluster=self._row, number=self._final_number)
         for name, value in progress.fields_in_target(self._row, self.move, final).items():
             setattr(row, name, value)
         desired = read.desired_of(row, lifecycle=Lifecycle.RUNNING)
@@ -257,7 +288,8 @@ class _Steps:
         return replace(desired, requires_data=False, placement=placement)
 
     def _check_target(self) -> str | None:
-        row, move = self._row, self.move
+        row = self._row
+        move = self.move
         if self._is_blocked():
             return "An earlier move, or a change of the backup store, is still being cleared up."
         removals = Orphan.objects.filter(cluster_id=row.pk, kind=OrphanKind.CLUSTER, state=OrphanState.REMOVING)
@@ -271,13 +303,16 @@ class _Steps:
         # An engine that may still be serving is stopped only once something can replace it.
         self._require_source()
         progress.raise_placement(row, move)
-        extra_time = timedelta() if self._write_owners() else EXTRA_TIME_WITHOUT_STORE
+        extra_time = timedelta()
+        if not self._write_owners():
+            extra_time = EXTRA_TIME_WITHOUT_STORE
         progress.advance(row, move, StepKind.FENCE, step_since=Now() + extra_time)
         return None
 
     def _write_owners(self) -> bool:
-        """Tell each store that the old engine may use. Return whether all have answered."""
-        row, previous = self._row, executor.previous_store_of(self._row.region_id)
+        """Record in each store of the old engine that the engine is replaced. Return whether all have answered."""
+        row = self._row
+        previous = executor.previous_store_of(self._row.region_id)
         stores: list[Callable[[], Bucket]] = [lambda: bucket_of(row.region)]
         if previous and Cluster.objects.filter(is_changing_store(), pk=row.pk):
             stores.append(lambda: StoreClient(previous, RECONCILE_TIMEOUT))
@@ -289,15 +324,17 @@ class _Steps:
         return answers == len(stores)
 
     def _is_blocked(self) -> bool:
-        """Whether something may still be deleted in the target, or the source's store is not complete yet."""
-        row, move = self._row, self.move
-        earlier, store = row.moves.exclude(pk=move.pk), require_store(executor.store_of(move.target_id))
+        """Return whether a cleanup may still delete in the target region, or the source's store still lacks backups."""
+        row = self._row
+        move = self.move
+        earlier = row.moves.exclude(pk=move.pk)
+        store = require_store(executor.store_of(move.target_id))
         surplus = row.folders.filter(role=FolderRole.SURPLUS, location=store.location)
         if earlier.filter(has_old_engine=True, old_region=move.target) or surplus.filter(claimed_until__gt=Now()):
             return True
         if move.is_recovery:
             return False
-        # An abandoned engine's restore points must not join the archive.
+        # The engine that a recovery left behind may have written restore points there. They must not join the archive.
         if earlier.filter(reads_second_site=True, old_region=move.target) and surplus.exclude(due_at=None):
             raise MoveFailed("That region’s store still has data from before the recovery. Try again in an hour.")
         return bool(earlier.filter(needs_copy=True) or Cluster.objects.filter(is_changing_store(), pk=row.pk))
@@ -308,10 +345,13 @@ class _Steps:
         raise MoveFailed("The backup store has no data of this cluster.")
 
     def _choose_source(self) -> str | None:
-        row, move = self._row, self.move
+        """Choose the backup or restore point for a recovery, once the old engine has had time to stop."""
+        row = self._row
+        move = self.move
         if self.inputs.now < move.step_since + FENCE_TIME:
             return "An old engine that still runs gets time to stop."
-        source, number = self._require_source(), choose_pinned_number(row)
+        source = self._require_source()
+        number = choose_pinned_number(row)
         bucket = bucket_of(row.region, is_second_site=source.is_second_site)
         if not source.is_second_site:
             address.write_owner(bucket, row.pk, move.number)
@@ -326,8 +366,13 @@ class _Steps:
         source = bucket_of(self._row.region, is_second_site=self.move.reads_second_site)
         return copy_backup(source, self._backend.bucket(), read.ref_of(backup), seconds=COPY_SECONDS)
 
+    def _copy_backups(self) -> str | None:
+        if self.move.is_recovery:
+            return self._copy_and_switch()
+        return self._copy_all()
+
     def _copy_and_switch(self) -> str | None:
-        """The other backups follow once the cluster serves."""
+        """Copy only the backup that a recovery restores. The other backups follow once the cluster serves."""
         if not self._copy(self._first_backup):
             return _COPYING
         self._delete_abandoned_points()
@@ -335,8 +380,12 @@ class _Steps:
         return None
 
     def _delete_abandoned_points(self) -> None:
-        """A recovery cannot wait for the cleanup of what an unfenced engine has archived in the target."""
-        row, target = self._row, self.move.target_id
+        """Delete the restore points that an engine wrote in the target region after a recovery had replaced it.
+
+        A move waits until the periodic cleanup has deleted them, but a recovery cannot wait.
+        """
+        row = self._row
+        target = self.move.target_id
         last_move = row.moves.filter(old_region=target).exclude(switched_at=None).order_by("switched_at").last()
         if last_move and last_move.reads_second_site and last_move.backup and not shares_store(row.region_id, target):
             with suppress(Permanent):  # Object Lock must not keep the cluster down
@@ -351,7 +400,8 @@ class _Steps:
         return None
 
     def _start_target(self) -> str | None:
-        row, target = self._row, self._target
+        row = self._row
+        target = self._target
         if reason := target_refusal(row, self.move.target):
             raise MoveFailed(f"The cluster cannot go to “{self.move.target_id}” any more: {reason}.")
         observed = self._keep_running(target)
@@ -375,8 +425,12 @@ class _Steps:
         progress.complete_backup(self._row, self.move, StepKind.CATCH_UP)
 
     def _catch_up(self) -> str | None:
-        """The target refuses a backup unless each of its partitions ends with this move's freeze."""
-        final, target = self._row.backups.get(number=self._final_number), self._target
+        """Give the target the final backup, and switch regions once the target has loaded it.
+
+        The target refuses the backup unless each partition's log ends with the record that froze it for this move.
+        """
+        final = self._row.backups.get(number=self._final_number)
+        target = self._target
         if not self._copy(final):
             return _COPYING
         observed = self._keep_running(target)
@@ -399,6 +453,8 @@ class _Steps:
             raise MoveFailed(f"The engine keeps exiting in the new region. {observed.last_exit}".strip())
         if observed.release is not ReleaseState.READY:
             self._backend.prepare(target.release)
-        elif absent := [node_id for node_id in target.node_ids if not observed.node(node_id).running]:
+            return observed
+        absent = [node_id for node_id in target.node_ids if not observed.node(node_id).running]
+        if absent:
             self._backend.start(target, absent, fencing_token=self._row.fencing_token)
         return observed

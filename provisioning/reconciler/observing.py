@@ -11,14 +11,10 @@ from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend
 from provisioning.domain.former import FormerEngine
 from provisioning.domain.spec import ObservedCluster
-from provisioning.errors import (
-    Unmanaged,
-)
+from provisioning.errors import Unmanaged
 from provisioning.former import reconciling as former
 from provisioning.models import Cluster
-from provisioning.planner import (
-    Action,
-)
+from provisioning.planner import Action
 from provisioning.reconciler.circuit_breaker import RegionBreaker
 
 _breaker = RegionBreaker()

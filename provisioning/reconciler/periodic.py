@@ -20,6 +20,7 @@ from common.errors import ControlPlaneError, Permanent, Temporary
 from provisioning import executor, reconciler, workqueue
 from provisioning import selectors as read
 from provisioning.backends.base import ClusterBackend, FoundCluster
+from provisioning.backends.engine.stores.bucket import Bucket
 from provisioning.backends.engine.stores.cleanup import MAX_EXPIRED, CleanupPlan, StoreFolder
 from provisioning.backends.engine.stores.store import NoBackupStore, StoreClient
 from provisioning.domain.enums import OrphanKind
@@ -77,7 +78,7 @@ class DuePoller:
         self._notified_at: dict[UUID, float] = {}
 
     def poll(self, *, now: float) -> int:
-        """Poll once and return the number of due rows. `now` is monotonic seconds. One statement when idle.
+        """Poll once and return the number of due rows. `now` is monotonic seconds. An idle poll is one query.
 
         If a cluster is long overdue or the broker is down, reconcile in this process, in fair order.
         """
@@ -85,7 +86,8 @@ class DuePoller:
             due = read.due_clusters(BATCH)
         self._notified_at = {pk: at for pk, at in self._notified_at.items() if now - at < RENOTIFY_SECONDS}
         is_notified = self._notify([pk for pk, overdue_seconds in due if overdue_seconds <= TAKE_OVER_SECONDS], now)
-        if not is_notified or (due and due[0][1] > TAKE_OVER_SECONDS):
+        is_long_overdue = any(overdue_seconds > TAKE_OVER_SECONDS for _, overdue_seconds in due)
+        if not is_notified or is_long_overdue:
             reconciler.process_due(seconds=TAKE_OVER_SLICE_SECONDS)
         return len(due)
 
@@ -123,7 +125,9 @@ def sync_region_records() -> None:
     sequence = stale_database.advance_sequence()
     # Never overwrite a record we could not read: it may be the only proof that this database is stale.
     behind = [region for region in _writable_regions() if sequences.get(region.slug, sequence) != sequence]
-    record = stale_database.build_region_record(sequence, [region.slug for region in behind]) if behind else {}
+    if not behind:
+        return
+    record = stale_database.build_region_record(sequence, [region.slug for region in behind])
     for region, error in call_regions(behind, lambda backend: backend.write_region_record(record)):
         _log_if_error(region, error, "could not write the record of region %s: %s")
 
@@ -138,12 +142,14 @@ def clean_up_regions() -> None:
         return
     skipped = _unwritable_slugs()
     for _ in range(REMOVALS_PER_PASS):
-        for backup in (due := backups.due_removals(1, excluded_regions=skipped)):
+        due = backups.due_removals(1, excluded_regions=skipped)
+        for backup in due:
             _remove_backup(backup, skipped)
         if not due:
             break
     for _ in range(REMOVALS_PER_PASS):
-        for orphan in (claimed := orphans.claim_due(1, ttl=REMOVAL_TTL, excluded_regions=skipped)):
+        claimed = orphans.claim_due(1, ttl=REMOVAL_TTL, excluded_regions=skipped)
+        for orphan in claimed:
             _remove_orphan(orphan, skipped)
         if not claimed:
             break
@@ -162,13 +168,12 @@ def _remove_backup(backup: Backup, skipped: set[str]) -> None:
 def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
     has_former_engine = orphan.kind == OrphanKind.CLUSTER and orphans.has_former_engine(orphan)
     has_unknown_backups = orphans.has_unknown_backups(orphan)
-    if has_unknown_backups and (slug := orphans.region_of_adoptable(orphan)):
-        orphans.record_removal_failure(orphan, BACKUPS_OF_ADOPTABLE.format(slug))
-        return
-
-    # A cluster that lives in another region may move here again.
-    elsewhere = Cluster.objects.live().filter(pk=orphan.cluster_id).values_list("fencing_token", flat=True).first()
-    token = FINAL_FENCING_TOKEN if elsewhere is None else elsewhere
+    if has_unknown_backups:
+        adoptable_in = orphans.region_of_adoptable(orphan)
+        if adoptable_in:
+            orphans.record_removal_failure(orphan, BACKUPS_OF_ADOPTABLE.format(adoptable_in))
+            return
+    token = _choose_fencing_token(orphan)
 
     def remove(backend: ClusterBackend) -> bool:
         if orphan.kind == OrphanKind.BACKUP:
@@ -180,9 +185,7 @@ def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
             return False
         if not has_unknown_backups:
             return True
-        # The second site goes first, because no inventory would find what is left there.
-        sites = [StoreClient(site)] if (site := executor.second_site_of(orphan.region_id)) else []
-        return all(StoreFolder(bucket, orphan.cluster_id).delete_all() for bucket in (*sites, backend.bucket()))
+        return _delete_store_folders(orphan, backend)
 
     is_gone, error_message = _try_remove(orphan.region, remove, skipped)
     if error_message:
@@ -191,6 +194,28 @@ def _remove_orphan(orphan: Orphan, skipped: set[str]) -> None:
         orphans.record_removal_progress(orphan)
     else:
         orphans.record_removed(orphan)
+
+
+def _choose_fencing_token(orphan: Orphan) -> int:
+    """Return the token for an orphan's removal.
+
+    A cluster that lives in another region may move here again, which the final token would prevent.
+    """
+    token = Cluster.objects.live().filter(pk=orphan.cluster_id).values_list("fencing_token", flat=True).first()
+    if token is None:
+        return FINAL_FENCING_TOKEN
+    return token
+
+
+def _delete_store_folders(orphan: Orphan, backend: ClusterBackend) -> bool:
+    """Delete an orphan's backups and log archive. Return whether all of them are gone."""
+    buckets: list[Bucket] = []
+    # The second site goes first, because no inventory would find what is left there.
+    second_site = executor.second_site_of(orphan.region_id)
+    if second_site:
+        buckets.append(StoreClient(second_site))
+    buckets.append(backend.bucket())
+    return all(StoreFolder(bucket, orphan.cluster_id).delete_all() for bucket in buckets)
 
 
 def _try_remove(region: Region, remove: Callable[[ClusterBackend], bool], skipped: set[str]) -> tuple[bool, str]:
@@ -247,20 +272,25 @@ def _clean_up_folder(row: Cluster) -> None:
     # A purge waits for backups that a copy is still reading.
     is_last = inputs.is_final and not inputs.has_backups
     deletes_all = is_last and inputs.is_purged
-    plan = CleanupPlan() if deletes_all else folder.plan_cleanup(inputs.rules, completed=inputs.completed)
+    plan = CleanupPlan()
+    if not deletes_all:
+        plan = folder.plan_cleanup(inputs.rules, completed=inputs.completed)
     if (deletes_all or plan.expired) and not store_cleanup.is_still_valid(inputs):
         store_cleanup.record_outdated(row)
         return
     folder.delete(plan.expired)
-    if not deletes_all:
-        folder.abort_uploads(before=None if inputs.is_final else inputs.rules.now - LONGEST_UPLOAD)
-    elif not (folder.delete_all(MAX_EXPIRED) and folder.is_empty()):
-        plan = CleanupPlan(has_more=True, has_chains=True)
-    result = store_cleanup.CleanupResult(
-        plan,
-        is_empty=is_last and not plan.has_more and (deletes_all or folder.is_empty()),
-        newest_point_at=folder.newest_point_at() if row.deleted_at is not None and plan.has_points else None,
-    )
+    if deletes_all:
+        if not (folder.delete_all(MAX_EXPIRED) and folder.is_empty()):
+            plan = CleanupPlan(has_more=True, has_chains=True)
+    elif inputs.is_final:
+        folder.abort_uploads(before=None)
+    else:
+        folder.abort_uploads(before=inputs.rules.now - LONGEST_UPLOAD)
+    is_empty = is_last and not plan.has_more and (deletes_all or folder.is_empty())
+    newest_point_at = None
+    if row.deleted_at is not None and plan.has_points:
+        newest_point_at = folder.newest_point_at()
+    result = store_cleanup.CleanupResult(plan, is_empty=is_empty, newest_point_at=newest_point_at)
     store_cleanup.record_result(inputs, result)
 
 
@@ -273,14 +303,19 @@ def take_inventories() -> None:
         with _error_boundary(region, "could not record the inventory of region %s"):
             found = orphans.add_stored(region, *response)
             # A region that is being rebuilt may respond before all of its state is back.
-            if region.maintenance_since is None and (missing := orphans.record_missing(region, found)):
-                logger.error("%s clusters are missing from region %s", missing, region.slug)
+            if region.maintenance_since is None:
+                missing = orphans.record_missing(region, found)
+                if missing:
+                    logger.error("%s clusters are missing from region %s", missing, region.slug)
             if new_orphans := orphans.record_found(region, found):
                 logger.warning("found %s new orphans in region %s", new_orphans, region.slug)
 
 
 def _take_inventory(backend: ClusterBackend) -> tuple[list[FoundCluster], set[UUID] | None]:
-    """Return what is in a region, and whose backups are in its store. The latter is None while that does not answer."""
+    """Return the clusters in a region, and the ids of the clusters with backups in its store.
+
+    The ids are None if the store does not respond.
+    """
     found = list(backend.inventory())
     try:
         return found, backend.bucket().cluster_ids()
@@ -346,7 +381,8 @@ class _RegionCall(Generic[Result]):
     _in_flight: ClassVar[set[tuple[str, str]]] = set()
 
     def __init__(self, region: Region, request: Callable[[ClusterBackend], Result]) -> None:
-        self._region, self._request = region, request
+        self._region = region
+        self._request = request
         self._result: Result | Exception = RegionUnreachable("The region is not responding.")
         self._thread = threading.Thread(target=self._run, name=f"call-{region.slug}", daemon=True)
         # Keyed by request too: a region that is slow for one request may still respond to another.

@@ -54,6 +54,7 @@ def converged(inputs: read.ReconcileInput, observed: ObservedCluster) -> Reconci
 
 
 def waiting_message(action: Action, observed: ObservedCluster) -> str:
+    """Return what the action's step is waiting for, as users read it, or "" if nothing is known."""
     release_detail = observed.release_detail
     if observed.release is ReleaseState.FAILED:
         release_detail = word_error(ReleaseUnavailable.code, release_detail)
@@ -64,18 +65,25 @@ def waiting_message(action: Action, observed: ObservedCluster) -> str:
         StepKind.REPAIR_DRIFT: f"Changed objects are being repaired: {observed.drift}.",
     }
     message = details.get(action.step, "") or observed.waits_for or release_detail
-    return message or ("The cluster’s resources are being deleted." if isinstance(action, RemoveCluster) else "")
+    if not message and isinstance(action, RemoveCluster):
+        return "The cluster’s resources are being deleted."
+    return message
 
 
 def quarantined(inputs: read.ReconcileInput) -> ReconcileResult:
     """Return the result for a cluster that keeps crashing workers, without even observing it."""
     # Without an operation, a user has nothing to retry. Retry automatically, but rarely.
     is_permanent = inputs.open_operation_id is not None or inputs.stall is not None
+    if is_permanent:
+        outlook = "It will not be retried automatically."
+        due_in_seconds = None
+    else:
+        outlook = "It will be retried in an hour."
+        due_in_seconds = delays.QUARANTINE_SECONDS
     error = ClusterQuarantined(
         "This cluster is quarantined: "
         f"the control plane worker that reconciled it crashed {MAX_WORKER_CRASHES} times in a row. "
-        + ("It will not be retried automatically. " if is_permanent else "It will be retried in an hour. ")
-        + "An operator must investigate."
+        f"{outlook} An operator must investigate."
     )
     return ReconcileResult(
         None,
@@ -83,7 +91,7 @@ def quarantined(inputs: read.ReconcileInput) -> ReconcileResult:
         error_code=error.code,
         error_message=error.message,
         is_permanent=is_permanent,
-        due_in_seconds=None if is_permanent else delays.QUARANTINE_SECONDS,
+        due_in_seconds=due_in_seconds,
     )
 
 
@@ -92,14 +100,14 @@ def temporary_failure(
 ) -> ReconcileResult:
     """Return the result for an error that is retried with backoff."""
     if inputs.resize and isinstance(error, NoCapacity):
-        # A suspended cluster holds no room, so its larger size would fit even less.
+        # A suspended cluster has no capacity reserved. If its smaller size does not fit, the previous one cannot.
         resumes_smaller = inputs.situation.operation is OperationKind.RESUME and inputs.resize.added_memory_mib < 0
         returns_to_one_node = inputs.row.is_converting and not inputs.row.is_gaining_replicas
         if not resumes_smaller and not returns_to_one_node:
             return _failed_resize(inputs, observed, action, error)
     seconds = max(error.retry_after_seconds, delays.backoff_seconds(inputs.row.failures))
     if action is not None and action.step is StepKind.UNFREEZE:
-        # Clients wait until the freeze is lifted, so earlier failures must not add to the delay.
+        # Clients wait until the engine is unfrozen, so earlier failures must not add to the delay.
         seconds = max(error.retry_after_seconds, delays.WAITING_SECONDS)
     if isinstance(error, RegionDiskUnusable):
         seconds = min(seconds, delays.MAX_DISK_BACKOFF_SECONDS)
@@ -132,6 +140,10 @@ def permanent_failure(
     # Without an operation, a user has nothing to retry. Retry automatically.
     is_permanent = inputs.open_operation_id is not None
     is_rolled_back = policy.rolls_back(inputs.with_observed(observed or ObservedCluster()))
+    if is_permanent:
+        due_in_seconds = delays.after_failure(action, observed)
+    else:
+        due_in_seconds = delays.MAX_BACKOFF_SECONDS
     return ReconcileResult(
         observed,
         action,
@@ -139,7 +151,7 @@ def permanent_failure(
         error_message=word_error(error.code, error.message),
         is_permanent=is_permanent and not is_rolled_back,
         is_rolled_back=is_rolled_back,
-        due_in_seconds=delays.after_failure(action, observed) if is_permanent else delays.MAX_BACKOFF_SECONDS,
+        due_in_seconds=due_in_seconds,
     )
 
 
@@ -148,13 +160,13 @@ def _failed_resize(
 ) -> ReconcileResult:
     """Go back to the previous size. A change that has superseded the resize continues with that size."""
     assert inputs.resize is not None
-    lacks_data = isinstance(error, DataDamaged | DataMissing) or bool(
-        observed and (observed.damage or observed.data_loss)
-    )
-    data = "" if lacks_data else ", with its data"
+    is_loss_observed = observed is not None and bool(observed.damage or observed.data_loss)
+    outcome = f"The cluster goes back to the size “{inputs.resize.previous}”"
+    if not is_loss_observed and not isinstance(error, DataDamaged | DataMissing):
+        outcome += ", with its data"
     cause = word_error(error.code, error.message)
     if isinstance(error, ResizeFailed) and inputs.row.is_converting and not inputs.row.is_gaining_replicas:
-        # The node's exit would only blame a setting.
+        # The node's exit status only says that a setting is invalid, which would not explain the failure.
         cause = with_note(
             "The engine did not serve on one node again. "
             "A cluster cannot go back to one node once its nodes have joined.",
@@ -164,7 +176,7 @@ def _failed_resize(
         observed,
         action,
         error_code=error.code,
-        error_message=f"{cause} The cluster goes back to the size “{inputs.resize.previous}”{data}.",
+        error_message=f"{cause} {outcome}.",
         is_rolled_back=inputs.situation.operation is OperationKind.RESIZE,
         reverts_size=True,
         due_in_seconds=0.0,

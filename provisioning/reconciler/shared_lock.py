@@ -1,4 +1,4 @@
-"""A lock that lets reconciliations run concurrently, but isolates one that may crash the process. Pure.
+"""A lock that lets reconciliations run concurrently, but isolates one that may crash the process.
 
 A crash also aborts the other reconciliations in the process. Their leases all expire at once, so without isolation they
 would run together again, and collect as many crashes as the cluster that causes them.

@@ -28,12 +28,12 @@ Result = TypeVar("Result")
 
 # The retry delay after a region refuses the watch. An operator has to fix that first.
 REFUSED_RETRY_SECONDS = 30.0
-# Well within the TTL of the last report, and often enough for the displayed age.
+# How often a watch records that it is live: long before its last report expires. Pages also show the report's age.
 REPORT_EVERY_SECONDS = 5.0
 
 # The retry delay during a database outage. The outage is logged once, and no event from the region is lost.
 OUTAGE_RETRY_SECONDS = 2.0
-# The thread that has logged an outage holds this until it ends.
+# The thread that has logged an outage holds this lock until the outage ends.
 _outage_report = threading.Lock()
 
 
@@ -54,13 +54,14 @@ def retry_during_outage(query: Callable[[], Result], *, pause: Callable[[float],
 
 
 class _RetiredError(Exception):
-    """Ends a backend's watch from inside, because a quiet region yields nothing."""
+    """Ends a watch from its callback. The loop over its changes cannot end it, because a quiet region yields none."""
 
 
 def watch_region(region: Region, retired: threading.Event) -> None:
     """Enqueue every cluster that the backend reports until `retired` is set, and record whether the watch is live."""
     with suppress(_RetiredError):
-        for cluster_id in executor.backend_of(region.slug, region.backend).changes(_age_reporter(region.slug, retired)):
+        backend = executor.backend_of(region.slug, region.backend)
+        for cluster_id in backend.changes(_age_reporter(region.slug, retired)):
             retry_during_outage(partial(workqueue.enqueue, cluster_id))
 
 
@@ -93,7 +94,8 @@ class RegionWatches:
             self._retired.pop(key).set()
         for key in wanted.keys() - self._retired.keys():
             region = wanted[key]
-            retired = self._retired[key] = threading.Event()
+            retired = threading.Event()
+            self._retired[key] = retired
             threading.Thread(target=self._run, args=[region, retired], name=f"watch-{region.slug}", daemon=True).start()
 
     def _run(self, region: Region, retired: threading.Event) -> None:
