@@ -92,7 +92,7 @@ class Paging:
         replay = Replay(head)
         replay.read_bytes = 0 if checkpoint.position == newest else checkpoint.log_bytes
         replay.engine.state.pages.adopt(checkpoint.totals)
-        replay.make_room = self._attach(replay.engine.state)
+        replay.free_memory = self._attach(replay.engine.state)
         self.file.entry_sum, self._head_bytes = checkpoint.entry_sum, len(head.state)
         logger.info("checkpoint_loaded partition=%d position=%d", self._layout[0], checkpoint.position)
         return replay
@@ -114,7 +114,7 @@ class Paging:
         self.close()
         return is_paged
 
-    def make_room(self, log_bytes: int) -> None:
+    def free_memory(self, log_bytes: int) -> None:
         """Page out if the state has outgrown its budget by these events. No command may be running."""
         assert self._attached is not None
         file, eviction = self.file, self._attached[1]
@@ -180,7 +180,7 @@ class Paging:
 
     def _attach(self, state: State) -> Callable[[int], None]:
         state.pages.store, self._attached = self.file, (state, Eviction(state, self._budget))
-        return self.make_room
+        return self.free_memory
 
     def _reopen(self) -> None:
         self.close()

@@ -40,7 +40,7 @@ class Replay:
     ) -> None:
         """Start with a snapshot, or with a partition's empty state."""
         self.engine = Engine(State(partition, partitions) if snapshot is None else load_state(snapshot.state, prepare))
-        self.make_room = prepare(self.engine.state)
+        self.free_memory = prepare(self.engine.state)
         self.position = 0 if snapshot is None else snapshot.position
         self.read_bytes = self._batch_bytes = 0
         self._reader = RecordReader()
@@ -91,7 +91,7 @@ class Replay:
         self._batch_bytes += len(record)
         if (batch := self._reader.read(record)) is not None:
             self.apply_batch(batch)
-            self.make_room(self._batch_bytes)
+            self.free_memory(self._batch_bytes)
             self._batch_bytes = 0
 
     def apply_batch(self, batch: StoredBatch) -> None:

@@ -14,7 +14,7 @@ from flowplane_engine.view.actions.manual.sample import routes as sample
 from flowplane_engine.view.actions.repairs import batches
 from flowplane_engine.view.actions.repairs import routes as repairs
 from flowplane_engine.view.alerts import routes as alerts
-from flowplane_engine.view.connectors import routes as http_connectors
+from flowplane_engine.view.connectors import routes as connectors
 from flowplane_engine.view.drafts import routes as drafts
 from flowplane_engine.view.events import routes as events
 from flowplane_engine.view.exports import routes as exports
@@ -47,8 +47,8 @@ from flowplane_engine.view.queries.searches import subscriptions as subscription
 from flowplane_engine.view.queries.searches import user_tasks as user_task_searches
 from flowplane_engine.view.queries.searches import variables as variable_searches
 from flowplane_engine.view.queries.searches import wait_states as wait_state_searches
-from flowplane_engine.view.queries.step_details import routes as story
-from flowplane_engine.view.sender_keys import routes as senders
+from flowplane_engine.view.queries.step_details import routes as step_details
+from flowplane_engine.view.sender_keys import routes as sender_keys
 from flowplane_engine.view.sources import routes as sources
 
 if TYPE_CHECKING:
@@ -65,7 +65,7 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     decision_results.route,
     instances.route,
     instance.route,
-    story.route,
+    step_details.route,
     variable_names.route,
     key_routes.route,
     waits.route,
@@ -85,9 +85,9 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     case_routes.route,
     comparison_routes.route,
     sources.route,
-    senders.route,
+    sender_keys.route,
     drafts.route,
-    http_connectors.route,
+    connectors.route,
     erasure.route,
     erasure.rest_route,
     batches.route,

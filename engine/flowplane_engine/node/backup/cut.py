@@ -48,7 +48,7 @@ def replay_together(replays: Mapping[int, Replay], batches: Mapping[int, Iterato
                     break
                 replay.position = position
                 replay.apply_batch(batch)
-                replay.make_room(len(msgspec.msgpack.encode(batch.events)))
+                replay.free_memory(len(msgspec.msgpack.encode(batch.events)))
                 upcoming[partition] = next(batches[partition], None)
                 has_advanced = True
 

@@ -113,7 +113,7 @@ class Replica:
         position = self.log.last_position + len(records)
         if self.partition.is_leading:
             counts = self._count_requests()
-            self.paging.make_room(sum(map(len, records)))
+            self.paging.free_memory(sum(map(len, records)))
             self._take_snapshot_if_due(position)
         else:
             # A command has failed partway, so the state in memory is invalid.

@@ -83,7 +83,7 @@ class Deliveries:
         self.reporter = reporter or Reporter()
         self.replicate: Callable[[], Awaitable[None]] | None = None
         self.admit_unreplicated: Callable[[str, int], bool] = lambda *_: True
-        self._senders: dict[str, HttpClient] = {}
+        self._http_clients: dict[str, HttpClient] = {}
         self._has_work: dict[str, asyncio.Event] = {}
 
     def add(self, webhook: Channel, kind: str, time: int, alert: Alert | None = None) -> int:
@@ -191,22 +191,22 @@ class Deliveries:
             return Attempt(None, "The stored message is damaged, so it was not sent.", is_last=True)
         headers = webhook.make_headers(message_id, read_wall_ms() // SECOND, body)
         try:
-            response = await webhook.post(self._find_sender(webhook), body, headers)
+            response = await webhook.post(self._find_http_client(webhook), body, headers)
         except RemoteFailed as error:
             return Attempt(None, str(error))
         return Attempt(response.status, webhook.describe_refusal(response), response.retry_after_seconds)
 
     async def probe(self, webhook: Channel) -> str:
         """Try a webhook for `run_probe`, in a way that nobody notices."""
-        return await webhook.probe(self._find_sender(webhook))
+        return await webhook.probe(self._find_http_client(webhook))
 
-    def _find_sender(self, webhook: Channel) -> HttpClient:
+    def _find_http_client(self, webhook: Channel) -> HttpClient:
         # Only views that send something pay for HTTP and the trusted certificates.
         from flowplane_engine.view.outbound.http_client import HttpClient  # noqa: PLC0415
 
-        if webhook.kind not in self._senders:
-            self._senders[webhook.kind] = HttpClient(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
-        return self._senders[webhook.kind]
+        if webhook.kind not in self._http_clients:
+            self._http_clients[webhook.kind] = HttpClient(webhook.rules, self._networks, lookups=MAX_WEBHOOKS)
+        return self._http_clients[webhook.kind]
 
     def _record(self, webhook: Channel, delivery: int, attempt: Attempt) -> None:
         status, error = attempt.status, attempt.error

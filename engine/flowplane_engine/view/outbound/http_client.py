@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _CONNECT_SECONDS: Final = 4.0
 _READ_BYTES: Final = 16 * 1024
-# Of all responses that one sender is reading.
+# Of all responses that one HTTP client is reading.
 _MAX_BUFFERED_BYTES: Final = 64 * 1024 * 1024
 
 

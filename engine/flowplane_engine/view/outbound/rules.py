@@ -45,7 +45,7 @@ class Outcome(Enum):
 
 
 class HttpRules(NamedTuple):
-    """All in which the sender treats one kind of server differently from another.
+    """All in which the HTTP client treats one kind of server differently from another.
 
     Attributes:
         noun: what errors call the server.

@@ -34,7 +34,7 @@ class Partition:
     def start(self, count):
         for _ in range(count):
             self.engine.create_instance("process", b'{"secret":"<%d>"}' % self.engine.state.next_key())
-            self.paging.make_room(2000)
+            self.paging.free_memory(2000)
 
     def restart(self):
         replay = self.paging.start_replay()
