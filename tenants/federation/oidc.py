@@ -107,7 +107,7 @@ def _redeem(provider: IdentityProvider, state: str, code: str) -> dict[str, Any]
 
 def _request_tokens(provider: IdentityProvider, state: str, code: str, *, posts_secret: bool) -> dict[str, Any]:
     """Return the token endpoint's answer. Without an ID token it has an `error`, which may be just the HTTP status."""
-    secret = tokens.unseal(bytes(provider.secret_sealed or b""))
+    secret = tokens.decrypt(bytes(provider.secret_sealed or b""))
     headers = {"Content-Type": "application/x-www-form-urlencoded", "Accept": "application/json"}
     form = {"grant_type": "authorization_code", "code": code, "code_verifier": _verifier(state)}
     form["redirect_uri"] = provider.callback_url

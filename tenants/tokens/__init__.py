@@ -8,14 +8,14 @@ from tenants.tokens.issuing import LAST_USE_RESOLUTION, IssuedToken, issue_token
 from tenants.tokens.keys import ALGORITHM, engine_keys, ensure_signing_key, public_jwks, rotate_signing_key
 from tenants.tokens.secret_values import (
     SECRET_PREFIX_LENGTH,
+    decrypt,
     digest,
+    encrypt,
     invitation_token,
     new_client_id,
     new_operator_token,
     new_secret,
     random_text,
-    seal,
-    unseal,
 )
 from tenants.tokens.verifying import load_credential_actor, verified_claims
 
@@ -24,7 +24,9 @@ __all__ = [
     "LAST_USE_RESOLUTION",
     "SECRET_PREFIX_LENGTH",
     "IssuedToken",
+    "decrypt",
     "digest",
+    "encrypt",
     "engine_keys",
     "ensure_signing_key",
     "invitation_token",
@@ -37,7 +39,5 @@ __all__ = [
     "public_jwks",
     "random_text",
     "rotate_signing_key",
-    "seal",
-    "unseal",
     "verified_claims",
 ]

@@ -17,7 +17,7 @@ from joserfc.jwk import RSAKey
 
 from tenants.db_time import database_now
 from tenants.models import SigningKey
-from tenants.tokens.secret_values import reseal_all, seal, unseal
+from tenants.tokens.secret_values import decrypt, encrypt, reencrypt_all
 
 ALGORITHM = "RS256"
 KEY_BITS = 2048
@@ -47,7 +47,7 @@ def rotate_signing_key(*, revoke_old: bool = False) -> SigningKey:
     """
     ensure_signing_key()
     _serialize_key_changes()
-    reseal_all()
+    reencrypt_all()
     key = _create_signing_key(database_now() + (timedelta() if revoke_old else ACTIVATION_DELAY))
     others = SigningKey.objects.exclude(pk=key.pk)
     if revoke_old:
@@ -75,7 +75,7 @@ def _create_signing_key(activates_at: datetime) -> SigningKey:
     return SigningKey.objects.create(
         kid=kid,
         public_jwk=pair.as_dict(private=False),
-        private_sealed=seal(json.dumps(pair.as_dict(private=True))),
+        private_sealed=encrypt(json.dumps(pair.as_dict(private=True))),
         activates_at=activates_at,
     )
 
@@ -103,8 +103,8 @@ def not_retired() -> Q:
 @lru_cache(maxsize=16)
 def private_key(kid: str) -> RSAKey:
     """Decrypt a private key. Cached per process, because the key for an id never changes."""
-    sealed = SigningKey.objects.values_list("private_sealed", flat=True).get(pk=kid)
-    return RSAKey.import_key(json.loads(unseal(sealed)))
+    encrypted = SigningKey.objects.values_list("private_sealed", flat=True).get(pk=kid)
+    return RSAKey.import_key(json.loads(decrypt(encrypted)))
 
 
 @lru_cache(maxsize=16)

@@ -56,25 +56,25 @@ def random_text(length: int) -> str:
     return "".join(secrets.choice(_ALPHABET) for _ in range(length))
 
 
-def seal(text: str) -> bytes:
+def encrypt(text: str) -> bytes:
     """Encrypt a secret that Flowplane has to read again, with the first master key."""
     return _cipher().encrypt(text.encode())
 
 
-def unseal(sealed: bytes | memoryview) -> str:
-    """Decrypt what `seal` returned, with any master key."""
-    return _cipher().decrypt(bytes(sealed)).decode()
+def decrypt(encrypted: bytes | memoryview) -> str:
+    """Decrypt what `encrypt` returned, with any master key."""
+    return _cipher().decrypt(bytes(encrypted)).decode()
 
 
-def reseal_all() -> None:
+def reencrypt_all() -> None:
     """Encrypt every column named `*_sealed` with the first master key. Needs the system role."""
     for model in apps.get_models():
         for name in (field.name for field in model._meta.fields if field.name.endswith("_sealed")):
-            for key, sealed in model._base_manager.values_list("pk", name):
+            for key, encrypted in model._base_manager.values_list("pk", name):
                 # One whose master key is gone must not block the others.
                 with suppress(InvalidToken):
-                    renewed = _cipher().rotate(bytes(sealed or b""))
-                    model._base_manager.filter(pk=key, **{name: sealed}).update(**{name: renewed})
+                    renewed = _cipher().rotate(bytes(encrypted or b""))
+                    model._base_manager.filter(pk=key, **{name: encrypted}).update(**{name: renewed})
 
 
 def _cipher() -> MultiFernet:

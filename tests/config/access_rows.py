@@ -3,18 +3,18 @@
 from django.db.models.functions import Now
 
 from tenants import models
-from tenants.tokens.secret_values import seal, unseal
+from tenants.tokens.secret_values import decrypt, encrypt
 
-URL, SECRET = "https://hooks.example.com/path", "a sealed value"
+URL, SECRET = "https://hooks.example.com/path", "a encrypted value"
 
 
 def add_rows():
     """Give one organization a row of each kind."""
     member = models.Membership.objects.earliest("pk")
     own = {"organization_id": member.organization_id}
-    webhook = models.Webhook.objects.create(**own, url_sealed=seal(URL), secret_sealed=seal(SECRET), events=[])
+    webhook = models.Webhook.objects.create(**own, url_sealed=encrypt(URL), secret_sealed=encrypt(SECRET), events=[])
     models.WebhookDelivery.objects.create(**own, webhook=webhook, due_at=None)
-    models.IdentityProvider.objects.create(**own, protocol="oidc", secret_sealed=seal(SECRET))
+    models.IdentityProvider.objects.create(**own, protocol="oidc", secret_sealed=encrypt(SECRET))
     models.Domain.objects.create(**own, name="example.com")
     models.FormerMember.objects.create(**own, digest="former")
     models.Login.objects.create(**own, membership=member, scopes=[], family_digest="family", expires_at=Now())
@@ -26,7 +26,7 @@ def add_rows():
 
 
 def check_secrets():
-    """Assert that the sealed values open. The tables' checksums cover the rest."""
+    """Assert that the encrypted values open. The tables' checksums cover the rest."""
     webhook, provider = models.Webhook.objects.get(), models.IdentityProvider.objects.get()
-    sealed = (webhook.url_sealed, webhook.secret_sealed, provider.secret_sealed)
-    assert [unseal(value) for value in sealed] == [URL, SECRET, SECRET]
+    encrypted = (webhook.url_sealed, webhook.secret_sealed, provider.secret_sealed)
+    assert [decrypt(value) for value in encrypted] == [URL, SECRET, SECRET]

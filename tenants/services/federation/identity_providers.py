@@ -158,7 +158,7 @@ def _set_oidc(provider: IdentityProvider, fields: dict[str, Any]) -> None:
     provider.scopes = [_clean(it, "scopes") for it in fields.get("scopes", provider.scopes)]
     provider.trusts_addresses = fields.get("trusts_addresses", provider.trusts_addresses)
     if fields.get("client_secret"):
-        provider.secret_sealed = tokens.seal(_clean(fields["client_secret"], "client_secret"))
+        provider.secret_sealed = tokens.encrypt(_clean(fields["client_secret"], "client_secret"))
     elif is_new:  # a stored secret never goes to another server
         raise InvalidRequest("Enter the client secret for this issuer.", field="client_secret")
     if "issuer" in fields:

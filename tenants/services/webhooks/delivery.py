@@ -135,7 +135,7 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
 
 def _post(attempt: _Attempt, body: bytes = b"", max_bytes: int = 0) -> outbound.Response:
     webhook = attempt.webhook
-    body, url = body or encode_message(webhook, attempt.delivery), tokens.unseal(webhook.url_sealed)
+    body, url = body or encode_message(webhook, attempt.delivery), tokens.decrypt(webhook.url_sealed)
     headers = read_headers(webhook) | _sign(attempt, body)
     return outbound.send("POST", url, headers=headers, body=body, seconds=TIMEOUT_SECONDS, max_bytes=max_bytes)
 
@@ -149,7 +149,7 @@ def _probe(attempt: _Attempt) -> outbound.Response | None:
         response = _post(attempt, b"{", max_bytes=64 * 1024)
         return None if response.status == HTTPStatus.BAD_REQUEST and b"invalid_token" not in response.body else response
     # Any other may act on any request.
-    outbound.send(None, tokens.unseal(attempt.webhook.url_sealed), seconds=TIMEOUT_SECONDS)
+    outbound.send(None, tokens.decrypt(attempt.webhook.url_sealed), seconds=TIMEOUT_SECONDS)
     return None
 
 
@@ -157,8 +157,8 @@ def _sign(attempt: _Attempt, body: bytes) -> dict[str, str]:
     """Return the headers that Standard Webhooks defines."""
     webhook, message_id, seconds = attempt.webhook, str(attempt.delivery.pk), int(time.time())
     overlaps = webhook.overlap_ends_at and webhook.overlap_ends_at > attempt.started_at
-    sealed = (webhook.secret_sealed, webhook.previous_secret_sealed if overlaps else None)
-    keys = [base64.b64decode(tokens.unseal(it).removeprefix("whsec_")) for it in sealed if it]
+    encrypted = (webhook.secret_sealed, webhook.previous_secret_sealed if overlaps else None)
+    keys = [base64.b64decode(tokens.decrypt(it).removeprefix("whsec_")) for it in encrypted if it]
     digests = [hmac.digest(key, f"{message_id}.{seconds}.".encode() + body, "sha256") for key in keys]
     return {
         "content-type": "application/json",

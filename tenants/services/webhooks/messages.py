@@ -15,7 +15,7 @@ from tenants.services.webhooks.outbox import ENDS, INCIDENT_ENDED, PROBE, Event
 
 def read_headers(webhook: Webhook) -> dict[str, str]:
     """Return the secret headers. Raises `InvalidToken`."""
-    return dict(json.loads(tokens.unseal(webhook.headers_sealed))) if webhook.headers_sealed else {}
+    return dict(json.loads(tokens.decrypt(webhook.headers_sealed))) if webhook.headers_sealed else {}
 
 
 def encode_message(webhook: Webhook, delivery: WebhookDelivery) -> bytes:
@@ -25,7 +25,7 @@ def encode_message(webhook: Webhook, delivery: WebhookDelivery) -> bytes:
         message = {"type": delivery.event, "timestamp": _format_time(delivery), "data": sender | delivery.data}
         return json.dumps(message, default=str).encode()
     notice = describe_delivery(webhook, delivery)
-    key = tokens.unseal(webhook.routing_key_sealed) if webhook.routing_key_sealed else ""
+    key = tokens.decrypt(webhook.routing_key_sealed) if webhook.routing_key_sealed else ""
     return encode_notice(webhook.kind, notice._replace(key=f"{notice.key}/{webhook.series}"), key)
 
 

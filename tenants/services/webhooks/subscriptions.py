@@ -76,7 +76,7 @@ def create_webhook(
     if kind not in KINDS:
         raise InvalidRequest(f"Choose one of: {', '.join(KINDS)}.", field="kind")
     webhook, secret = Webhook(organization_id=actor.organization, kind=kind), _new_secret()
-    webhook.secret_sealed = tokens.seal(secret)
+    webhook.secret_sealed = tokens.encrypt(secret)
     fields = {"name": name, "url": url, "events": events, "is_paused": is_paused, "routing_key": routing_key}
     changes = _assign(actor, webhook, fields | {"headers": headers}) | {"kind": (None, kind)}
     webhook.save(force_insert=True)
@@ -114,7 +114,7 @@ def update_webhook(*, actor: Actor, webhook_id: UUID, **fields: Any) -> Webhook:
 def rotate_secret(*, actor: Actor, webhook_id: UUID) -> tuple[Webhook, str]:
     """Return the webhook and its new secret."""
     webhook, secret = _lock(actor, webhook_id), _new_secret()
-    webhook.previous_secret_sealed, webhook.secret_sealed = webhook.secret_sealed, tokens.seal(secret)
+    webhook.previous_secret_sealed, webhook.secret_sealed = webhook.secret_sealed, tokens.encrypt(secret)
     webhook.overlap_ends_at = database_now() + ROTATION_OVERLAP
     webhook.save()
     audit.record(actor, action="webhook.secret_rotated", target=webhook)
@@ -195,9 +195,9 @@ def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str,
         changes |= _assign_access(webhook, url, headers)
     # A stored key never follows a new URL, where whoever chose that could read it.
     if routing_key or (is_pagerduty and "url" in changes):
-        routing_key, sealed = _clean_routing_key(webhook, routing_key), webhook.routing_key_sealed
-        if "url" in changes or not sealed or routing_key != tokens.unseal(sealed):
-            webhook.routing_key_sealed, webhook.series = tokens.seal(routing_key), uuid4()
+        routing_key, encrypted = _clean_routing_key(webhook, routing_key), webhook.routing_key_sealed
+        if "url" in changes or not encrypted or routing_key != tokens.decrypt(encrypted):
+            webhook.routing_key_sealed, webhook.series = tokens.encrypt(routing_key), uuid4()
             changes["routing_key"] = (None, "set")
     for key, value in fields.items():
         if value != getattr(webhook, key):
@@ -209,7 +209,7 @@ def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str,
 def _assign_access(webhook: Webhook, url: str | None, headers: dict[str, str] | None) -> dict[str, tuple[Any, Any]]:
     """Set the URL and the secret headers. None keeps what is stored."""
     changes: dict[str, tuple[Any, Any]] = {}
-    old_url, old_headers = tokens.unseal(webhook.url_sealed) if webhook.origin else "", read_headers(webhook)
+    old_url, old_headers = tokens.decrypt(webhook.url_sealed) if webhook.origin else "", read_headers(webhook)
     url = old_url if url is None else url
     kept = {name: it for name, it in old_headers.items() if name not in access.split_credentials(url)[1]}
     try:
@@ -224,11 +224,11 @@ def _assign_access(webhook: Webhook, url: str | None, headers: dict[str, str] | 
         raise InvalidRequest(message, field="headers")
     if url != old_url:
         changes["url"] = (webhook.origin, origin)
-        webhook.origin, webhook.url_sealed = origin, tokens.seal(url)
+        webhook.origin, webhook.url_sealed = origin, tokens.encrypt(url)
     if cleaned != old_headers:
         changes["headers"] = (None, "set" if cleaned else "removed")
         webhook.header_names = sorted(cleaned) or None
-        webhook.headers_sealed = tokens.seal(json.dumps(cleaned)) if cleaned else None
+        webhook.headers_sealed = tokens.encrypt(json.dumps(cleaned)) if cleaned else None
     return changes
 
 
