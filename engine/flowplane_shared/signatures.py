@@ -16,12 +16,16 @@ def make_secret() -> str:
     return _SECRET_PREFIX + base64.b64encode(secrets.token_bytes(_SECRET_BYTES)).decode()
 
 
-def sign(secret: str, message_id: str, seconds: int, body: bytes) -> dict[str, str]:
-    """Return a request's headers."""
+def sign(secret: str, message_id: str, seconds: int, body: bytes, *, previous_secret: str = "") -> dict[str, str]:
+    """Return a request's headers. During a rotation, `previous_secret` adds a second signature."""
+    content = f"{message_id}.{seconds}.".encode() + body
+    signatures = _make_signature(secret, content)
+    if previous_secret:
+        signatures += f" {_make_signature(previous_secret, content)}"
+    return {"webhook-id": message_id, "webhook-timestamp": str(seconds), "webhook-signature": signatures}
+
+
+def _make_signature(secret: str, content: bytes) -> str:
     key = base64.b64decode(secret.removeprefix(_SECRET_PREFIX))
-    signature = base64.b64encode(hmac.digest(key, f"{message_id}.{seconds}.".encode() + body, "sha256"))
-    return {
-        "webhook-id": message_id,
-        "webhook-timestamp": str(seconds),
-        "webhook-signature": f"v1,{signature.decode()}",
-    }
+    digest = hmac.digest(key, content, "sha256")
+    return f"v1,{base64.b64encode(digest).decode()}"

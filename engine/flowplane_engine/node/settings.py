@@ -31,11 +31,12 @@ from flowplane_engine.node.option_values import (
     parse_url,
     parse_yes,
 )
-from flowplane_engine.storage.backup_location import IDENTITY_VARIABLES, Source, StoreSettings
+from flowplane_engine.storage.backup_location import Source, StoreSettings
 from flowplane_engine.storage.disk import DEFAULT_RESERVE_BYTES
 from flowplane_engine.storage.layout import Layout
 from flowplane_engine.storage.versions import Origin
 from flowplane_engine.support.exit_codes import Problem
+from flowplane_shared.aws_identity import find_identity_kind
 from flowplane_shared.proxy import Proxy
 
 if TYPE_CHECKING:
@@ -353,7 +354,7 @@ def _read_store(parser: _Parser, args: argparse.Namespace, environment: Mapping[
         "--backup-bucket": args.backup_bucket,
         "--backup-prefix": args.backup_prefix,
     }
-    if access_key or secret_key or not any(map(environment.get, IDENTITY_VARIABLES)):
+    if access_key or secret_key or find_identity_kind(environment) is None:
         needed |= {f"{PREFIX}BACKUP_ACCESS_KEY": access_key, f"{PREFIX}BACKUP_SECRET_KEY": secret_key}
     else:
         # A temporary key cannot encrypt the settings.

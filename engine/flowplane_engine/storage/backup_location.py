@@ -8,14 +8,6 @@ from datetime import UTC, datetime, timedelta
 from typing import Final
 
 BACKUP_PREFIX: Final = re.compile(r"[\w-][\w.-]*(?:/[\w-][\w.-]*)*", re.ASCII)
-# Each gives a process an identity, in place of an access key. `node.backup.identity` uses the first one that is set.
-IDENTITY_VARIABLES: Final = (
-    "AWS_SHARED_CREDENTIALS_FILE",
-    "AWS_ACCESS_KEY_ID",
-    "AWS_WEB_IDENTITY_TOKEN_FILE",
-    "AWS_CONTAINER_CREDENTIALS_FULL_URI",
-    "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI",
-)
 _NAME: Final = re.compile(rf"({BACKUP_PREFIX.pattern})(?:/(\d{{1,18}})|@(.+))", re.ASCII)
 _EPOCH: Final = datetime(1970, 1, 1, tzinfo=UTC)
 _MILLISECOND: Final = timedelta(milliseconds=1)

@@ -5,14 +5,11 @@ Each request waits in a thread of its own, without a database connection.
 
 from __future__ import annotations
 
-import base64
-import hmac
 import threading
 import time
 from contextlib import suppress
 from dataclasses import dataclass
 from datetime import datetime, timedelta
-from http import HTTPStatus
 from queue import Empty, SimpleQueue
 from typing import Any
 
@@ -23,22 +20,26 @@ from django.db.models.functions import Now
 
 from flowplane_shared.notices import TEST
 from flowplane_shared.retry_after import read_retry_after
+from flowplane_shared.signatures import sign
+from flowplane_shared.webhooks import (
+    SLACK_PROBE_BODY,
+    TEMPORARY_STATUSES,
+    WEBHOOK_BACKOFF,
+    rejects_only_probe_body,
+    should_give_up,
+)
 from tenants import outbound, tokens
 from tenants.models import Webhook, WebhookDelivery
 from tenants.services.webhooks.messages import encode_message, read_headers
 from tenants.services.webhooks.outbox import PROBE
 
 TIMEOUT_SECONDS = 15
-# This many requests at once to receivers that were slow last time, and as many to the others.
+# Receivers that were slow last time get this many requests at once, and the other receivers get as many.
 MAX_REQUESTS = 32
 SLOW_SECONDS = 2.0
 LEASE = timedelta(minutes=1)
-FIRST_DELAY = timedelta(seconds=5)
-MAX_DELAY = timedelta(minutes=15)
-RETRY_FOR = timedelta(days=1)
-MAX_REFUSALS = 5
+MAX_DELAY = timedelta(seconds=WEBHOOK_BACKOFF.max_seconds)
 MAX_DELIVERIES = 1000
-_TEMPORARY = {HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS, *range(500, 600)}
 
 
 @dataclass(slots=True, eq=False)
@@ -63,15 +64,16 @@ def deliver_due() -> None:
     finished: SimpleQueue[_Attempt] = SimpleQueue()
     while True:
         for is_slow in (False, True):
-            room = MAX_REQUESTS - sum(it.webhook.is_slow == is_slow for it in running)
-            for attempt in _claim(room, is_slow=is_slow):
+            free_slots = MAX_REQUESTS - sum(attempt.webhook.is_slow == is_slow for attempt in running)
+            for attempt in _claim(free_slots, is_slow=is_slow):
                 running.append(attempt)
                 threading.Thread(target=_send, args=(attempt, finished), name="webhook", daemon=True).start()
         if not running:
             return
         with suppress(Empty):
             for _ in range(max(1, finished.qsize())):
-                running.remove(attempt := finished.get(timeout=1))
+                attempt = finished.get(timeout=1)
+                running.remove(attempt)
                 _record(attempt)
 
 
@@ -102,12 +104,15 @@ def _has_passed(column: str) -> Q:
 
 
 @transaction.atomic
-def _claim(room: int, *, is_slow: bool) -> list[_Attempt]:
+def _claim(free_slots: int, *, is_slow: bool) -> list[_Attempt]:
     rows = _due_webhooks().filter(is_slow=is_slow).annotate(now=Now()).order_by("lease_expires_at")
-    webhooks = list(rows.select_for_update(skip_locked=True, no_key=True)[:room])
-    attempts = [_Attempt(it, first, it.now) for it in webhooks if (first := _pending().filter(webhook=it).first())]
+    webhooks = list(rows.select_for_update(skip_locked=True, no_key=True)[:free_slots])
+    attempts = []
+    for webhook in webhooks:
+        if first := _pending().filter(webhook=webhook).first():
+            attempts.append(_Attempt(webhook, first, webhook.now))
     if attempts:
-        claimed = Webhook.objects.filter(pk__in=[it.webhook.pk for it in attempts])
+        claimed = Webhook.objects.filter(pk__in=[attempt.webhook.pk for attempt in attempts])
         claimed.update(lease_expires_at=attempts[0].started_at + LEASE)
     return attempts
 
@@ -121,7 +126,7 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
             return
         status, attempt.retry_after_seconds = response.status, read_retry_after(response.headers.get("retry-after", ""))
         attempt.error = "" if status in range(200, 300) else f"The receiver responded with status {status}."
-        attempt.is_refused = bool(attempt.error) and status not in _TEMPORARY
+        attempt.is_refused = bool(attempt.error) and status not in TEMPORARY_STATUSES
     except outbound.OutboundFailed as error:
         attempt.error = error.message
     except InvalidToken:
@@ -145,27 +150,24 @@ def _probe(attempt: _Attempt) -> outbound.Response | None:
     if attempt.webhook.kind == "pagerduty":
         return _post(attempt)
     if attempt.webhook.kind == "slack":
-        # Slack checks the URL before it refuses broken JSON.
-        response = _post(attempt, b"{", max_bytes=64 * 1024)
-        return None if response.status == HTTPStatus.BAD_REQUEST and b"invalid_token" not in response.body else response
-    # Any other may act on any request.
+        response = _post(attempt, SLACK_PROBE_BODY, max_bytes=64 * 1024)
+        if rejects_only_probe_body(response.status, response.body):
+            return None
+        return response
+    # Other receivers may act on any request, so the probe only connects.
     outbound.send(None, tokens.decrypt(attempt.webhook.url_sealed), seconds=TIMEOUT_SECONDS)
     return None
 
 
 def _sign(attempt: _Attempt, body: bytes) -> dict[str, str]:
     """Return the headers that Standard Webhooks defines."""
-    webhook, message_id, seconds = attempt.webhook, str(attempt.delivery.pk), int(time.time())
-    overlaps = webhook.overlap_ends_at and webhook.overlap_ends_at > attempt.started_at
-    encrypted = (webhook.secret_sealed, webhook.previous_secret_sealed if overlaps else None)
-    keys = [base64.b64decode(tokens.decrypt(it).removeprefix("whsec_")) for it in encrypted if it]
-    digests = [hmac.digest(key, f"{message_id}.{seconds}.".encode() + body, "sha256") for key in keys]
-    return {
-        "content-type": "application/json",
-        "webhook-id": message_id,
-        "webhook-timestamp": str(seconds),
-        "webhook-signature": " ".join(f"v1,{base64.b64encode(it).decode()}" for it in digests),
-    }
+    webhook = attempt.webhook
+    secret = tokens.decrypt(webhook.secret_sealed)
+    previous_secret = ""
+    if webhook.previous_secret_sealed and webhook.overlap_ends_at and webhook.overlap_ends_at > attempt.started_at:
+        previous_secret = tokens.decrypt(webhook.previous_secret_sealed)
+    signed = sign(secret, str(attempt.delivery.pk), int(time.time()), body, previous_secret=previous_secret)
+    return {"content-type": "application/json", **signed}
 
 
 @transaction.atomic
@@ -176,9 +178,8 @@ def _record(attempt: _Attempt) -> None:
     delivery = attempt.delivery
     refusals, is_test = delivery.refusals + attempt.is_refused, delivery.event == TEST
     is_once = is_test or delivery.event == PROBE
-    is_last = is_once or refusals >= MAX_REFUSALS or attempt.started_at - delivery.created_at > RETRY_FOR
-    delay = min(FIRST_DELAY * 2 ** min(delivery.attempts, 10), MAX_DELAY)
-    delay = max(delay, timedelta(seconds=attempt.retry_after_seconds))
+    is_last = is_once or should_give_up(refusals, (attempt.started_at - delivery.created_at).total_seconds())
+    delay = timedelta(seconds=max(WEBHOOK_BACKOFF.after(delivery.attempts + 1), attempt.retry_after_seconds))
     WebhookDelivery.objects.filter(pk=delivery.pk).update(
         attempts=delivery.attempts + 1,
         refusals=refusals,

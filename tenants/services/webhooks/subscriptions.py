@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import base64
 import json
-import secrets
 from collections.abc import Iterable
 from copy import copy
 from datetime import timedelta
@@ -17,6 +15,7 @@ from django.db.models.functions import Now
 
 from common.errors import Conflict, EntitlementExceeded, InvalidRequest, NotFound
 from flowplane_shared import access, notices
+from flowplane_shared.signatures import make_secret
 from tenants import audit, outbound, tokens
 from tenants.actor import Actor
 from tenants.db_time import database_now
@@ -75,7 +74,7 @@ def create_webhook(
         )
     if kind not in KINDS:
         raise InvalidRequest(f"Choose one of: {', '.join(KINDS)}.", field="kind")
-    webhook, secret = Webhook(organization_id=actor.organization, kind=kind), _new_secret()
+    webhook, secret = Webhook(organization_id=actor.organization, kind=kind), make_secret()
     webhook.secret_sealed = tokens.encrypt(secret)
     fields = {"name": name, "url": url, "events": events, "is_paused": is_paused, "routing_key": routing_key}
     changes = _assign(actor, webhook, fields | {"headers": headers}) | {"kind": (None, kind)}
@@ -113,7 +112,7 @@ def update_webhook(*, actor: Actor, webhook_id: UUID, **fields: Any) -> Webhook:
 @transaction.atomic
 def rotate_secret(*, actor: Actor, webhook_id: UUID) -> tuple[Webhook, str]:
     """Return the webhook and its new secret."""
-    webhook, secret = _lock(actor, webhook_id), _new_secret()
+    webhook, secret = _lock(actor, webhook_id), make_secret()
     webhook.previous_secret_sealed, webhook.secret_sealed = webhook.secret_sealed, tokens.encrypt(secret)
     webhook.overlap_ends_at = database_now() + ROTATION_OVERLAP
     webhook.save()
@@ -248,7 +247,3 @@ def _clean_events(actor: Actor, events: Iterable[str]) -> list[str]:
     for name in names:
         actor.require(Event(name).permission)
     return sorted(names)
-
-
-def _new_secret() -> str:
-    return "whsec_" + base64.b64encode(secrets.token_bytes(32)).decode()

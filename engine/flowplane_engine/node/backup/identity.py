@@ -4,9 +4,7 @@ from __future__ import annotations
 
 import configparser
 import os
-from pathlib import Path
 from typing import TYPE_CHECKING
-from urllib.parse import urlsplit
 from xml.etree.ElementTree import ParseError
 
 import urllib3
@@ -15,8 +13,8 @@ from minio.credentials import providers
 from flowplane_engine.node.backup.contents import Reason, TransferFailed
 from flowplane_engine.node.backup.pool import RetryingPool
 from flowplane_engine.node.backup.retries import LOOKUP_RETRIES, RetryRule
-from flowplane_engine.storage.backup_location import IDENTITY_VARIABLES
 from flowplane_engine.support.trust import make_client_context
+from flowplane_shared.aws_identity import default_token_service, find_identity_kind, read_web_identity_token
 
 if TYPE_CHECKING:
     from minio.credentials.credentials import Credentials
@@ -41,24 +39,18 @@ class StoreIdentity(providers.Provider):
 
 
 def _choose_provider(store: StoreSettings, retries: RetryRule) -> providers.Provider:
-    variable = next(filter(os.environ.get, IDENTITY_VARIABLES), None)
-    if variable == "AWS_SHARED_CREDENTIALS_FILE":
+    kind = find_identity_kind(os.environ)
+    if kind == "credentials_file":
         return providers.AWSConfigProvider()
-    if variable is None or variable == "AWS_ACCESS_KEY_ID":
+    if kind is None or kind == "access_key":
         return providers.EnvAWSProvider()
     # A retry by urllib3 would log the URL.
     pool = RetryingPool(retries, timeout=5.0, retries=False, ssl_context=make_client_context())
-    if variable != "AWS_WEB_IDENTITY_TOKEN_FILE":
+    if kind == "container":
         return providers.IamAwsProvider(http_client=pool)
-    is_amazon = (urlsplit(store.endpoint).hostname or "").endswith(".amazonaws.com")
-    if is_amazon:
-        default = f"https://sts.{store.region}.amazonaws.com"
-    else:
-        default = store.endpoint
-    file = Path(os.environ[variable])
     return providers.WebIdentityProvider(
-        jwt_provider_func=lambda: {"access_token": file.read_text(encoding="ascii").strip()},
-        sts_endpoint=os.environ.get("AWS_ENDPOINT_URL_STS") or default,
+        jwt_provider_func=lambda: {"access_token": read_web_identity_token(os.environ)},
+        sts_endpoint=os.environ.get("AWS_ENDPOINT_URL_STS") or default_token_service(store.endpoint, store.region),
         role_arn=os.environ.get("AWS_ROLE_ARN"),
         http_client=pool,
     )

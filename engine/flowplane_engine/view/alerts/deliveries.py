@@ -12,8 +12,9 @@ from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import DAY, SECOND
 from flowplane_engine.view.destinations.base.channel import Reporter
 from flowplane_engine.view.outbound.errors import RemoteFailed
-from flowplane_engine.view.outbound.rules import ALERT_BACKOFF, Outcome
+from flowplane_engine.view.outbound.rules import Outcome
 from flowplane_shared.notices import TEST, TEST_ENDED
+from flowplane_shared.webhooks import WEBHOOK_BACKOFF, should_give_up
 
 if TYPE_CHECKING:
     import sqlite3
@@ -28,9 +29,6 @@ logger = logging.getLogger(__name__)
 MAX_WEBHOOKS: Final = 10
 MAX_PENDING: Final = 500
 MAX_LOGGED: Final = 500
-_PATIENCE_MS: Final = DAY
-# A receiver that rejects one message may take the next, which waits behind it.
-_MAX_REJECTIONS: Final = 5
 _KEPT_MS: Final = 30 * DAY
 _PAUSE_SECONDS: Final = 0.1
 # After this a message that may be about the log servers goes out anyway, ahead of those about instances.
@@ -145,7 +143,7 @@ class Deliveries:
             if (found := self._database.execute(_NEXT, (webhook.id,)).fetchone()) is None:
                 await has_work.wait()
             # A longer wait means that the clock has jumped backwards.
-            elif 0 < (wait_ms := found[1] - read_wall_ms()) <= ALERT_BACKOFF.max_seconds * SECOND:
+            elif 0 < (wait_ms := found[1] - read_wall_ms()) <= WEBHOOK_BACKOFF.max_seconds * SECOND:
                 with suppress(TimeoutError):
                     async with asyncio.timeout(wait_ms / SECOND):
                         await has_work.wait()
@@ -218,10 +216,10 @@ class Deliveries:
         rejections += status is not None and webhook.rules.classify(status) in (Outcome.REDIRECTED, Outcome.REJECTED)
         if error is None:
             state = "succeeded"
-        elif kind == TEST or attempt.is_last or rejections >= _MAX_REJECTIONS or now - created_at >= _PATIENCE_MS:
+        elif kind == TEST or attempt.is_last or should_give_up(rejections, (now - created_at) / SECOND):
             state = "failed"
             logger.warning("delivery_failed webhook=%s status=%s attempts=%d", webhook.id, status, attempts)
-        pause_seconds = max(ALERT_BACKOFF.after(attempts), attempt.retry_after_seconds)
+        pause_seconds = max(WEBHOOK_BACKOFF.after(attempts), attempt.retry_after_seconds)
         due_at = now + round(pause_seconds * SECOND) if state == "pending" else None
         self._database.execute(
             "UPDATE deliveries SET (state, due_at, attempts, rejections, attempted_at, status, error) "

@@ -11,8 +11,9 @@ from flowplane_engine.protocol.messages import Section
 from flowplane_engine.support.clock import read_wall_ms
 from flowplane_engine.support.times import DAY, SECOND
 from flowplane_engine.view.destinations.base.channel import Channel, Reporter
-from flowplane_engine.view.outbound.rules import ALERT_BACKOFF, Outcome
+from flowplane_engine.view.outbound.rules import Outcome
 from flowplane_shared import notices
+from flowplane_shared.webhooks import WEBHOOK_BACKOFF
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -83,7 +84,7 @@ class RetiredChannels:
         for index, key in enumerate(entry.incidents):
             attempt = await self._deliveries.post(entry, "", key.encode())
             if attempt.status is None or entry.rules.classify(attempt.status) is Outcome.DEFERRED:
-                seconds = max(ALERT_BACKOFF.after(entry.failures + 1), attempt.retry_after_seconds)
+                seconds = max(WEBHOOK_BACKOFF.after(entry.failures + 1), attempt.retry_after_seconds)
                 due_at = read_wall_ms() + round(seconds * SECOND)
                 return entry.revise(incidents=entry.incidents[index:], failures=entry.failures + 1, due_at=due_at)
         return None

@@ -4,32 +4,14 @@ from __future__ import annotations
 
 from enum import Enum, auto
 from http import HTTPStatus
-from itertools import count
 from typing import TYPE_CHECKING, Final, NamedTuple
 
+from flowplane_shared.backoff import Backoff
+from flowplane_shared.webhooks import TEMPORARY_STATUSES
+
 if TYPE_CHECKING:
-    from collections.abc import Container, Iterator
+    from collections.abc import Container
 
-# More than any pause needs, and few enough for a float.
-_MAX_DOUBLINGS: Final = 32
-
-
-class Backoff(NamedTuple):
-    """Pauses that double with each failure in a row."""
-
-    first_seconds: float
-    max_seconds: float
-
-    def after(self, failures: int) -> float:
-        """Return the seconds to wait after this many failures."""
-        return min(self.first_seconds * 2.0 ** min(failures - 1, _MAX_DOUBLINGS), self.max_seconds)
-
-    def pauses(self) -> Iterator[float]:
-        """Yield the seconds to wait after each failure."""
-        return map(self.after, count(1))
-
-
-ALERT_BACKOFF: Final = Backoff(5, 900)
 EXPORT_BACKOFF: Final = Backoff(1, 60)
 SOURCE_BACKOFF: Final = Backoff(0.25, 15)
 
@@ -45,7 +27,7 @@ class Outcome(Enum):
 
 
 class HttpRules(NamedTuple):
-    """All in which the HTTP client treats one kind of server differently from another.
+    """The settings of the HTTP client that depend on the kind of server.
 
     Attributes:
         noun: what errors call the server.
@@ -57,7 +39,7 @@ class HttpRules(NamedTuple):
     noun: str = "receiver"
     timeout_seconds: float = 30
     max_response_bytes: int = 0
-    deferring: Container[int] = (HTTPStatus.REQUEST_TIMEOUT, HTTPStatus.TOO_MANY_REQUESTS, *range(500, 1000))
+    deferring: Container[int] = (*TEMPORARY_STATUSES, *range(600, 1000))
 
     def classify(self, status: int) -> Outcome:
         """Return what a status means."""

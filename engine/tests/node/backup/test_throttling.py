@@ -12,9 +12,11 @@ from flowplane_engine.node.backup.archive import Archive
 from flowplane_engine.node.backup.bucket import Bucket
 from flowplane_engine.node.backup.contents import TransferFailed
 from flowplane_engine.node.backup.owner import OwnerLookup
-from flowplane_engine.storage.backup_location import IDENTITY_VARIABLES, StoreSettings
+from flowplane_engine.storage.backup_location import StoreSettings
 from minio.error import MinioException
 from tests.node.backup.store import ACCESS_KEY, BUCKET, SECRET_KEY
+
+from flowplane_shared.aws_identity import IDENTITY_VARIABLES
 
 
 class Handler(BaseHTTPRequestHandler):

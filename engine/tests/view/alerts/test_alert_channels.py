@@ -69,7 +69,7 @@ class Channels(ViewScenario):
 
 @pytest.fixture
 def channels(tmp_path, monkeypatch):
-    monkeypatch.setattr(deliveries, "ALERT_BACKOFF", deliveries.ALERT_BACKOFF._replace(first_seconds=0.001))
+    monkeypatch.setattr(deliveries, "WEBHOOK_BACKOFF", deliveries.WEBHOOK_BACKOFF._replace(first_seconds=0.001))
     monkeypatch.setattr(deliveries, "_PAUSE_SECONDS", 0)
     monkeypatch.setattr("flowplane_engine.view.outbound.probes.PROBE_SECONDS", 60)
     with Receiver(tmp_path) as receiver, closing((channels := Channels(tmp_path, receiver)).database):
@@ -127,7 +127,7 @@ def test_no_test_filter_or_replay_leaves_an_incident_open(channels):
 
 
 def test_a_new_key_and_a_deletion_resolve_incidents_through_a_failure_and_a_restart(channels, monkeypatch):
-    monkeypatch.setattr(retired, "ALERT_BACKOFF", retired.ALERT_BACKOFF._replace(first_seconds=0))
+    monkeypatch.setattr(retired, "WEBHOOK_BACKOFF", retired.WEBHOOK_BACKOFF._replace(first_seconds=0))
     channels.add("pagerduty")
     channels.observe(STALL)
     channels.deliver()

@@ -10,7 +10,6 @@ from flowplane_engine.view.alerts import deliveries
 from flowplane_engine.view.alerts.deliveries import MAX_LOGGED, MAX_PENDING, Deliveries
 from flowplane_engine.view.destinations.webhook.channel import Webhook
 from flowplane_engine.view.history.tables.database import open_database
-from flowplane_engine.view.outbound.rules import ALERT_BACKOFF
 from flowplane_engine.view.settings.replication.part import Origin
 from flowplane_engine.view.settings.replication.rows import Rows
 from flowplane_engine.view.stalls.missing_nodes import find_missing_nodes
@@ -19,13 +18,14 @@ from tests.view.receiver import NETWORK, Receiver
 from tests.view.scenario import ViewScenario
 
 from flowplane_shared.notices import TEST
+from flowplane_shared.webhooks import WEBHOOK_BACKOFF
 
 OPENED = "alert.opened"
 
 
 @pytest.fixture
 def receiver(tmp_path, monkeypatch):
-    monkeypatch.setattr(deliveries, "ALERT_BACKOFF", ALERT_BACKOFF._replace(first_seconds=0.001))
+    monkeypatch.setattr(deliveries, "WEBHOOK_BACKOFF", WEBHOOK_BACKOFF._replace(first_seconds=0.001))
     monkeypatch.setattr(deliveries, "_PAUSE_SECONDS", 0)
     with Receiver(tmp_path) as receiver:
         monkeypatch.setenv("SSL_CERT_FILE", str(receiver.certificate))
@@ -72,7 +72,7 @@ def test_a_rejected_message_makes_way_and_no_redirect_is_followed(database, rece
 
 
 def test_the_pauses_double_up_to_a_quarter_of_an_hour_and_end_after_a_day(database, receiver, monkeypatch):
-    monkeypatch.setattr(deliveries, "ALERT_BACKOFF", ALERT_BACKOFF)
+    monkeypatch.setattr(deliveries, "WEBHOOK_BACKOFF", WEBHOOK_BACKOFF)
     start = time.time_ns() // 1_000_000
 
     def skip_pause():

@@ -9,7 +9,6 @@ import os
 import re
 from functools import cache
 from http import HTTPStatus
-from pathlib import Path
 from typing import Any
 from urllib.parse import urlsplit
 from xml.etree.ElementTree import ParseError
@@ -22,11 +21,10 @@ from minio.signer import sign_v4_sts
 from minio.time import to_amz_date, utcnow
 
 from common.errors import Temporary
+from flowplane_shared.aws_identity import TOKEN_FILE_VARIABLE, find_identity_kind, read_web_identity_token
 from provisioning.backends.engine.stores.store_connections import StoreConnections
 
 _TIMEOUT = urllib3.Timeout(connect=1.0, read=4.0)
-_TOKEN_FILE = "AWS_WEB_IDENTITY_TOKEN_FILE"  # noqa: S105
-_CONTAINER = ("AWS_CONTAINER_CREDENTIALS_FULL_URI", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI")
 _ERROR_CODE = re.compile(rb"<Code>(\w{1,64})</Code>")
 
 
@@ -68,15 +66,16 @@ class _TokenPool(StoreConnections):
 
 def find_provider(sts_endpoint: str) -> providers.Provider:
     """Return a new provider for this process's identity. Raises `Temporary` if it has none."""
-    if os.environ.get("AWS_SHARED_CREDENTIALS_FILE"):
+    kind = find_identity_kind(os.environ)
+    if kind == "credentials_file":
         return providers.AWSConfigProvider()
-    if os.environ.get("AWS_ACCESS_KEY_ID"):
+    if kind == "access_key":
         return providers.EnvAWSProvider()
-    if os.environ.get(_TOKEN_FILE):
+    if kind == "web_identity":
         return _with_web_identity(sts_endpoint, "")
-    if any(map(os.environ.get, _CONTAINER)):
+    if kind == "container":
         return providers.IamAwsProvider(http_client=_TokenPool())
-    raise Temporary(f"The backup store has no access key, and this process no identity such as {_TOKEN_FILE}.")
+    raise Temporary(f"The backup store has no access key, and this process no identity such as {TOKEN_FILE_VARIABLE}.")
 
 
 # A provider keeps its key until that expires.
@@ -116,9 +115,9 @@ def request_key(
 def _with_web_identity(sts_endpoint: str, role_arn: str, **session: Any) -> providers.Provider:
     def read_token() -> dict[str, str]:
         try:
-            return {"access_token": Path(os.environ[_TOKEN_FILE]).read_text(encoding="ascii").strip()}
+            return {"access_token": read_web_identity_token(os.environ)}
         except (OSError, UnicodeError):
-            raise Temporary(f"The file in {_TOKEN_FILE} cannot be read.") from None
+            raise Temporary(f"The file in {TOKEN_FILE_VARIABLE} cannot be read.") from None
 
     return providers.WebIdentityProvider(
         jwt_provider_func=read_token,

@@ -24,6 +24,7 @@ import urllib3
 from urllib3.exceptions import HTTPError, SSLError
 
 from common.errors import ControlPlaneError, Permanent, Temporary
+from flowplane_shared import aws_identity
 from provisioning.backends.engine.names import parse_id
 from provisioning.backends.engine.stores.bucket import MAX_REMOVALS, PART_BYTES, Version
 from provisioning.backends.engine.stores.store_connections import StoreConnections
@@ -111,12 +112,12 @@ class BackupStore:
     @property
     def is_amazon(self) -> bool:
         """Whether it is Amazon S3, whose token service has another address."""
-        return (urlsplit(self.endpoint).hostname or "").endswith(".amazonaws.com")
+        return aws_identity.is_amazon(self.endpoint)
 
     @property
     def token_service(self) -> str:
         """The address of its STS."""
-        return self.sts_endpoint or (f"https://sts.{self.region}.amazonaws.com" if self.is_amazon else self.endpoint)
+        return self.sts_endpoint or aws_identity.default_token_service(self.endpoint, self.region)
 
 
 class NoBackupStore(Permanent):

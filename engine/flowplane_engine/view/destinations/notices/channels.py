@@ -16,6 +16,7 @@ from flowplane_engine.view.outbound.errors import RemoteFailed
 from flowplane_engine.view.outbound.probes import Inconclusive
 from flowplane_engine.view.outbound.rules import HttpRules
 from flowplane_shared import notices
+from flowplane_shared.webhooks import SLACK_PROBE_BODY, rejects_only_probe_body
 
 if TYPE_CHECKING:
     from collections.abc import Sequence
@@ -71,10 +72,10 @@ class Slack(_Service, frozen=True, kw_only=True):
 
     async def probe(self, http_client: HttpClient) -> str:
         """Send broken JSON, which posts nothing. Slack checks the URL before the body."""
-        response = await self.post(http_client, b"{", {})
+        response = await self.post(http_client, SLACK_PROBE_BODY, {})
         if response.body == b"invalid_payload":
             return "Slack knows this URL. Nothing was posted."
-        is_unclear = response.status == HTTPStatus.BAD_REQUEST and b"invalid_token" not in response.body
+        is_unclear = rejects_only_probe_body(response.status, response.body)
         if not is_unclear and (refusal := self.describe_refusal(response)):
             raise RemoteFailed(refusal)
         raise Inconclusive("The receiver does not respond as Slack's incoming webhooks do. Send a test to be sure.")
