@@ -13,10 +13,11 @@ from billing.selectors.accounts import get_account
 from billing.services.accounts import DETAILS, change_details
 from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.idempotency import idempotent
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView
 
 
-class BillingAccountShape(serializers.Serializer[Any]):
+class BillingAccountShape(ResponseSchema):
     """What invoices say about the organization. A detail that nobody has entered is empty."""
 
     legal_name = serializers.CharField(source="row.legal_name", help_text="If empty, the organization's name is used.")

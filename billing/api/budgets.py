@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from drf_spectacular.utils import extend_schema
 from rest_framework import serializers, status
 from rest_framework.request import Request
@@ -18,6 +16,7 @@ from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import ChoiceParameter
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView
 from tenants.db_time import database_now
@@ -48,7 +47,7 @@ class BudgetArmingBody(StrictSerializer):
     revision = serializers.UUIDField(help_text="From `GET /billing/budget/simulation`.")
 
 
-class BudgetThresholdShape(serializers.Serializer[Any]):
+class BudgetThresholdShape(ResponseSchema):
     """What happens when the amount spent or forecast reaches a percentage of the budget."""
 
     percent = serializers.IntegerField(source="rule.percent")
@@ -57,7 +56,7 @@ class BudgetThresholdShape(serializers.Serializer[Any]):
     fired_at = serializers.DateTimeField(allow_null=True, help_text="When it fired this month.")
 
 
-class BudgetShape(serializers.Serializer[Any]):
+class BudgetShape(ResponseSchema):
     """A budget, and how this month stands. Amounts are in minor units, without tax."""
 
     amount = serializers.IntegerField(source="rules.amount")

@@ -15,11 +15,11 @@ from billing.selectors import invoices
 from billing.selectors.payments import load_payment_states
 from tenants.api.base import actor_in, page_response, page_serializer
 from tenants.api.queries import TimeRangeQuery
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
 
 
-class InvoiceHoldShape(Shape):
+class InvoiceHoldShape(ResponseSchema):
     """Something that the law needs and a draft lacks. The draft becomes final by itself once it lacks nothing."""
 
     code = serializers.CharField(help_text=", ".join(f"`{reason}`" for reason in HoldReason))
@@ -27,7 +27,7 @@ class InvoiceHoldShape(Shape):
     is_for_buyer = serializers.BooleanField(help_text="Whether you have to change the billing details.")
 
 
-class ConvertedTaxShape(Shape):
+class ConvertedTaxShape(ResponseSchema):
     """The tax as an `amount` of the seller's `currency`, where 1 `base` was `rate` of `quote` on `day`."""
 
     currency = serializers.CharField()
@@ -38,7 +38,7 @@ class ConvertedTaxShape(Shape):
     day = serializers.DateField()
 
 
-class InvoiceShape(Shape):
+class InvoiceShape(ResponseSchema):
     """An invoice or a credit note. Amounts are in the currency's minor unit, and positive in both."""
 
     id = serializers.UUIDField()
@@ -73,7 +73,7 @@ class InvoiceShape(Shape):
         return int(self.context["states"][invoice.pk].outstanding)
 
 
-class InvoicePartyShape(Shape):
+class InvoicePartyShape(ResponseSchema):
     """The seller or the buyer. What is unknown is empty."""
 
     name = serializers.CharField()
@@ -86,7 +86,7 @@ class InvoicePartyShape(Shape):
     reference = serializers.CharField()
 
 
-class LineUsageShape(Shape):
+class LineUsageShape(ResponseSchema):
     """A cluster's part of a line."""
 
     id = serializers.UUIDField()
@@ -96,7 +96,7 @@ class LineUsageShape(Shape):
     amount = serializers.IntegerField()
 
 
-class PriceRuleShape(Shape):
+class PriceRuleShape(ResponseSchema):
     """`price` for each `per` hours, GiB-hours or instances beyond the first `above` of a month."""
 
     above = serializers.IntegerField()
@@ -104,7 +104,7 @@ class PriceRuleShape(Shape):
     per = serializers.IntegerField()
 
 
-class InvoiceLineShape(Shape):
+class InvoiceLineShape(ResponseSchema):
     """One charge. The parts in `usage` add up to its quantity and amount."""
 
     kind = serializers.CharField(help_text="Such as `fee`, `usage`, `discount` or `adjustment`.")

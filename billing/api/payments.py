@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from django.conf import settings
 from drf_spectacular.utils import extend_schema
 from rest_framework import serializers
@@ -16,11 +14,12 @@ from billing.services.collecting import cards
 from tenants.api.base import actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import TimeRangeQuery
-from tenants.api.serializers import EmptyBody, Shape
+from tenants.api.response_schema import ResponseSchema
+from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView, accepts
 
 
-class PaymentShape(serializers.Serializer[Any]):
+class PaymentShape(ResponseSchema):
     """An amount that settles an invoice, or a failed attempt to."""
 
     id = serializers.UUIDField()
@@ -59,7 +58,7 @@ class PaymentsView(StrictView):
         return page_response(list_payments(actor_in(request), self.page), lambda row: dict(PaymentShape(row).data))
 
 
-class OpenInvoiceShape(Shape):
+class OpenInvoiceShape(ResponseSchema):
     """An invoice that is not paid in full."""
 
     id = serializers.UUIDField(source="row.pk")
@@ -82,7 +81,7 @@ class OpenInvoiceShape(Shape):
         return f"{self.context['card_url']}#pay-{invoice.row.pk}" if has_provider() else None
 
 
-class PaymentMethodShape(Shape):
+class PaymentMethodShape(ResponseSchema):
     """How the organization pays, and what it still owes."""
 
     takes_cards = serializers.BooleanField(help_text="Whether this installation charges cards.")

@@ -15,11 +15,11 @@ from billing.selectors.prices import get_prices
 from billing.services.prices.coupons import redeem_coupon
 from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.idempotency import idempotent
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView
 
 
-class TierSchema(Shape):
+class TierSchema(ResponseSchema):
     """`price` for each `per` units beyond the first `above` units of a month."""
 
     above = serializers.IntegerField()
@@ -27,7 +27,7 @@ class TierSchema(Shape):
     per = serializers.IntegerField()
 
 
-class PriceRuleSchema(Shape):
+class PriceRuleSchema(ResponseSchema):
     """The price of one meter. Amounts are in the currency's minor unit."""
 
     meter = serializers.CharField(help_text="running_time, storage, backup_storage or instances.")
@@ -36,12 +36,17 @@ class PriceRuleSchema(Shape):
     tiers = TierSchema(many=True)
     description = serializers.CharField(source="text")
 
+    @classmethod
+    def build(cls, instance: Any) -> dict[str, Any]:
+        """Return the body by way of `data`, because only that calls `get_unit`."""
+        return dict(cls(instance).data)
+
     def get_unit(self, rule: Any) -> str:
         """Return the unit of `above` and `per`."""
         return UNITS[rule.meter].name
 
 
-class CouponSchema(Shape):
+class CouponSchema(ResponseSchema):
     """A redeemed coupon. It takes off either a percentage, or an amount a month."""
 
     percent_off = serializers.IntegerField()
@@ -49,7 +54,7 @@ class CouponSchema(Shape):
     until = serializers.DateTimeField()
 
 
-class PriceListSchema(Shape):
+class PriceListSchema(ResponseSchema):
     """The prices that apply now, without tax. Amounts are in the currency's minor unit."""
 
     currency = serializers.CharField()
@@ -62,7 +67,7 @@ class PriceListSchema(Shape):
     rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
 
 
-class PriceIncreaseSchema(Shape):
+class PriceIncreaseSchema(ResponseSchema):
     """All prices from a later time on, of which at least one is higher. Amounts are in the currency's minor unit."""
 
     starts_at = serializers.DateTimeField()
@@ -74,7 +79,7 @@ class PriceIncreaseSchema(Shape):
     rules = PriceRuleSchema(many=True, help_text="What has no rule is free.")
 
 
-class PricesSchema(Shape):
+class PricesSchema(ResponseSchema):
     """What the organization pays."""
 
     price_list = PriceListSchema(allow_null=True, help_text="Null if nothing costs anything.")

@@ -14,18 +14,18 @@ from billing.api.invoices import InvoiceLineShape
 from billing.enums import Meter
 from billing.selectors.reports import ResourceCost, report_usage
 from tenants.api.base import actor_in
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
 
 
-class DayCostShape(Shape):
+class DayCostShape(ResponseSchema):
     """The cost of one day of UTC."""
 
     day = serializers.DateField()
     amount = serializers.IntegerField()
 
 
-class ResourceCostShape(Shape):
+class ResourceCostShape(ResponseSchema):
     """A cluster's usage, and its cost before discounts."""
 
     id = serializers.UUIDField()
@@ -46,7 +46,7 @@ class ResourceCostShape(Shape):
         return [{"day": day, "amount": amount} for day, amount in sorted(cost.amounts_by_day.items())]
 
 
-class GapShape(Shape):
+class GapShape(ResponseSchema):
     """A time whose instances are not counted: not yet, or never if `is_lost`."""
 
     resource_id = serializers.UUIDField()
@@ -55,7 +55,7 @@ class GapShape(Shape):
     is_lost = serializers.BooleanField()
 
 
-class ForecastShape(Shape):
+class ForecastShape(ResponseSchema):
     """The month's expected `net`, and the range in which about nine of ten months end."""
 
     net = serializers.IntegerField()
@@ -63,7 +63,7 @@ class ForecastShape(Shape):
     high = serializers.IntegerField()
 
 
-class UsageShape(Shape):
+class UsageShape(ResponseSchema):
     """A month's usage. Amounts are in the currency's minor unit, without tax."""
 
     month = serializers.CharField(source="period")

@@ -16,7 +16,7 @@ from provisioning.api.base import ActorView
 from provisioning.api.queries import ClusterQuery
 from tenants.api.base import page_response, page_serializer
 from tenants.api.fields import one_of
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import accepts
 from tenants.paging import Slice, slice_of
 from tenants.roles import Permission
@@ -36,7 +36,7 @@ class FindQuery(ClusterQuery):
     )
 
 
-class MatchShape(Shape):
+class MatchShape(ResponseSchema):
     """Something that was found."""
 
     kind = one_of(("instance", "process", "monitor"))()
@@ -45,7 +45,7 @@ class MatchShape(Shape):
     place = serializers.CharField(help_text="Where it is, for people.")
 
 
-class ClusterMatchesShape(Shape):
+class ClusterMatchesShape(ResponseSchema):
     """The first matches in one cluster."""
 
     cluster_id = serializers.UUIDField(source="row.pk")

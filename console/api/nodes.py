@@ -14,10 +14,10 @@ from provisioning import selectors
 from provisioning.api.base import ActorView
 from provisioning.selectors import topology
 from tenants.api.fields import one_of
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 
 
-class ClusterNodeShape(Shape):
+class ClusterNodeShape(ResponseSchema):
     """A node. Each has a copy of every partition."""
 
     id = serializers.IntegerField()
@@ -25,7 +25,7 @@ class ClusterNodeShape(Shape):
     leads = serializers.ListField(child=serializers.IntegerField(), help_text="The partitions that it leads.")
 
 
-class ClusterNodesShape(Shape):
+class ClusterNodesShape(ResponseSchema):
     """All nodes of a cluster."""
 
     is_live = serializers.BooleanField(help_text="If false, the engine gave no answer, and no leader is known.")

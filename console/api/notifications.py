@@ -20,7 +20,7 @@ from tenants.api.base import StrictSerializer, page_response, page_serializer, r
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import PageQuery
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import accepts
 from tenants.paging import slice_list
 from tenants.roles import Permission
@@ -29,7 +29,7 @@ from tenants.services.notifications import MAX_READ_NOTIFICATIONS
 _SEVERITIES = {"stops": "error", "waits": "warning"}
 
 
-class NotificationShape(Shape):
+class NotificationShape(ResponseSchema):
     """Something that the caller should know."""
 
     id = serializers.UUIDField()

@@ -14,18 +14,18 @@ from provisioning.selectors import sleep
 from provisioning.services.cluster.sleep_requests import answer_budget
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.idempotency import idempotent
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.db_time import database_now
 
 
-class SimulatedSleepShape(Shape):
+class SimulatedSleepShape(ResponseSchema):
     """A cluster that the budget would have suspended, and for how long."""
 
     name = serializers.CharField()
     seconds = serializers.IntegerField()
 
 
-class BudgetSimulationShape(Shape):
+class BudgetSimulationShape(ResponseSchema):
     """What the armed budget would have done last month. Amounts are in minor units, without tax."""
 
     revision = serializers.UUIDField(help_text="Arms the budget as it is now.")

@@ -12,10 +12,10 @@ from rest_framework.response import Response
 from provisioning import selectors
 from provisioning.api.base import ActorView
 from provisioning.selectors.costs import cluster_costs
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 
 
-class RunningCostShape(Shape):
+class RunningCostShape(ResponseSchema):
     """A cluster's cost in minor units, before discounts and tax. All is null if it has no price."""
 
     currency = serializers.CharField(allow_null=True)

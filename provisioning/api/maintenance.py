@@ -14,12 +14,12 @@ from billing.pricing.hours import WEEKDAYS, format_hours, parse_window
 from provisioning import selectors
 from provisioning.api.base import IF_MATCH, ActorView, WriteView, describe_action
 from provisioning.api.queries import DryRunQuery
-from provisioning.api.schemas.base import ResponseSchema
 from provisioning.selectors import maintenance as read
 from provisioning.services.maintenance import requests
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.serializers import EmptyBody
 from tenants.api.strict import accepts
 from tenants.db_time import database_now

@@ -10,10 +10,10 @@ from rest_framework.request import Request
 from rest_framework.response import Response
 
 from provisioning.api.base import ActorView
-from provisioning.api.schemas.base import ResponseSchema
 from provisioning.selectors.service_notices import page_of_notices, state_of
 from tenants.api.base import page_response, page_serializer
 from tenants.api.queries import PageQuery
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import accepts
 
 

@@ -20,7 +20,7 @@ from provisioning.services.cluster import sleep_requests
 from tenants.api.base import StrictSerializer, read_body
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import accepts
 from tenants.db_time import database_now
 
@@ -43,7 +43,7 @@ class SleepCalendarChange(_Hours):
     )
 
 
-class SleepPreviewSchema(Shape):
+class SleepPreviewSchema(ResponseSchema):
     """What a calendar would mean. `since` and `until` are those of the present or next sleep."""
 
     hours_asleep = serializers.FloatField(help_text="In a week.")

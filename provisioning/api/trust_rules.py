@@ -14,7 +14,7 @@ from provisioning.services import trust_rules
 from tenants.api.base import StrictSerializer, actor_in, page_response, page_serializer, read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import PageQuery
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
 
 
@@ -42,7 +42,7 @@ class TrustRuleChangeBody(TrustRuleBody):
     claims = serializers.DictField(child=serializers.CharField(), required=False, help_text="Replaces all claims.")
 
 
-class TrustRuleShape(Shape):
+class TrustRuleShape(ResponseSchema):
     """A trust rule."""
 
     id = serializers.UUIDField(source="pk")

@@ -15,7 +15,8 @@ from tenants.api.fields import documented
 from tenants.api.idempotency import idempotent
 from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
-from tenants.api.serializers import EmptyBody, Shape
+from tenants.api.response_schema import ResponseSchema
+from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView, accepts
 from tenants.naming import MAX_GROUP_NAME_LENGTH
 from tenants.services import groups
@@ -37,7 +38,7 @@ class GroupChangeBody(GroupBody):
     name = _GroupName(allow_blank=True, required=False)
 
 
-class GroupShape(Shape):
+class GroupShape(ResponseSchema):
     """A group of members. Tasks name it as a candidate group, in any case."""
 
     id = serializers.UUIDField()

@@ -15,7 +15,8 @@ from tenants.api.fields import NameField
 from tenants.api.idempotency import idempotent
 from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
-from tenants.api.serializers import EmptyBody, Shape
+from tenants.api.response_schema import ResponseSchema
+from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView, accepts
 from tenants.roles import Role
 from tenants.services.federation import domains, identity_providers
@@ -31,7 +32,7 @@ class DomainBody(StrictSerializer):
     name = serializers.CharField(help_text="Such as `example.com`. It does not include its subdomains.")
 
 
-class DomainShape(Shape):
+class DomainShape(ResponseSchema):
     """A domain of e-mail addresses."""
 
     id = serializers.UUIDField()

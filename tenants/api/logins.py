@@ -13,12 +13,12 @@ from rest_framework.response import Response
 from tenants.api.base import actor_in, page_response, page_serializer
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import PageQuery
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
 from tenants.services import logins
 
 
-class LoginShape(Shape):
+class LoginShape(ResponseSchema):
     """A device that a member has confirmed. It begins at `POST /oauth/device_authorization`."""
 
     id = serializers.UUIDField()

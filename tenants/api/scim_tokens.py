@@ -14,7 +14,7 @@ from tenants.api.fields import NameField, one_of
 from tenants.api.idempotency import idempotent
 from tenants.api.limits import AccessLimits
 from tenants.api.queries import NameQuery
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView, accepts
 from tenants.paging import slice_newest_first
 from tenants.roles import Role
@@ -41,7 +41,7 @@ class ScimTokenChangeBody(ScimTokenBody):
     name = NameField(required=False)
 
 
-class ScimTokenShape(Shape):
+class ScimTokenShape(ResponseSchema):
     """A token for `/scim/v2`, which is valid until it is revoked."""
 
     id = serializers.UUIDField()

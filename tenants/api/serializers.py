@@ -9,9 +9,9 @@ from rest_framework import serializers
 from tenants.api.base import StrictSerializer
 from tenants.api.fields import ExpiryField, NameField, documented, one_of
 from tenants.api.limits import AccessLimits
+from tenants.api.response_schema import ResponseSchema
 from tenants.roles import API_SCOPES, Role
 
-Shape = serializers.Serializer[Any]
 _ROLES = [role.value for role in Role]
 _GrantableRole = one_of(role for role in Role if role is not Role.OWNER)
 _Email = documented(serializers.CharField, type="string", format="email")
@@ -90,7 +90,7 @@ class EmptyBody(StrictSerializer):
 # --- Responses --------------------------------------------------------------------------------------------------------
 
 
-class MeShape(Shape):
+class MeShape(ResponseSchema):
     """The caller and its permissions."""
 
     kind = serializers.ChoiceField(["person", "credential", "operator", "system"])
@@ -100,7 +100,7 @@ class MeShape(Shape):
     limits = AccessLimits()
 
 
-class PlanShape(Shape):
+class PlanShape(ResponseSchema):
     """The organization's plan and its limits, with any exceptions that an operator has made."""
 
     slug = serializers.CharField()
@@ -112,7 +112,7 @@ class PlanShape(Shape):
     max_disk_mib = serializers.IntegerField(allow_null=True, help_text="For all nodes together. Null: no limit.")
 
 
-class OrganizationEntryShape(Shape):
+class OrganizationEntryShape(ResponseSchema):
     """One of the user's organizations; `role` is empty for a credential."""
 
     id = serializers.UUIDField()
@@ -121,7 +121,7 @@ class OrganizationEntryShape(Shape):
     created_at = serializers.DateTimeField()
 
 
-class OrganizationShape(Shape):
+class OrganizationShape(ResponseSchema):
     """The current organization."""
 
     id = serializers.UUIDField()
@@ -130,7 +130,7 @@ class OrganizationShape(Shape):
     created_at = serializers.DateTimeField()
 
 
-class MemberShape(Shape):
+class MemberShape(ResponseSchema):
     """A member of the organization."""
 
     id = serializers.UUIDField()
@@ -144,7 +144,7 @@ class MemberShape(Shape):
     effective_limits = AccessLimits(help_text="The member's own limits, united with those of their groups.")
 
 
-class InvitationShape(Shape):
+class InvitationShape(ResponseSchema):
     """An open invitation. Its token appears only in the e-mail."""
 
     id = serializers.UUIDField()
@@ -155,7 +155,7 @@ class InvitationShape(Shape):
     limits = AccessLimits()
 
 
-class AuditActorShape(Shape):
+class AuditActorShape(ResponseSchema):
     """The actor that caused the event."""
 
     kind = serializers.CharField(source="actor_kind")
@@ -163,14 +163,14 @@ class AuditActorShape(Shape):
     label = serializers.CharField(source="actor_label")  # type: ignore[assignment]  # as above
 
 
-class AuditTargetShape(Shape):
+class AuditTargetShape(ResponseSchema):
     """The object that the event affected."""
 
     kind = serializers.CharField(source="target_kind")
     id = serializers.CharField(source="target_id")
 
 
-class AuditEventShape(Shape):
+class AuditEventShape(ResponseSchema):
     """An audit event. `changes` maps each field to its value before and after."""
 
     id = serializers.UUIDField()
@@ -183,7 +183,7 @@ class AuditEventShape(Shape):
     changes = serializers.DictField(child=serializers.ListField(child=serializers.JSONField(allow_null=True)))
 
 
-class SecretShape(Shape):
+class SecretShape(ResponseSchema):
     """An active secret, identified by its prefix."""
 
     id = serializers.UUIDField()
@@ -192,7 +192,7 @@ class SecretShape(Shape):
     last_used_at = serializers.DateTimeField(allow_null=True)
 
 
-class CredentialShape(Shape):
+class CredentialShape(ResponseSchema):
     """A credential, without the values of its secrets."""
 
     id = serializers.UUIDField()
@@ -216,7 +216,7 @@ class CredentialShape(Shape):
         return credential.disabled_at is not None
 
 
-class NewSecretShape(Shape):
+class NewSecretShape(ResponseSchema):
     """A new secret. It is shown only once."""
 
     id = serializers.UUIDField(source="secret_row.id")

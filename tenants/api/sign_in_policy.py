@@ -10,7 +10,7 @@ from rest_framework.response import Response
 from tenants import selectors
 from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.idempotency import idempotent
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView
 from tenants.auth.second_factor import shown_factors
 from tenants.services.access_review import set_sign_in_policy
@@ -22,7 +22,7 @@ class SignInPolicyBody(StrictSerializer):
     requires_second_factor = serializers.BooleanField(help_text="To turn it on, your own session must have shown one.")
 
 
-class SignInPolicyShape(Shape):
+class SignInPolicyShape(ResponseSchema):
     """What members must show. Credentials, and sessions from the organization's own provider, are exempt."""
 
     requires_second_factor = serializers.BooleanField()

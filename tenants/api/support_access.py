@@ -9,7 +9,7 @@ from rest_framework.response import Response
 
 from tenants.api.base import StrictSerializer, actor_in, read_body
 from tenants.api.idempotency import idempotent
-from tenants.api.serializers import Shape
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import StrictView
 from tenants.roles import Permission
 from tenants.services import support_access
@@ -22,7 +22,7 @@ class SupportAccessBody(StrictSerializer):
     with_variables = serializers.BooleanField(default=False)
 
 
-class SupportAccessShape(Shape):
+class SupportAccessShape(ResponseSchema):
     """What operators may read of the organization's workflows."""
 
     expires_at = serializers.DateTimeField(allow_null=True, help_text="Null while they have no access.")

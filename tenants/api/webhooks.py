@@ -16,7 +16,8 @@ from tenants.api.base import StrictSerializer, actor_in, page_response, page_ser
 from tenants.api.fields import NameField, one_of
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import NameQuery, PageQuery
-from tenants.api.serializers import EmptyBody, Shape
+from tenants.api.response_schema import ResponseSchema
+from tenants.api.serializers import EmptyBody
 from tenants.api.strict import StrictView, accepts
 from tenants.services.webhooks import subscriptions
 from tenants.services.webhooks.outbox import Event
@@ -58,7 +59,7 @@ class OrganizationWebhookChangeBody(OrganizationWebhookBody):
     events = serializers.ListField(child=_EventName(), required=False)
 
 
-class OrganizationWebhookShape(Shape):
+class OrganizationWebhookShape(ResponseSchema):
     """A receiver of the organization's events.
 
     It gets `type`, `timestamp` and `data`. The data has `organization` (id) and `webhook` (id, name). By its type, it
@@ -82,7 +83,7 @@ class OrganizationWebhookSecretShape(OrganizationWebhookShape):
     secret = serializers.CharField(allow_null=True)
 
 
-class OrganizationDeliveryShape(Shape):
+class OrganizationDeliveryShape(ResponseSchema):
     """One message for a webhook. The last 1,000 are kept for 30 days."""
 
     id = serializers.UUIDField(help_text="The header `webhook-id`.")

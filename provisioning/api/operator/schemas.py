@@ -8,11 +8,11 @@ from rest_framework import serializers
 
 from billing.api.invoices import InvoiceShape
 from provisioning import conditions
-from provisioning.api.schemas.base import ResponseSchema
 from provisioning.api.schemas.clusters import ConditionSchema
 from provisioning.api.schemas.operations import OperationSchema, PreviewSchema
 from provisioning.domain.enums import Phase
 from provisioning.selectors.clusters import phase_of
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.serializers import AuditEventShape
 
 _SUSPENSION = "Empty unless an operator has suspended it."
@@ -122,7 +122,7 @@ class FleetInvoiceSchema(InvoiceShape):
         return dict(cls(instance, context={"states": {instance.pk: instance.payment_state}}).data)
 
 
-class FleetAuditEventSchema(AuditEventShape, ResponseSchema):
+class FleetAuditEventSchema(AuditEventShape):
     """An audit event. Without an organization, it concerns an account or the installation."""
 
     organization_id = serializers.UUIDField(allow_null=True)

@@ -16,7 +16,6 @@ from rest_framework.response import Response
 from provisioning.api.operator.queries import WaveMemberQuery
 from provisioning.api.operator.views import OperatorApiView, ReasonBody, read_routes
 from provisioning.api.queries import DryRunQuery
-from provisioning.api.schemas.base import ResponseSchema
 from provisioning.policy.waves import FleetState, MemberStatus
 from provisioning.selectors.operator_lists import FLEET_UPGRADES, WAVE_MEMBERS
 from provisioning.services.maintenance.waves.controls import CONTROLS, control_upgrade
@@ -24,6 +23,7 @@ from provisioning.services.maintenance.waves.planning import NUMBERS, URGENT_HEL
 from tenants.api.base import read_body
 from tenants.api.idempotency import idempotent
 from tenants.api.queries import PageQuery
+from tenants.api.response_schema import ResponseSchema
 from tenants.api.strict import accepts
 
 

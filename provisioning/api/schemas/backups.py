@@ -6,12 +6,13 @@ from typing import NamedTuple
 
 from rest_framework import serializers
 
-from provisioning.api.schemas.base import ResponseSchema, RestorableTimeField, SecondsField
+from provisioning.api.schemas.fields import RestorableTimeField, SecondsField
 from provisioning.domain.enums import (
     BackupReason,
     BackupState,
 )
 from provisioning.selectors import PointInTime, RestorableRange
+from tenants.api.response_schema import ResponseSchema
 
 
 class BackupSchema(ResponseSchema):

@@ -7,7 +7,6 @@ from typing import TYPE_CHECKING, Any, NamedTuple
 from drf_spectacular.utils import extend_schema_serializer
 from rest_framework import serializers
 
-from provisioning.api.schemas.base import ResponseSchema
 from provisioning.domain.enums import (
     Stage,
 )
@@ -15,6 +14,7 @@ from provisioning.domain.releases import Feature, supports
 from provisioning.domain.spec import Gateway
 from provisioning.selectors import Catalogue
 from provisioning.selectors.costs import SizeOffers
+from tenants.api.response_schema import ResponseSchema
 
 if TYPE_CHECKING:
     from provisioning.models import Channel, Release, Size

@@ -7,8 +7,8 @@ from typing import Any
 from django.conf import settings
 from rest_framework import serializers
 
-from provisioning.api.schemas.base import ResponseSchema
 from tenants.api.base import StrictSerializer
+from tenants.api.response_schema import ResponseSchema
 
 
 class ClosureBody(StrictSerializer):

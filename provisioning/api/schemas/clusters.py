@@ -7,7 +7,7 @@ from typing import Any
 
 from rest_framework import serializers
 
-from provisioning.api.schemas.base import ResponseSchema, SecondsField
+from provisioning.api.schemas.fields import SecondsField
 from provisioning.api.schemas.operations import OperationSchema
 from provisioning.domain.enums import (
     ConditionStatus,
@@ -17,6 +17,7 @@ from provisioning.domain.enums import (
 )
 from provisioning.domain.spec import Lifecycle
 from provisioning.selectors import ClusterDetail
+from tenants.api.response_schema import ResponseSchema
 
 
 class ConditionSchema(ResponseSchema):

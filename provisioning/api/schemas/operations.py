@@ -7,7 +7,7 @@ from typing import Any
 from rest_framework import serializers
 
 from billing.api.prices import PriceRuleSchema
-from provisioning.api.schemas.base import ResponseSchema, SecondsField
+from provisioning.api.schemas.fields import SecondsField
 from provisioning.domain.enums import (
     STEP_TITLES,
     OperationKind,
@@ -19,6 +19,7 @@ from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail
 from provisioning.services import Preview
 from tenants.actor import PrincipalKind
+from tenants.api.response_schema import ResponseSchema
 
 
 class ChangesField(serializers.DictField):

@@ -9,17 +9,15 @@ from typing import Any
 
 from rest_framework import serializers
 
-from provisioning.policy import format_instant
-
 _Reader = Callable[[Any], Any]
 
 
-class SecondsField(serializers.FloatField):
-    """A duration, rounded to milliseconds."""
+class FormattedField:
+    """A mixin for a field whose value `ResponseSchema.build` must convert for the JSON renderer."""
 
-
-class RestorableTimeField(serializers.DateTimeField):
-    """A time in the form in which a restore takes it."""
+    def format_value(self, value: Any) -> Any:
+        """Return what the response contains for a value other than None."""
+        raise NotImplementedError
 
 
 class ResponseSchema(serializers.Serializer[Any]):
@@ -27,7 +25,10 @@ class ResponseSchema(serializers.Serializer[Any]):
 
     @classmethod
     def build(cls, instance: Any) -> dict[str, Any]:
-        """Return the body. This replaces `data`, which copies all fields for each response and is slow on lists."""
+        """Return the body. This is faster than `data`, which copies all fields for each response.
+
+        It reads only attributes. For a dictionary or a `SerializerMethodField`, use `data`.
+        """
         return {name: read(instance) for name, read in _readers(cls)}
 
 
@@ -55,8 +56,6 @@ def _converter(field: Any) -> _Reader | None:
             return field.to_representation
         case serializers.ListField():
             return list
-        case SecondsField():
-            return lambda seconds: round(seconds, 3)
-        case RestorableTimeField():
-            return format_instant
+        case FormattedField():
+            return field.format_value
     return None
