@@ -4,52 +4,77 @@ from __future__ import annotations
 
 import logging
 import re
-from functools import partial
+import secrets
 from http import HTTPStatus
 from typing import Any
+from urllib.parse import urlencode
 
-import requests
 from allauth.core.exceptions import ImmediateHttpResponse
 from allauth.socialaccount.adapter import DefaultSocialAccountAdapter, get_adapter
+from allauth.socialaccount.helpers import complete_social_login
 from allauth.socialaccount.models import SocialApp, SocialLogin
-from allauth.socialaccount.providers.base.constants import AuthError, AuthProcess
-from allauth.socialaccount.providers.oauth2.client import OAuth2Error
-from allauth.socialaccount.providers.oauth2.views import OAuth2CallbackView
+from allauth.socialaccount.providers.base.constants import AuthProcess
 from django.conf import settings
+from django.core.exceptions import PermissionDenied
 from django.db import transaction
-from django.http import HttpRequest, HttpResponse
+from django.http import HttpRequest, HttpResponse, HttpResponseRedirect
 
 from common.errors import Conflict, NotPermitted
 from tenants.auth import actor_for, sign_up
 from tenants.auth.accounts import refusal_page
-from tenants.auth.oidc_provider import CompanyClient
+from tenants.auth.oidc_provider import fetch_claims, make_client
+from tenants.federation.oidc_client import CodeRefused, ProtocolError
 from tenants.models import User
+from tenants.outbound import OutboundFailed
 from tenants.services import accounts
 
 log = logging.getLogger(__name__)
 
 PROVIDER_ID = "company"
-# A sign-in makes up to three requests, inside a transaction that may be idle for 30 s.
-TIMEOUT_SECONDS = 4
 
 
 def start(request: HttpRequest, target: str | None) -> HttpResponse:
     """Redirect to the provider, and afterwards to `target`. The visitor can choose no other parameter."""
-    provider = get_adapter().get_provider(request, PROVIDER_ID)
     try:
-        response: HttpResponse = provider.redirect(request, process=AuthProcess.LOGIN, next_url=target)
-    except (OAuth2Error, requests.RequestException) as error:
-        return _failure_page(request, _describe(error), target)
-    return response
+        client = make_client()
+    except ProtocolError as error:
+        return _failure_page(request, str(error), target)
+    provider = get_adapter().get_provider(request, PROVIDER_ID)
+    verifier = secrets.token_urlsafe(64)
+    state = provider.stash_redirect_state(request, AuthProcess.LOGIN, target, pkce_code_verifier=verifier)
+    url = client.endpoints["authorization"]
+    separator = "&" if "?" in url else "?"
+    return HttpResponseRedirect(url + separator + urlencode(client.build_request(state=state, verifier=verifier)))
 
 
 def finish(request: HttpRequest) -> HttpResponse:
-    """Handle the provider's answer."""
-    view = OAuth2CallbackView.adapter_view(CompanyClient(request, PROVIDER_ID))  # type: ignore[no-untyped-call]
+    """Handle the provider's answer. It works once, and only in the browser that has started the sign-in."""
+    provider = get_adapter().get_provider(request, PROVIDER_ID)
     try:
-        response: HttpResponse = view(request)
-    except (OAuth2Error, requests.RequestException) as error:  # allauth does not expect discovery to fail
-        return _failure_page(request, _describe(error), None)
+        state = provider.unstash_redirect_state(request, request.GET.get("state", ""))
+    except PermissionDenied:
+        explanation = (
+            "The sign-in took more than ten minutes, was already used, or began in another browser. Try again."
+        )
+        return refusal_page(request, "This sign-in has expired", explanation, status=HTTPStatus.BAD_REQUEST)
+    target = state.get("next")
+    if request.GET.get("error") == "access_denied":
+        explanation = (
+            f"The sign-in with {provider.name} was cancelled or denied. Try again, or ask your company's "
+            "administrators for access to Flowplane."
+        )
+        return refusal_page(request, "You are not signed in", explanation, target=target)
+    if "error" in request.GET or "code" not in request.GET:
+        return _failure_page(request, f"The provider says {request.GET.get('error', '')[:64]!r}.", target)
+    try:
+        claims = fetch_claims(request.GET["code"], state["pkce_code_verifier"])
+    except (ProtocolError, OutboundFailed) as error:
+        return _failure_page(request, _describe(error), target)
+    except NotPermitted as error:
+        return refusal_page(request, "You cannot sign in", error.message)
+    login = provider.sociallogin_from_response(request, claims)
+    login.state = state
+    response: HttpResponse = complete_social_login(request, login)
     return response
 
 
@@ -61,26 +86,12 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
         oidc = settings.SIGN_IN.oidc
         if oidc is None:
             return []
-        options = {
-            "issuer": oidc.issuer,
-            "server_url": f"{oidc.issuer}/.well-known/openid-configuration",
-            "scope": ["openid", "email"],
-            "oauth_pkce_enabled": True,
-        }
-        client = {"name": oidc.name, "client_id": oidc.client_id, "secret": oidc.client_secret}
+        options = {"issuer": oidc.issuer}
+        client = {"name": oidc.name, "client_id": oidc.client_id}
         return [SocialApp(provider="openid_connect", provider_id=PROVIDER_ID, settings=options, **client)]
-
-    def get_requests_session(self) -> requests.Session:
-        """Set the CA on each request, because REQUESTS_CA_BUNDLE would override the session's."""
-        session, oidc = requests.Session(), settings.SIGN_IN.oidc
-        verify = oidc.ca_file if oidc and oidc.ca_file else True
-        session.request = partial(session.request, timeout=TIMEOUT_SECONDS, verify=verify)  # type: ignore[method-assign]
-        return session
 
     def pre_social_login(self, request: HttpRequest, sociallogin: SocialLogin) -> None:
         """Link an identity that signs in for the first time to its account."""
-        # allauth would keep it in the session while it asks for a second factor.
-        sociallogin.token = None
         if sociallogin.is_existing:
             return
         try:
@@ -94,27 +105,6 @@ class CompanyAccountAdapter(DefaultSocialAccountAdapter):
             page = refusal_page(request, "You cannot sign in", error.message, target=sociallogin.state.get("next"))
             raise ImmediateHttpResponse(page) from error
         sociallogin.user, sociallogin.account = identity.user, identity
-
-    def on_authentication_error(
-        self, request: HttpRequest, provider: Any, error: Any = None, exception: Any = None, extra_context: Any = None
-    ) -> None:
-        """Replace allauth's general error page with one that says what happened."""
-        state = extra_context.get("state")
-        if state is None:
-            explanation = (
-                "The sign-in took more than ten minutes, was already used, or began in another browser. Try again."
-            )
-            page = refusal_page(request, "This sign-in has expired", explanation, status=HTTPStatus.BAD_REQUEST)
-        elif error == AuthError.CANCELLED:
-            explanation = (
-                f"The sign-in with {provider.name} was cancelled or denied. Try again, or ask your company's "
-                "administrators for access to Flowplane."
-            )
-            page = refusal_page(request, "You are not signed in", explanation, target=state.get("next"))
-        else:
-            reason = _describe(exception) if exception else f"The provider says {request.GET.get('error', '')[:64]!r}."
-            page = _failure_page(request, reason, state.get("next"))
-        raise ImmediateHttpResponse(page)
 
 
 def _verified_address(login: SocialLogin) -> str:
@@ -161,14 +151,12 @@ def _sign_up(request: HttpRequest, address: str) -> User:
 
 def _describe(error: Exception) -> str:
     """Return the reason for the log. Of the token endpoint's response, which may hold tokens, keep only the code."""
-    text = str(error)
-    if text.startswith("Error retrieving access token"):
-        code = re.search(r'"error"\s*:\s*"(\w{1,64})"', text)
-        return (
-            f"The token endpoint says {code[1] if code else 'no'}. "
-            "Check FLOWPLANE_OIDC_CLIENT_ID and FLOWPLANE_OIDC_CLIENT_SECRET."
-        )
-    return f"{text}: {error.__cause__}" if error.__cause__ else text
+    if not isinstance(error, CodeRefused):
+        return str(error)
+    code = str(error)
+    if not re.fullmatch(r"\w+", code):
+        code = "no"
+    return f"The token endpoint says {code}. Check FLOWPLANE_OIDC_CLIENT_ID and FLOWPLANE_OIDC_CLIENT_SECRET."
 
 
 def _failure_page(request: HttpRequest, reason: str, target: str | None) -> HttpResponse:

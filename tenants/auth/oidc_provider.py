@@ -1,129 +1,141 @@
-"""The OpenID Connect protocol: allauth's client, with the checks that it leaves out."""
+"""The installation's OpenID Connect provider: how it is reached, and which identity its claims stand for."""
 
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import cached_property
+from functools import partial
 from time import monotonic
 from typing import Any
-from urllib.parse import quote_plus
 
 import requests
 from allauth.account.models import EmailAddress
-from allauth.core.exceptions import ImmediateHttpResponse
+from allauth.socialaccount.internal.jwtkit import verify_jti
 from allauth.socialaccount.providers.oauth2.client import OAuth2Error
 from allauth.socialaccount.providers.openid_connect.provider import OpenIDConnectProvider
-from allauth.socialaccount.providers.openid_connect.views import OpenIDConnectOAuth2Adapter
 from django.conf import settings
-from django.http import HttpRequest
 from django.urls import reverse
 
-from tenants.auth.accounts import refusal_page
+from common.errors import NotPermitted
 from tenants.auth.sign_up import is_in_domains
-from tenants.federation.claims import Claims, address_in, claims_refusal, is_address_verified, with_details
-from tenants.federation.oidc import CLIENT_REFUSALS
+from tenants.federation.claims import Claims, address_in, claims_refusal, is_address_verified
+from tenants.federation.oidc_client import DISCOVERY_PATH, Client, ProtocolError, WrongIssuer, read_endpoints
+from tenants.outbound import OutboundFailed, Response, read_json
 
+# A sign-in makes up to four requests, inside a transaction that may be idle for 30 s.
+TIMEOUT_SECONDS = 4
 DISCOVERY_CACHE_SECONDS = 300
 DISCOVERY_RETRY_SECONDS = 5
 
 
 @dataclass(frozen=True, slots=True)
 class _Discovery:
-    """The provider's discovery document, or the reason why there is none."""
+    """The provider's endpoints, or the reason why they are unknown."""
 
     expires_at: float
-    document: Claims | None = None
+    endpoints: dict[str, Any] | None = None
     failure: str = ""
 
 
-# By provider settings. Two threads may fetch at once, which is cheaper than making one wait for the other.
+# The keys are the provider's settings. Two threads may fetch at once, which is cheaper than making one of them wait.
 _discoveries: dict[object, _Discovery] = {}
 
 
-class CompanyClient(OpenIDConnectOAuth2Adapter):
-    """Talks to the provider. The ID token comes straight from it over TLS, which replaces a check of its signature."""
+@dataclass(frozen=True, slots=True)
+class _OperatorTransport:
+    """Reaches any address, also a private one, because an operator has chosen the provider."""
 
-    @cached_property
-    def openid_config(self) -> Claims:
-        """The discovery document. The process remembers a failure too, so that a queue of sign-ins fails at once."""
-        known = _discoveries.get(settings.SIGN_IN.oidc)
-        if known is None or known.expires_at <= monotonic():
-            try:
-                document = self._discover()
-                known = _Discovery(monotonic() + DISCOVERY_CACHE_SECONDS, document)
-            except (OAuth2Error, requests.RequestException) as error:
-                known = _Discovery(monotonic() + DISCOVERY_RETRY_SECONDS, failure=str(error))
-            _discoveries[settings.SIGN_IN.oidc] = known
-        if known.document is None:
-            raise OAuth2Error(known.failure)
-        return known.document
+    ca_file: str
 
-    def _discover(self) -> Claims:
-        """Fetch the document, and check that it belongs to the configured issuer (OpenID Connect Discovery, 4.3)."""
+    def fetch_json(self, url: str, *, headers: Mapping[str, str] | None = None) -> dict[str, Any]:
+        return read_json(self.send("GET", url, headers=headers or {}), url)
+
+    def send(self, method: str, url: str, *, headers: Mapping[str, str], body: bytes | None = None) -> Response:
         try:
-            document: Claims = super().openid_config
-        except AttributeError:
-            raise OAuth2Error("The discovery document is not a JSON object.") from None
-        issuer = settings.SIGN_IN.oidc.issuer  # type: ignore[union-attr]
-        if str(document.get("issuer")).rstrip("/") != issuer:
-            raise OAuth2Error(f"FLOWPLANE_OIDC_ISSUER is {issuer}, but the provider says {document.get('issuer')!r}.")
-        schemes = ("https://", f"{issuer.partition(':')[0]}://")
-        endpoints = {"authorization_endpoint": None, "token_endpoint": None, "userinfo_endpoint": issuer}
-        for name, default in endpoints.items():
-            if not str(document.get(name, default)).startswith(schemes):
-                raise OAuth2Error(f"The discovery document has no https address in {name}.")
-        return {"jwks_uri": ""} | document
+            response = requests.request(
+                method, url, headers=dict(headers), data=body, timeout=TIMEOUT_SECONDS, verify=self.ca_file or True
+            )
+        except requests.RequestException as error:
+            raise OutboundFailed(str(error)) from error
+        return Response(response.status_code, dict(response.headers.lower_items()), response.content)
 
-    def get_callback_url(self, request: HttpRequest, app: Any) -> str:
-        """Return the one redirect URI that is registered at the provider, whichever host was asked."""
-        return f"{settings.PUBLIC_URL}{reverse('oidc_callback')}"
 
-    def get_access_token_data(
-        self, request: HttpRequest, app: Any, client: Any, pkce_code_verifier: str | None = None
-    ) -> Any:
-        """Redeem the code. Discovery does not say how this client must send its secret, so both ways are tried."""
+def make_client() -> Client:
+    """Return the client of the configured provider. Raises `ProtocolError` if discovery fails.
+
+    The process remembers a failure too, so that a queue of sign-ins fails at once.
+    """
+    oidc = settings.SIGN_IN.oidc
+    assert oidc is not None
+    transport = _OperatorTransport(oidc.ca_file)
+    known = _discoveries.get(oidc)
+    if known is None or known.expires_at <= monotonic():
         try:
-            return super().get_access_token_data(request, app, client, pkce_code_verifier)
-        except OAuth2Error as error:
-            if not any(code in str(error) for code in CLIENT_REFUSALS):
-                raise
-        client.basic_auth = not client.basic_auth
-        if client.basic_auth:
-            # allauth leaves out this encoding (RFC 6749, 2.3.1).
-            client.consumer_key = quote_plus(app.client_id)
-            client.consumer_secret = quote_plus(app.secret)
-        return super().get_access_token_data(request, app, client, pkce_code_verifier)
+            endpoints = _discover(oidc.issuer, transport)
+            known = _Discovery(monotonic() + DISCOVERY_CACHE_SECONDS, endpoints)
+        except (ProtocolError, OutboundFailed) as error:
+            known = _Discovery(monotonic() + DISCOVERY_RETRY_SECONDS, failure=str(error))
+        _discoveries[oidc] = known
+    if known.endpoints is None:
+        raise ProtocolError(known.failure)
+    # Only this redirect URI is registered at the provider, whichever host the browser has asked.
+    callback_url = f"{settings.PUBLIC_URL}{reverse('oidc_callback')}"
+    return Client(oidc.issuer, oidc.client_id, callback_url, known.endpoints, transport)
 
-    def complete_login(self, request: HttpRequest, app: Any, token: Any, **kwargs: Any) -> Any:
-        """Read the claims from the ID token, and from the UserInfo endpoint if that leaves the address in doubt."""
-        claims = self._decode_id_token(app, kwargs["response"].get("id_token", ""))
-        if not claims.get("sub"):
-            raise OAuth2Error("The ID token has no subject.")
-        required = dict(settings.SIGN_IN.oidc.required_claims)  # type: ignore[union-attr]
-        if (not _is_verified(claims) or claims_refusal(claims, required)) and "userinfo_endpoint" in self.openid_config:
-            details = self._fetch_user_info(token.token)
-            if not isinstance(details, dict) or details.get("sub") != claims["sub"]:
-                raise OAuth2Error("The UserInfo response is about another subject than the ID token.")
-            claims = with_details(claims, details)
-        if refusal := claims_refusal(claims, required):
-            raise ImmediateHttpResponse(refusal_page(request, "You cannot sign in", refusal))
-        return self.get_provider().sociallogin_from_response(request, claims)  # type: ignore[no-untyped-call]
 
-    def _decode_id_token(self, app: Any, id_token: str) -> Claims:
-        """Check the expiry's presence and the authorized party too (OpenID Connect Core, 3.1.3.7)."""
-        claims: Claims = super()._decode_id_token(app, id_token)
-        if "exp" not in claims:
-            raise OAuth2Error("The ID token has no expiry.")
-        if claims.get("azp") not in (None, app.client_id):
-            raise OAuth2Error("The ID token was issued to another client.")
-        return claims
+def fetch_claims(code: str, verifier: str) -> Claims:
+    """Redeem a code, and return the user's claims.
+
+    Raises:
+        ProtocolError, OutboundFailed: the provider gave no valid response.
+        NotPermitted: the user lacks a required claim.
+    """
+    oidc = settings.SIGN_IN.oidc
+    assert oidc is not None
+    client = make_client()
+    grant = client.redeem(code, verifier=verifier, secret=oidc.client_secret)
+    claims = grant.claims
+    _check_id_token(client, claims)
+    required = dict(oidc.required_claims)
+    if not _is_verified(claims) or claims_refusal(claims, required):
+        claims = client.add_user_info(grant)
+    if refusal := claims_refusal(claims, required):
+        raise NotPermitted(refusal)
+    return claims
+
+
+def _discover(issuer: str, transport: _OperatorTransport) -> dict[str, Any]:
+    metadata = transport.fetch_json(issuer + DISCOVERY_PATH)
+    try:
+        endpoints = read_endpoints(metadata, issuer, partial(_require_https, issuer))
+    except WrongIssuer as error:
+        raise ProtocolError(f"FLOWPLANE_OIDC_ISSUER is {issuer}, but the provider says {str(error)!r}.") from error
+    if "client_secret_basic" not in str(metadata.get("token_endpoint_auth_methods_supported")):
+        endpoints["posts_secret"] = True
+    return endpoints
+
+
+def _require_https(issuer: str, url: str) -> str:
+    """Return an endpoint's URL. It may lack TLS only if the issuer does."""
+    if not url.startswith(("https://", f"{issuer.partition(':')[0]}://")):
+        raise ProtocolError(f"The discovery document names the endpoint {url!r}, which is no https address.")
+    return url
+
+
+def _check_id_token(client: Client, claims: Claims) -> None:
+    # Accounts may be linked at a provider whose subjects are numbers, or whose clock is ahead. They must stay usable.
+    checked = {name: claims[name] for name in ("iss", "aud", "azp", "exp") if claims.get(name) is not None}
+    checked["sub"] = str(claims.get("sub") or "")
+    client.check_claims(checked, nonce=None, leeway_seconds=0)
+    try:
+        verify_jti(claims)
+    except OAuth2Error as error:
+        raise ProtocolError("The ID token has been used before.") from error
 
 
 class CompanyProvider(OpenIDConnectProvider):
     """Reduces the claims to an identity and an address."""
-
-    oauth2_adapter_class = CompanyClient
 
     def extract_uid(self, data: Claims) -> str:
         """Return `<issuer>:<subject>`, as digests. A subject alone may mean somebody else at the next provider."""

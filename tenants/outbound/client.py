@@ -63,12 +63,18 @@ def origin_of(url: str) -> str:
 def fetch_json(url: str, *, headers: Mapping[str, str] | None = None, seconds: float = 5) -> dict[str, Any]:
     """Get a JSON object. Raises `OutboundFailed`."""
     response = send("GET", url, headers={"Accept": "application/json", **(headers or {})}, seconds=seconds)
+    return read_json(response, origin_of(url))
+
+
+def read_json(response: Response, server: str) -> dict[str, Any]:
+    """Return the JSON object of a successful response. Raises `OutboundFailed`, which names the `server`."""
     if response.status != HTTPStatus.OK:
-        raise OutboundFailed(f"{origin_of(url)} responded with status {response.status}.")
+        raise OutboundFailed(f"{server} responded with status {response.status}.")
     with suppress(ValueError, RecursionError):
-        if isinstance(document := json.loads(response.body), dict):
-            return document
-    raise OutboundFailed(f"{origin_of(url)} did not respond with a JSON object.")
+        content = json.loads(response.body)
+        if isinstance(content, dict):
+            return content
+    raise OutboundFailed(f"{server} did not respond with a JSON object.")
 
 
 def send(

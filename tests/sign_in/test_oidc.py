@@ -14,11 +14,11 @@ import requests
 from allauth.account.models import EmailAddress, EmailConfirmationHMAC
 from allauth.mfa.totp.internal import auth as totp
 from allauth.socialaccount.models import SocialAccount, SocialToken
-from allauth.socialaccount.providers.oauth2.client import OAuth2Client
 from django.test import Client
 from playwright.sync_api import expect
 
 from tenants.auth import oidc_provider
+from tenants.federation import oidc_client
 from tenants.models import OutgoingMail, User
 from tests.e2e.page_checks import PageChecker
 from tests.sign_in.identity_provider import CLIENT_SECRET
@@ -282,16 +282,37 @@ def test_an_own_ca_is_trusted_and_a_subject_belongs_to_its_issuer(round_trip, us
         ({"aud": ["flowplane", "other"], "azp": "flowplane"}, True),
         ({"aud": ["flowplane", "other"], "azp": "other"}, False),
         ({"azp": "other"}, False),
+        ({"sub": None}, False),
+        ({"sub": ""}, False),
+        ({"sub": 42}, True),
+        ({"iat": 2**32 - 1}, True),
     ],
 )
-def test_an_id_token_must_be_current_and_meant_for_this_client(provider, monkeypatch, changes, is_accepted):
-    # The real provider issues no wrong token, so this replaces the token endpoint's answer.
+def test_an_id_token_must_be_current_and_meant_for_this_client(provider, changes, is_accepted):
     claims = claims_of(address := new_address(), **{"iss": provider.issuer, "aud": "flowplane", "exp": 2**32} | changes)
+    assert sign_in_with_token(claims) == ((302, address) if is_accepted else (503, None))
+
+
+def test_an_id_token_works_once(provider):
+    claims = claims_of(new_address(), iss=provider.issuer, aud="flowplane", exp=2**32, jti=uuid4().hex)
+    assert sign_in_with_token(claims) == (302, claims["email"])
+    assert sign_in_with_token(claims) == (503, None)
+
+
+def test_an_operators_provider_may_have_a_private_address(round_trip, settings):
+    settings.OUTBOUND_PRIVATE_NETWORKS = []
+    address = new_address()
+    assert signed_in_as(round_trip(claims_of(address)).client) == address
+
+
+def sign_in_with_token(claims):
+    """The real provider issues no wrong token, so this replaces the token endpoint's answer."""
     answer = {"access_token": "unused", "id_token": jwt.encode(claims, "k" * 32)}
-    monkeypatch.setattr(OAuth2Client, "get_access_token", lambda *_, **__: answer)
-    state = parse_qs(urlsplit((client := Client()).get(START)["Location"]).query)["state"]
-    page = client.get(CALLBACK, {"state": state, "code": "unused"})
-    assert (page.status_code, signed_in_as(client)) == ((302, address) if is_accepted else (503, None))
+    client = Client()
+    state = parse_qs(urlsplit(client.get(START)["Location"]).query)["state"]
+    with mock.patch.object(oidc_client.Client, "_request_tokens", return_value=answer):
+        page = client.get(CALLBACK, {"state": state, "code": "unused"})
+    return page.status_code, signed_in_as(client)
 
 
 def test_denied_consent_is_explained_and_keeps_the_destination(visit_provider):

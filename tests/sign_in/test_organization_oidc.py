@@ -9,6 +9,7 @@ import requests
 
 from common.errors import InvalidRequest
 from tenants.federation import oidc
+from tenants.federation.oidc_client import DISCOVERY_PATH
 from tenants.models import AuditEvent, IdentityProvider
 from tenants.services import groups
 from tenants.services.federation.identity_providers import create_provider, update_provider
@@ -27,7 +28,7 @@ def owner(plans, provider, settings):
     settings.OUTBOUND_PRIVATE_NETWORKS = ["127.0.0.1/32"]
     person = make_person(make_organization(id=ORGANIZATION_ID), role="owner")
     make_domain(person.organization)
-    client = {"issuer": provider.issuer + oidc.DISCOVERY_PATH, "client_id": "flowplane", "client_secret": CLIENT_SECRET}
+    client = {"issuer": provider.issuer + DISCOVERY_PATH, "client_id": "flowplane", "client_secret": CLIENT_SECRET}
     create_provider(actor=person.actor, protocol="oidc", name="Corp ID", default_role="viewer", **client)
     return person.actor
 

@@ -14,6 +14,7 @@ from common.errors import Conflict, InvalidRequest, NotFound
 from tenants import audit, outbound, tokens
 from tenants.actor import Actor
 from tenants.federation import oidc, saml
+from tenants.federation.oidc_client import DISCOVERY_PATH
 from tenants.limits import Limits, summarize
 from tenants.models import Domain, IdentityProvider, MemberGroup, Membership
 from tenants.naming import clean_name
@@ -152,7 +153,7 @@ def _save(actor: Actor, provider: IdentityProvider, fields: dict[str, Any]) -> N
 
 def _set_oidc(provider: IdentityProvider, fields: dict[str, Any]) -> None:
     # Providers often show the discovery document's address instead.
-    issuer = _clean(fields.get("issuer", provider.issuer), "issuer").removesuffix(oidc.DISCOVERY_PATH).rstrip("/")
+    issuer = _clean(fields.get("issuer", provider.issuer), "issuer").removesuffix(DISCOVERY_PATH).rstrip("/")
     is_new = issuer != provider.issuer
     provider.client_id = _clean(fields.get("client_id", provider.client_id), "client_id")
     provider.scopes = [_clean(it, "scopes") for it in fields.get("scopes", provider.scopes)]
