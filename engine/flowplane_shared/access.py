@@ -19,7 +19,7 @@ _WITH_USER: Final = re.compile(r"(?P<scheme>[a-zA-Z]+://)(?P<user>[^/?#\\]*)@(?P
 
 
 def clean_access(url: str, headers: Mapping[str, str]) -> tuple[str, dict[str, str]]:
-    """Return both without what people add in pasting, and the URL's credentials as a header. Raises `ValueError`."""
+    """Clean a pasted URL and its headers, and move the URL's credentials to a header. Raises `ValueError`."""
     url, basic = split_credentials(url)
     cleaned = dict(_clean_header(name, value) for name, value in headers.items())
     if basic.keys() & cleaned.keys():
@@ -41,7 +41,8 @@ def split_credentials(url: str) -> tuple[str, dict[str, str]]:
 
 
 def _clean_header(name: str, value: str) -> tuple[str, str]:
-    name, value = name.strip().removesuffix(":").lower(), value.strip()
+    name = name.strip().removesuffix(":").lower()
+    value = value.strip()
     if not HEADER_NAME.fullmatch(name) or not re.fullmatch("[ -~]+", value):
         raise ValueError("A header needs a name without spaces, and a value of one line. Both must be ASCII.")
     if _OWN.fullmatch(name):

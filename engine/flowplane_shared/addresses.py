@@ -55,7 +55,9 @@ class Target(NamedTuple):
     def authority(self) -> str:
         """The value of the header Host."""
         host = f"[{self.host}]" if ":" in self.host else self.host
-        return host if self.port == _PORTS[self.scheme] else f"{host}:{self.port}"
+        if self.port == _PORTS[self.scheme]:
+            return host
+        return f"{host}:{self.port}"
 
     @property
     def is_address(self) -> bool:
@@ -108,7 +110,9 @@ def warn_of_host(origin: str, networks: Sequence[str]) -> list[str]:
     warning = (
         "The URL's host is not public, so nothing will arrive. Change it, or ask an operator to allow its network."
     )
-    return [warning] if is_refused else []
+    if is_refused:
+        return [warning]
+    return []
 
 
 def resolve_allowed(host: str, port: int, networks: Sequence[str], *, is_encrypted: bool) -> list[str]:
@@ -121,7 +125,9 @@ def resolve_allowed(host: str, port: int, networks: Sequence[str], *, is_encrypt
     except (OSError, ValueError, OverflowError):
         return []
     addresses = list(dict.fromkeys(str(entry[4][0]) for entry in found))
-    return addresses if all(is_allowed(it, networks, is_encrypted=is_encrypted) for it in addresses) else []
+    if all(is_allowed(address, networks, is_encrypted=is_encrypted) for address in addresses):
+        return addresses
+    return []
 
 
 def is_allowed(text: str, networks: Iterable[str] = (), *, is_encrypted: bool = True) -> bool:

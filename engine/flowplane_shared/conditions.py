@@ -24,7 +24,7 @@ _SEVERAL: Final = re.compile(
     r"[,;\n\r\t<>≠≤≥，、]|=[^=]|[!\s]=|&&|\|\||\s[&|/+~]|\s(and|or|nor|und|oder)(\s|\(|$)", re.IGNORECASE
 )
 _EXPRESSION: Final = re.compile(r"""^[(\[{'‘‚`«»]|["“”„]|['’]$|^[\w ]++\(.*(?<!\w)\)$|^\w++\(|^\$\{""")
-# With these, != would exclude nothing.
+# With these values, the operator != would exclude nothing.
 _PATTERN_OR_WORD: Final = re.compile(r"\*|^%|\D%$|\w\.\.\w|^(true|false|null)$", re.IGNORECASE)
 _URL: Final = re.compile(r"[a-z]++://[^\s,;|<>!\"]++")
 _LIKE_A_NUMBER: Final = re.compile(r"(?:[-+−–.$€£¥\s]|EUR|USD|GBP|CHF)*+\d")
@@ -77,7 +77,9 @@ class VariableCondition(NamedTuple):
 def parse_condition(text: str) -> VariableCondition:
     """Return the condition that a text stands for. Raises `InvalidCondition`."""
     found = _CONDITION.fullmatch(text.strip()) if len(text) <= _MAX_LENGTH else None
-    name = found[1].strip() if found else ""
+    name = ""
+    if found:
+        name = found[1].strip()
     is_quoted = name.startswith("`") and name.count("`") == 2
     path = _PATH.fullmatch(name.replace("`", "") if is_quoted else name)
     # Without an operator, "orderId:A-1" and "orderId A-1" would ask whether such a variable exists.
@@ -92,7 +94,8 @@ def parse_condition(text: str) -> VariableCondition:
         )
     if found[2] is None:
         return VariableCondition(path[1], path[2], "exists")
-    operator, value = found[2].replace("==", "="), found[3]
+    operator = found[2].replace("==", "=")
+    value = found[3]
     if (quoted := _QUOTED.fullmatch(value)) and not {value[0], value[-1]} & set(re.sub(r"\b['’]\b", "", quoted[1])):
         return VariableCondition(path[1], path[2], operator, quoted[1], ("text",))
     if operator == "=" and not path[2] and _is_list_or_object(value):
@@ -111,7 +114,9 @@ def _find_types(operator: str, value: str) -> tuple[str, ...]:
     kind = "number" if _NUMBER.fullmatch(value) else _WORDS.get(value)
     if kind and operator in ("=", "!="):
         return kind, "text"
-    return ("number",) if kind == "number" and operator != "~" else ("text",)
+    if kind == "number" and operator != "~":
+        return ("number",)
+    return ("text",)
 
 
 def _find_doubt(operator: str, value: str) -> str:

@@ -11,11 +11,11 @@ SERVICES: Final = {"slack": "Slack", "teams": "Microsoft Teams", "pagerduty": "P
 PAGERDUTY_URL: Final = "https://events.pagerduty.com/v2/enqueue"
 PAGERDUTY_EU_URL: Final = "https://events.eu.pagerduty.com/v2/enqueue"
 TEST: Final = "webhook.test"
-# It resolves the incident of a test, and unlike that is tried until it arrives.
+# This message resolves the incident of a test. Unlike the test, it is retried until it arrives.
 TEST_ENDED: Final = "webhook.test_ended"
 
 _LINK_TEXT: Final = "Open in Flowplane"
-# In UTF-8, so that they hold however a service counts. Teams takes 28 KB in all.
+# The limits count UTF-8 bytes, so that they hold however a service counts. Teams takes 28 KB in all.
 _SLACK_HEADER_BYTES: Final = 150
 _TITLE_BYTES: Final = 500
 _FACT_BYTES: Final = 250
@@ -46,7 +46,8 @@ class Notice(NamedTuple):
 
 def describe_test(message_type: str, webhook_id: str, source: str, time: str, link: str) -> Notice:
     """Return the notice for `TEST` or `TEST_ENDED`."""
-    key, title = name_test(webhook_id), "Test from Flowplane"
+    key = name_test(webhook_id)
+    title = "Test from Flowplane"
     return Notice("info" if message_type == TEST else "resolved", key, title, source, time, link, "Nothing is wrong.")
 
 
@@ -70,7 +71,11 @@ def clean_routing_key(text: str) -> str:
 def complete_pagerduty_url(url: str) -> str:
     """Return where events go. PagerDuty's pages also show the bare host, and the paths of its other APIs."""
     found = re.fullmatch(r"https://events\.(?P<eu>eu\.)?pagerduty\.com(/.*)?", url, re.IGNORECASE)
-    return url if not found else PAGERDUTY_EU_URL if found["eu"] else PAGERDUTY_URL
+    if not found:
+        return url
+    if found["eu"]:
+        return PAGERDUTY_EU_URL
+    return PAGERDUTY_URL
 
 
 def encode_notice(service: str, notice: Notice, routing_key: str = "") -> bytes:
@@ -110,7 +115,7 @@ def _write_blocks(notice: Notice) -> dict[str, Any]:
     blocks: list[dict[str, Any]] = [{"type": "header", "text": plain(_fit(notice.title, _SLACK_HEADER_BYTES))}]
     if notice.text:
         blocks.append({"type": "section", "text": plain(notice.text)})
-    blocks.append({"type": "section", "fields": [plain(it) for it in _list_facts(notice)]})
+    blocks.append({"type": "section", "fields": [plain(fact) for fact in _list_facts(notice)]})
     if notice.link:
         # A button would need an app that responds to its click.
         link = f"<{html.escape(notice.link, quote=False)}|{_LINK_TEXT}>"
@@ -134,7 +139,7 @@ def _write_card(notice: Notice) -> dict[str, Any]:
         "body": [
             plain(notice.title, weight="Bolder", size="Medium", color=color),
             *([plain(notice.text)] if notice.text else []),
-            *(plain(it, isSubtle=True) | {"spacing": "Small"} for it in _list_facts(notice)),
+            *(plain(fact, isSubtle=True) | {"spacing": "Small"} for fact in _list_facts(notice)),
         ],
         "actions": [{"type": "Action.OpenUrl", "title": _LINK_TEXT, "url": notice.link}] if notice.link else [],
     }
@@ -153,5 +158,7 @@ def _write_event(notice: Notice, routing_key: str) -> dict[str, Any]:
         "timestamp": notice.time,
         "custom_details": dict(notice.facts) | ({"Details": notice.text} if notice.text else {}),
     }
-    links = [{"href": notice.link, "text": _LINK_TEXT}] if notice.link else []
+    links = []
+    if notice.link:
+        links = [{"href": notice.link, "text": _LINK_TEXT}]
     return {**event, "event_action": "trigger", "payload": payload, "links": links}

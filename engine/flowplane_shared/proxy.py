@@ -14,7 +14,7 @@ from urllib.parse import unquote_to_bytes, urlsplit
 if TYPE_CHECKING:
     from collections.abc import Mapping
 
-_ENGINE_VARIABLES: Final = tuple(f"FLOWPLANE_ENGINE_OUTBOUND_PROXY{it}" for it in ("", "_EXCEPTIONS", "_HOSTS"))
+_ENGINE_VARIABLES: Final = tuple(f"FLOWPLANE_ENGINE_OUTBOUND_PROXY{suffix}" for suffix in ("", "_EXCEPTIONS", "_HOSTS"))
 _NAME: Final = re.compile(r"([a-z0-9_-]+\.)*[a-z][a-z0-9_-]*")
 UNREACHABLE: Final = "The outbound proxy cannot be reached, or is no HTTP proxy. An operator must check it."
 
@@ -42,8 +42,9 @@ class Proxy:
         """Read the settings. Raises `ValueError`, whose message repeats none of them."""
         if not url.strip():
             return cls()
-        direct, names = tuple(re.sub(r"^\*?\.", "", it) for it in _split(exceptions)), _split(hosts)
-        if not all(it == "*" or _NAME.fullmatch(it) or _is_network(it) for it in direct):
+        direct = tuple(re.sub(r"^\*?\.", "", entry) for entry in _split(exceptions))
+        names = _split(hosts)
+        if not all(entry == "*" or _NAME.fullmatch(entry) or _is_network(entry) for entry in direct):
             raise ValueError("The proxy's exceptions must be domains, addresses or networks, without ports.")
         if not all(map(_NAME.fullmatch, names)):
             raise ValueError("The proxy's hosts must be whole names, without wildcards or ports.")
@@ -64,8 +65,12 @@ class Proxy:
 
     def as_variables(self) -> dict[str, str]:
         """Return the settings for an engine's environment."""
-        user = f"{self.credentials}@" if self.credentials else ""
-        url = f"http://{user}{_join(self.host, self.port)}" if self.host else ""
+        user = ""
+        if self.credentials:
+            user = f"{self.credentials}@"
+        url = ""
+        if self.host:
+            url = f"http://{user}{_join(self.host, self.port)}"
         return dict(zip(_ENGINE_VARIABLES, (url, ",".join(self.exceptions), ",".join(self.hosts)), strict=True))
 
     def resolves(self, host: str, *, is_encrypted: bool) -> bool:
@@ -77,11 +82,12 @@ class Proxy:
         # On another machine, a local address would mean that machine, which the operator has not allowed.
         if not self.host or not is_encrypted or (_is_local(address) and not _is_local(self.host)):
             return False
-        name, parsed = f".{host.lower().rstrip('.')}", _parse_address(address)
-        networks = [ip_network(it, strict=False) for it in self.exceptions if _is_network(it)]
+        name = f".{host.lower().rstrip('.')}"
+        parsed = _parse_address(address)
+        networks = [ip_network(entry, strict=False) for entry in self.exceptions if _is_network(entry)]
         if parsed is not None and any(parsed in network for network in networks):
             return False
-        return not any(it == "*" or name.endswith(f".{it}") for it in self.exceptions)
+        return not any(entry == "*" or name.endswith(f".{entry}") for entry in self.exceptions)
 
     def make_request(self, address: str, port: int) -> bytes:
         """Return the request for a tunnel."""
@@ -107,11 +113,13 @@ def check_tunnel(status: int) -> None:
 
 
 def _split(text: str) -> tuple[str, ...]:
-    return tuple(it.rstrip(".").strip("[]") for it in re.findall(r"[^\s,;]+", text.lower()))
+    return tuple(entry.rstrip(".").strip("[]") for entry in re.findall(r"[^\s,;]+", text.lower()))
 
 
 def _join(host: str, port: int) -> str:
-    return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
+    if ":" in host:
+        return f"[{host}]:{port}"
+    return f"{host}:{port}"
 
 
 def _is_network(text: str) -> bool:

@@ -1,4 +1,4 @@
-"""After a failure, a sender waits for its own backoff or for the header Retry-After, whichever is longer."""
+"""After a failure, a client waits for its own backoff or for the header Retry-After, whichever is longer."""
 
 from __future__ import annotations
 

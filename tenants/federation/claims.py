@@ -33,7 +33,9 @@ def address_in(claims: Claims) -> str:
     except ValidationError:
         return ""
     # Lowering a letter such as the Kelvin sign would yield another person's address.
-    return address.lower() if address.rpartition("@")[0].isascii() and len(address) <= MAX_ADDRESS_LENGTH else ""
+    if address.rpartition("@")[0].isascii() and len(address) <= MAX_ADDRESS_LENGTH:
+        return address.lower()
+    return ""
 
 
 def name_in(claims: Claims) -> str:
@@ -47,14 +49,16 @@ def name_in(claims: Claims) -> str:
 def is_address_verified(claims: Claims) -> bool | None:
     """Return what the provider says of the address, if anything. Some send the text "true" or "false"."""
     answers = [str(claims[name]).lower() for name in _VERIFICATION_CLAIMS if claims.get(name) is not None]
-    return all(answer in ("true", "1") for answer in answers) if answers else None
+    if answers:
+        return all(answer in ("true", "1") for answer in answers)
+    return None
 
 
 def values_of(claims: Claims, name: str) -> set[str]:
     """Return the values of a claim that may be a list, as texts."""
     value = claims.get(name)
     values = value if isinstance(value, list) else [value]
-    return {str(it).lower() if isinstance(it, bool) else str(it) for it in values if it is not None}
+    return {str(item).lower() if isinstance(item, bool) else str(item) for item in values if item is not None}
 
 
 def omission_refusal(claims: Claims, groups_claim: str) -> str:

@@ -107,7 +107,9 @@ def send(
                 return Response(0, {}, b"")
             connection.request(method, target.path, body, {**fields, **(headers or {})})
             response = stack.enter_context(connection.getresponse())
-            content = response.read(max_bytes + 1) if max_bytes else b""
+            content = b""
+            if max_bytes:
+                content = response.read(max_bytes + 1)
             # What the deadline has cut off can look complete.
             _seconds_until(deadline)
     except ssl.SSLCertVerificationError:
@@ -142,7 +144,8 @@ def _find_proxy(target: Target) -> Proxy:
 
 
 def _open(target: Target, deadline: float, stack: ExitStack) -> socket.socket:
-    proxy, failure = _find_proxy(target), f"{target.origin} accepts no connection, or a firewall is in the way."
+    proxy = _find_proxy(target)
+    failure = f"{target.origin} accepts no connection, or a firewall is in the way."
     is_by_name = proxy.resolves(target.host, is_encrypted=target.is_encrypted)
     for address in [target.host] if is_by_name else _resolve(target, deadline):
         try:
@@ -152,7 +155,8 @@ def _open(target: Target, deadline: float, stack: ExitStack) -> socket.socket:
                 stream = _connect(address, target.port, deadline, stack)
         except OSError as error:
             _seconds_until(deadline)
-            failure = str(error) if isinstance(error, ProxyFailed) else failure
+            if isinstance(error, ProxyFailed):
+                failure = str(error)
             continue
         if not target.is_encrypted:
             return stream

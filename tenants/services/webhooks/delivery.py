@@ -124,7 +124,8 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
         if response is None:
             attempt.error = ""
             return
-        status, attempt.retry_after_seconds = response.status, read_retry_after(response.headers.get("retry-after", ""))
+        status = response.status
+        attempt.retry_after_seconds = read_retry_after(response.headers.get("retry-after", ""))
         attempt.error = "" if status in range(200, 300) else f"The receiver responded with status {status}."
         attempt.is_refused = bool(attempt.error) and status not in TEMPORARY_STATUSES
     except outbound.OutboundFailed as error:
@@ -140,7 +141,8 @@ def _send(attempt: _Attempt, finished: SimpleQueue[_Attempt]) -> None:
 
 def _post(attempt: _Attempt, body: bytes = b"", max_bytes: int = 0) -> outbound.Response:
     webhook = attempt.webhook
-    body, url = body or encode_message(webhook, attempt.delivery), tokens.decrypt(webhook.url_sealed)
+    body = body or encode_message(webhook, attempt.delivery)
+    url = tokens.decrypt(webhook.url_sealed)
     headers = read_headers(webhook) | _sign(attempt, body)
     return outbound.send("POST", url, headers=headers, body=body, seconds=TIMEOUT_SECONDS, max_bytes=max_bytes)
 
@@ -176,7 +178,8 @@ def _record(attempt: _Attempt) -> None:
     if not leased.update(lease_expires_at=Now(), is_slow=attempt.is_slow):
         return
     delivery = attempt.delivery
-    refusals, is_test = delivery.refusals + attempt.is_refused, delivery.event == TEST
+    refusals = delivery.refusals + attempt.is_refused
+    is_test = delivery.event == TEST
     is_once = is_test or delivery.event == PROBE
     is_last = is_once or should_give_up(refusals, (attempt.started_at - delivery.created_at).total_seconds())
     delay = timedelta(seconds=max(WEBHOOK_BACKOFF.after(delivery.attempts + 1), attempt.retry_after_seconds))

@@ -44,7 +44,7 @@ def follow_change(earlier: Webhook, webhook: Webhook) -> None:
 
 
 def retire(webhook: Webhook) -> None:
-    """Keep a hidden copy until it has resolved the incidents, as only their routing key can. Not while paused."""
+    """Unless the webhook is paused, keep a hidden copy of it. Only its routing key can resolve its incidents."""
     if not webhook.is_paused and (keys := _find_open(webhook)):
         access = {name: getattr(webhook, name) for name in _ACCESS}
         _end(Webhook.objects.create(name=uuid4().hex, events=[], is_retired=True, **access), keys)

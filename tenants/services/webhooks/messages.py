@@ -15,7 +15,9 @@ from tenants.services.webhooks.outbox import ENDS, INCIDENT_ENDED, PROBE, Event
 
 def read_headers(webhook: Webhook) -> dict[str, str]:
     """Return the secret headers. Raises `InvalidToken`."""
-    return dict(json.loads(tokens.decrypt(webhook.headers_sealed))) if webhook.headers_sealed else {}
+    if webhook.headers_sealed:
+        return dict(json.loads(tokens.decrypt(webhook.headers_sealed)))
+    return {}
 
 
 def encode_message(webhook: Webhook, delivery: WebhookDelivery) -> bytes:
@@ -25,7 +27,9 @@ def encode_message(webhook: Webhook, delivery: WebhookDelivery) -> bytes:
         message = {"type": delivery.event, "timestamp": _format_time(delivery), "data": sender | delivery.data}
         return json.dumps(message, default=str).encode()
     notice = describe_delivery(webhook, delivery)
-    key = tokens.decrypt(webhook.routing_key_sealed) if webhook.routing_key_sealed else ""
+    key = ""
+    if webhook.routing_key_sealed:
+        key = tokens.decrypt(webhook.routing_key_sealed)
     return encode_notice(webhook.kind, notice._replace(key=f"{notice.key}/{webhook.series}"), key)
 
 
@@ -46,15 +50,21 @@ def _format_time(delivery: WebhookDelivery) -> str:
 def _describe(event: str, data: dict[str, Any], source: str, time: str) -> Notice:
     subject, _, outcome = event.partition(".")
     if invoice := data.get("invoice"):
-        subject, name, key, page = invoice["kind"], invoice["number"], invoice["id"], f"invoices/{invoice['id']}"
+        subject = invoice["kind"]
+        name = invoice["number"]
+        key = invoice["id"]
+        page = f"invoices/{invoice['id']}"
         facts = {"Due": invoice["due_on"]}
     else:
         cluster = data["cluster"]
-        name, key, facts = cluster["name"], f"{cluster['id']}/{subject}", {"Stage": cluster["stage"]}
+        name = cluster["name"]
+        key = f"{cluster['id']}/{subject}"
+        facts = {"Stage": cluster["stage"]}
         page = f"clusters/{cluster['id']}{'/backups' if subject == 'backup' else ''}"
     if operation := data.get("operation"):
         # Only a success of the same kind ends a failure.
-        key, page = f"{key}/{operation['kind']}", f"operations/{operation['id']}"
+        key = f"{key}/{operation['kind']}"
+        page = f"operations/{operation['id']}"
         facts |= {"Operation": operation["kind"].replace("_", " "), "Error": operation["error_code"]}
     return Notice(
         state="resolved" if event in ENDS else "info" if event == Event.INVOICE_ISSUED else "problem",

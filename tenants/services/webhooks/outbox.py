@@ -41,7 +41,9 @@ class Event(StrEnum):
     @property
     def permission(self) -> Permission:
         """The permission to read this event's data."""
-        return Permission.BILLING_READ if self.startswith("invoice.") else Permission.CLUSTERS_READ
+        if self.startswith("invoice."):
+            return Permission.BILLING_READ
+        return Permission.CLUSTERS_READ
 
 
 # The problem that each event ends. PagerDuty gets the end of every problem that it subscribes to.

@@ -74,7 +74,8 @@ def create_webhook(
         )
     if kind not in KINDS:
         raise InvalidRequest(f"Choose one of: {', '.join(KINDS)}.", field="kind")
-    webhook, secret = Webhook(organization_id=actor.organization, kind=kind), make_secret()
+    webhook = Webhook(organization_id=actor.organization, kind=kind)
+    secret = make_secret()
     webhook.secret_sealed = tokens.encrypt(secret)
     fields = {"name": name, "url": url, "events": events, "is_paused": is_paused, "routing_key": routing_key}
     changes = _assign(actor, webhook, fields | {"headers": headers}) | {"kind": (None, kind)}
@@ -112,8 +113,10 @@ def update_webhook(*, actor: Actor, webhook_id: UUID, **fields: Any) -> Webhook:
 @transaction.atomic
 def rotate_secret(*, actor: Actor, webhook_id: UUID) -> tuple[Webhook, str]:
     """Return the webhook and its new secret."""
-    webhook, secret = _lock(actor, webhook_id), make_secret()
-    webhook.previous_secret_sealed, webhook.secret_sealed = webhook.secret_sealed, tokens.encrypt(secret)
+    webhook = _lock(actor, webhook_id)
+    secret = make_secret()
+    webhook.previous_secret_sealed = webhook.secret_sealed
+    webhook.secret_sealed = tokens.encrypt(secret)
     webhook.overlap_ends_at = database_now() + ROTATION_OVERLAP
     webhook.save()
     audit.record(actor, action="webhook.secret_rotated", target=webhook)
@@ -176,27 +179,32 @@ def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str,
     changes: dict[str, tuple[Any, Any]] = {}
     if fields.pop("kind", webhook.kind) != webhook.kind:
         raise InvalidRequest("A webhook’s kind cannot change. Create another webhook.", field="kind")
-    routing_key, is_pagerduty = fields.pop("routing_key", ""), webhook.kind == "pagerduty"
+    routing_key = fields.pop("routing_key", "")
+    is_pagerduty = webhook.kind == "pagerduty"
     if "name" in fields:
         fields["name"] = name = clean_name(fields["name"])
         if _own(actor).filter(name=name).exclude(pk=webhook.pk).exists():
             raise NameTaken(f"A webhook named “{name}” already exists. Choose another name.", field="name")
     if "events" in fields:
         fields["events"] = _clean_events(actor, fields["events"])
-        if is_pagerduty and not {ENDS.get(it, it) for it in fields["events"]} <= {*ENDS.values()} & {*fields["events"]}:
+        subscribed_problems = {*ENDS.values()} & {*fields["events"]}
+        if is_pagerduty and any(ENDS.get(event, event) not in subscribed_problems for event in fields["events"]):
             problems = ", ".join(ENDS.values())
             raise InvalidRequest(
                 f"PagerDuty can receive only the events of problems that are later resolved: {problems}.",
                 field="events",
             )
-    url, headers = fields.pop("url", None), fields.pop("headers", None)
+    url = fields.pop("url", None)
+    headers = fields.pop("headers", None)
     if url is not None or headers is not None:
         changes |= _assign_access(webhook, url, headers)
     # A stored key never follows a new URL, where whoever chose that could read it.
     if routing_key or (is_pagerduty and "url" in changes):
-        routing_key, encrypted = _clean_routing_key(webhook, routing_key), webhook.routing_key_sealed
+        routing_key = _clean_routing_key(webhook, routing_key)
+        encrypted = webhook.routing_key_sealed
         if "url" in changes or not encrypted or routing_key != tokens.decrypt(encrypted):
-            webhook.routing_key_sealed, webhook.series = tokens.encrypt(routing_key), uuid4()
+            webhook.routing_key_sealed = tokens.encrypt(routing_key)
+            webhook.series = uuid4()
             changes["routing_key"] = (None, "set")
     for key, value in fields.items():
         if value != getattr(webhook, key):
@@ -208,22 +216,28 @@ def _assign(actor: Actor, webhook: Webhook, fields: dict[str, Any]) -> dict[str,
 def _assign_access(webhook: Webhook, url: str | None, headers: dict[str, str] | None) -> dict[str, tuple[Any, Any]]:
     """Set the URL and the secret headers. None keeps what is stored."""
     changes: dict[str, tuple[Any, Any]] = {}
-    old_url, old_headers = tokens.decrypt(webhook.url_sealed) if webhook.origin else "", read_headers(webhook)
-    url = old_url if url is None else url
+    old_url = ""
+    if webhook.origin:
+        old_url = tokens.decrypt(webhook.url_sealed)
+    old_headers = read_headers(webhook)
+    if url is None:
+        url = old_url
     kept = {name: it for name, it in old_headers.items() if name not in access.split_credentials(url)[1]}
     try:
         url, cleaned = access.clean_access(url, kept if headers is None else headers)
     except ValueError as error:
         raise InvalidRequest(str(error), field="headers") from None
     url = outbound.clean_url(url, allows_http=True)
-    url = notices.complete_pagerduty_url(url) if webhook.kind == "pagerduty" else url
+    if webhook.kind == "pagerduty":
+        url = notices.complete_pagerduty_url(url)
     origin = outbound.origin_of(url)
     if kept and headers is None and origin != webhook.origin:
         message = "Stored headers are not sent to a new address. Give them again, or remove them."
         raise InvalidRequest(message, field="headers")
     if url != old_url:
         changes["url"] = (webhook.origin, origin)
-        webhook.origin, webhook.url_sealed = origin, tokens.encrypt(url)
+        webhook.origin = origin
+        webhook.url_sealed = tokens.encrypt(url)
     if cleaned != old_headers:
         changes["headers"] = (None, "set" if cleaned else "removed")
         webhook.header_names = sorted(cleaned) or None

@@ -30,11 +30,14 @@ def clean_certificate(text: str) -> str:
 
 def find_pem(text: str, kind: str) -> list[str]:
     """Return the blocks whose label ends with `kind`, also if indented, quoted, escaped or put on one line."""
-    blocks, text = [], re.sub(r"\\+[nr]", "\n", text)
+    blocks = []
+    text = re.sub(r"\\+[nr]", "\n", text)
     for label, content in re.findall(rf"-----BEGIN ((?:[A-Z]+ )?{kind})-----(.*?)-----END \1-----", text, re.DOTALL):
         # OpenSSL's older format names its cipher before the data.
         cipher = re.search(r"DEK-Info: [\w-]+,\w+", content)
-        head = ["Proc-Type: 4,ENCRYPTED", cipher[0], ""] if cipher else []
+        head = []
+        if cipher:
+            head = ["Proc-Type: 4,ENCRYPTED", cipher[0], ""]
         lines = re.findall(".{1,64}", re.sub("[^A-Za-z0-9+/=]", "", content[cipher.end() if cipher else 0 :]))
         blocks.append("\n".join([f"-----BEGIN {label}-----", *head, *lines, f"-----END {label}-----"]))
     return list(dict.fromkeys(blocks))

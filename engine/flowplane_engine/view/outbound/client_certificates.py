@@ -29,7 +29,9 @@ _CLOCK_SKEW_SECONDS: Final = 300
 # An encrypted key names its own number of rounds, and the view does nothing else until they are done.
 _MAX_ROUNDS: Final = 2**21
 _MAX_WORK: Final = 32 * _MAX_ROUNDS
-_INTEGER, _SEQUENCE, _LONG_FORM = 0x02, 0x30, 0x80
+_INTEGER = 0x02
+_SEQUENCE = 0x30
+_LONG_FORM = 0x80
 
 
 def clean_pair(certificate: str, key: str, password: str) -> tuple[str, str]:
@@ -42,7 +44,7 @@ def clean_pair(certificate: str, key: str, password: str) -> tuple[str, str]:
         raise ValueError("The client certificate must be PEM text, from BEGIN CERTIFICATE to its END.") from None
     if chain[0].public_key() != private.public_key():
         raise ValueError("The client key does not belong to the client certificate. Give the two that match.")
-    certificate = b"".join(it.public_bytes(Encoding.PEM) for it in chain).decode()
+    certificate = b"".join(member.public_bytes(Encoding.PEM) for member in chain).decode()
     key = private.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, serialization.NoEncryption()).decode()
     check_dates(certificate)
     load_pair(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT), certificate, key)
@@ -105,7 +107,8 @@ def _is_costly(pem: str) -> bool:
     """The only integers in an encrypted key's DER are the parameters of its encryption."""
     if "BEGIN ENCRYPTED" not in pem:
         return False
-    rest, numbers = base64.b64decode("".join(it for it in pem.splitlines()[1:-1] if ":" not in it)), [1]
+    rest = base64.b64decode("".join(line for line in pem.splitlines()[1:-1] if ":" not in line))
+    numbers = [1]
     while rest[1:]:
         start = 2 + max(rest[1] - _LONG_FORM, 0)
         end = start + (int.from_bytes(rest[2:start]) or rest[1])

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
 
 _CONNECT_SECONDS: Final = 4.0
 _READ_BYTES: Final = 16 * 1024
-# Of all responses that one HTTP client is reading.
+# This limit applies to all responses that one client is reading, taken together.
 _MAX_BUFFERED_BYTES: Final = 64 * 1024 * 1024
 
 
@@ -42,14 +42,14 @@ class Response(NamedTuple):
 
 
 class Timeouts(NamedTuple):
-    """Those of one request, in place of its rules' timeout."""
+    """The timeouts of one request. They replace the timeout in the client's rules."""
 
     connect_seconds: float
     response_seconds: float
 
 
 class HttpClient:
-    """Each request has a connection of its own."""
+    """An HTTP client that gives each request a connection of its own."""
 
     def __init__(self, rules: HttpRules, networks: Sequence[str], authority: str = "", lookups: int = 1) -> None:
         """The arguments after the rules are those of `Resolver`."""
@@ -69,7 +69,8 @@ class HttpClient:
 
         Without a `method`, this only connects and checks the certificate, and the status is 0.
         """
-        noun, seconds = self._rules.noun, timeouts.connect_seconds if timeouts else self._rules.timeout_seconds
+        noun = self._rules.noun
+        seconds = timeouts.connect_seconds if timeouts else self._rules.timeout_seconds
         try:
             async with asyncio.timeout(seconds) as limit:
                 tls = await self._resolver.load_tls()
@@ -110,14 +111,16 @@ class HttpClient:
                 async with asyncio.timeout(max(_CONNECT_SECONDS, seconds if number == len(addresses) else 0)):
                     return await asyncio.open_connection(address, target.port)
             except OSError as error:
-                failure = str(error) if isinstance(error, ProxyFailed) else failure
+                if isinstance(error, ProxyFailed):
+                    failure = str(error)
         raise RemoteFailed(failure)
 
     def _release(self, _reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         writer.transport.abort()
 
     async def _read_response(self, connection: h11.Connection, reader: asyncio.StreamReader) -> Response:
-        head, body = Response(0, {}, b""), bytearray()
+        head = Response(0, {}, b"")
+        body = bytearray()
         try:
             while not head.status or len(body) < self._rules.max_response_bytes:
                 event = connection.next_event()

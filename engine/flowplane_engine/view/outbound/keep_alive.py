@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
     from flowplane_shared.addresses import Target
 
-# Less than common servers keep an idle connection.
+# This is shorter than the time for which common servers keep an idle connection.
 _IDLE_SECONDS: Final = 1.5
 # The status has decided, so the rest of a response is worth no more time than a new connection.
 _REST_SECONDS: Final = 0.01
@@ -24,7 +24,7 @@ _READ_BYTES: Final = 16 * 1024
 
 
 class KeepAliveClient(HttpClient):
-    """For one target, and one request at a time. Call `close` at the end."""
+    """An HTTP client for one target, which sends one request at a time. Call `close` at the end."""
 
     _kept: tuple[asyncio.StreamReader, asyncio.StreamWriter, asyncio.TimerHandle] | None = None
     _is_reusable = False
@@ -45,7 +45,8 @@ class KeepAliveClient(HttpClient):
     def _take(self) -> tuple[asyncio.StreamReader, asyncio.StreamWriter] | None:
         if self._kept is None:
             return None
-        (reader, writer, timer), self._kept = self._kept, None
+        reader, writer, timer = self._kept
+        self._kept = None
         timer.cancel()
         return reader, writer
 

@@ -15,7 +15,8 @@ _USED_SHARE_OF_LIFETIME: Final = 0.8
 
 def read_token(answer: object) -> tuple[str, float]:
     """Return the token in a decoded body, and the monotonic time at which to renew it. Raises `RemoteFailed`."""
-    members, seconds = answer if isinstance(answer, dict) else {}, _TOKEN_SECONDS
+    members = answer if isinstance(answer, dict) else {}
+    seconds = _TOKEN_SECONDS
     value = members.get("access_token")
     if not isinstance(value, str) or not 0 < len(value) <= _MAX_TOKEN_LENGTH:
         raise RemoteFailed("Its response has no access_token.")

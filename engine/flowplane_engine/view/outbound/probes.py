@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 logger = logging.getLogger(__name__)
 
-# Well below the time for which a node and the control plane wait for the view.
+# This is well below the time for which a node and the control plane wait for the view.
 PROBE_SECONDS: Final = 3.0
 
 

@@ -47,10 +47,16 @@ class HttpRules(NamedTuple):
             return Outcome.ACCEPTED
         if status < HTTPStatus.BAD_REQUEST:
             return Outcome.REDIRECTED
-        return Outcome.DEFERRED if status in self.deferring else Outcome.REJECTED
+        if status in self.deferring:
+            return Outcome.DEFERRED
+        return Outcome.REJECTED
 
     def describe_refusal(self, status: int) -> str | None:
         """Return a sentence, unless this status confirms a request."""
         outcome = self.classify(status)
-        advice = " Redirects are not followed, so use the final URL." if outcome is Outcome.REDIRECTED else ""
-        return None if outcome is Outcome.ACCEPTED else f"The {self.noun} responded with {status}.{advice}"
+        advice = ""
+        if outcome is Outcome.REDIRECTED:
+            advice = " Redirects are not followed, so use the final URL."
+        if outcome is Outcome.ACCEPTED:
+            return None
+        return f"The {self.noun} responded with {status}.{advice}"

@@ -26,7 +26,7 @@ async def open_tunnel(proxy: Proxy, address: str, port: int) -> socket.socket:
     try:
         writer.write(proxy.make_request(address, port))
         check_tunnel(await _read_status(reader))
-        # A new stream, so that nothing that arrived before TLS can pass for the server's response.
+        # The caller opens a new stream, so that nothing that arrived before TLS can pass for the server's response.
         tunnel: socket.socket = writer.get_extra_info("socket").dup()
         return tunnel
     finally:

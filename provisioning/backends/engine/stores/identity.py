@@ -42,7 +42,8 @@ class _TokenPool(StoreConnections):
     def urlopen(self, method: str, url: str, redirect: bool = True, **options: Any) -> urllib3.BaseHTTPResponse:  # type: ignore[override]
         if self._signer and (token := self._signer[0].session_token):
             # The library can assume a role only with a long-lived key.
-            now, headers = utcnow(), {name: options["headers"][name] for name in ("Content-Type", "Host")}
+            now = utcnow()
+            headers = {name: options["headers"][name] for name in ("Content-Type", "Host")}
             options["headers"] = sign_v4_sts(
                 method=method,
                 url=urlsplit(url),
@@ -60,7 +61,9 @@ class _TokenPool(StoreConnections):
             return response
         is_busy = response.status in (408, 429, 500, 502, 503, 504) or b"Throttling" in response.data
         # Only the code is shown, because the rest of the answer may quote the identity token.
-        code = f" ({found[1].decode()})" if (found := _ERROR_CODE.search(response.data)) else ""
+        code = ""
+        if found := _ERROR_CODE.search(response.data):
+            code = f" ({found[1].decode()})"
         raise (Temporary if is_busy else KeyRefused)(f"The store’s token service answers HTTP {response.status}{code}.")
 
 
