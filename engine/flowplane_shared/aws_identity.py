@@ -31,7 +31,7 @@ def find_identity_kind(environment: Mapping[str, str]) -> IdentityKind | None:
 
 
 def read_web_identity_token(environment: Mapping[str, str]) -> str:
-    """Read the token anew, because the platform replaces its file. Raises `OSError` or `UnicodeError`."""
+    """Read the token each time, because the platform replaces its file. Raises `OSError` or `UnicodeError`."""
     return Path(environment[TOKEN_FILE_VARIABLE]).read_text(encoding="ascii").strip()
 
 
