@@ -73,6 +73,13 @@ def main() -> int:
     return 0
 
 
+def choose_settings(tree: Path) -> dict[str, str]:
+    """Return the environment for a commit's code. Release 0.3.0 has the benchmark's settings in another module."""
+    if (tree / "tools/bench/bare_settings.py").exists():
+        return _SETTINGS | {"DJANGO_SETTINGS_MODULE": "tools.bench.bare_settings"}
+    return _SETTINGS
+
+
 class _Figures:
     """Takes all measurements in sequence on one database."""
 
@@ -128,7 +135,9 @@ class _Figures:
         """Yield a function that returns the CPU milliseconds of reading a path with this tree's code."""
         program = (CHECKOUT / "tools/bench/api_inside/reader.py").read_text(encoding="utf-8")
         argv = [str(VENV / "bin" / "python"), "-c", program, str(self._inputs_file)]
-        env, log, pipe = self._bench.environment("app") | _SETTINGS, self._bench.home.logs / "reads", subprocess.PIPE
+        env = self._bench.environment("app") | choose_settings(tree)
+        log = self._bench.home.logs / "reads"
+        pipe = subprocess.PIPE
         with (
             log.open("ab") as errors,
             subprocess.Popen(argv, cwd=tree, env=env, stdin=pipe, stdout=pipe, stderr=errors, text=True) as child,
