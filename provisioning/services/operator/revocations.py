@@ -9,10 +9,11 @@ from django.db.models import QuerySet
 
 from common.errors import Conflict
 from provisioning.models import Cluster, Operation
+from provisioning.policy.actions import DISCARDED_WORK
 from provisioning.services.cluster.clusters import revoke_access
 from provisioning.services.cluster.operation_requests import cancel_operation
 from provisioning.services.operator.run import ActionRun
-from provisioning.services.rollouts import find_undoable_rollout
+from provisioning.services.rollouts import plan_interruption
 from tenants import services as tenancy
 from tenants.actor import Actor
 from tenants.models import Credential, Organization
@@ -38,9 +39,9 @@ def revoke_of_organization(run: ActionRun, row: Organization) -> None:
 def _revoke(run: ActionRun, credentials: QuerySet[Credential], clusters: QuerySet[Cluster]) -> None:
     # This locks the audiences, so no credential is added to them after the list below is read.
     for cluster in clusters.filter(deleted_at=None, drill_of=None).order_by("name"):
-        rollout = find_undoable_rollout(cluster)
+        interruption = plan_interruption(cluster)
         try:
-            run.change(_revoke_tokens, cluster, rollout=rollout)
+            run.change(_revoke_tokens, cluster, rollout=interruption.rolled_back)
         except Conflict as error:
             # A leaked secret must not stay valid for that.
             run.notes.append(
@@ -48,8 +49,10 @@ def _revoke(run: ActionRun, credentials: QuerySet[Credential], clusters: QuerySe
                 "Its sender keys and links to documents stay valid too. You can repeat this revocation later."
             )
         else:
-            if rollout:
+            if interruption.rolled_back:
                 run.notes.append(f"The change of release or restore of “{cluster.name}” is cancelled and rolled back.")
+            if interruption.warning:
+                run.notes.append(DISCARDED_WORK)
     # Those with a parent come first, because the parent's revocation would take them along.
     for credential in credentials.filter(revoked_at=None, audience__closed_at=None).order_by("parent_id", "name"):
         tenancy.revoke_credential(actor=run.actor, credential_id=credential.pk)

@@ -246,3 +246,8 @@ class TestPreviewsDuringARollout:
 
         assert (DISCARDED_WORK in run.notes) is discards
         assert ("data is kept" in run.effects[0].preview.how_to_undo) is not discards
+
+    def test_an_operators_revocation_warns_of_discarded_work(self, rolling_out, discards):
+        run = act("cluster_revoke_credentials", rolling_out, is_dry_run=True)
+
+        assert (DISCARDED_WORK in run.notes) is discards
