@@ -253,17 +253,6 @@ class ClientRequest(msgspec.Struct, tag="Question"):
     token_version: int = 0
     idempotency_key: str = ""
 
-    def set_precondition(self, header: str | None) -> None:
-        """Add `If-Match`. A view before 1.7.0 would ignore it, so the method gets a suffix that such a view refuses."""
-        self.if_match = () if header is None else tuple(header.split(","))
-        if self.if_match and self.method in ("PUT", "DELETE"):
-            self.method += "-IF"
-
-    @property
-    def http_method(self) -> str:
-        """The method as the client has sent it."""
-        return self.method.removesuffix("-IF")
-
     @property
     def path(self) -> str:
         """The target as routes declare it, without its query."""

@@ -56,6 +56,7 @@ class Refused(Exception):
         rpc_status: the status of a gRPC call, or None if the refusal was made with an HTTP status.
         title: a word that programs can match.
         headers: further headers of an HTTP response.
+        is_partly_done: the request has changed something before it failed, so the audit trail must have it.
     """
 
     def __init__(
@@ -65,10 +66,12 @@ class Refused(Exception):
         title: str = "",
         *,
         headers: tuple[tuple[str, str], ...] = (),
+        is_partly_done: bool = False,
     ) -> None:
         super().__init__(detail)
         self.detail = detail
         self.title = title or _choose_title(status)
+        self.is_partly_done = is_partly_done
         self.headers = headers
         if status is RpcStatus.UNAUTHENTICATED:
             self.headers += (("www-authenticate", "Bearer"),)

@@ -15,6 +15,7 @@ from urllib.parse import parse_qs, unquote
 
 import msgspec
 
+from flowplane_engine.protocol.earlier_releases import read_method
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.messages import EVENTS_ROUTE, REST_TARGET, Response
 from flowplane_engine.protocol.refusals import Refused
@@ -86,12 +87,12 @@ def sends_commands(call: ClientRequest) -> bool:
     """Return whether a request's handler waits for the node."""
     if call.rest_route:
         return False
-    found = VIEW_TABLE.find(call.http_method, call.path)
+    found = VIEW_TABLE.find(read_method(call.method), call.path)
     return found is not None and inspect.iscoroutinefunction(found.route.handler)
 
 
 def _begin(view: View, call: ClientRequest) -> Any:
-    found = VIEW_TABLE.find(call.http_method, call.path)
+    found = VIEW_TABLE.find(read_method(call.method), call.path)
     if found is None:
         raise _refuse_route(call)
     request = _read_request(view, call, found.name, checks_etag=found.route.checks_etag)

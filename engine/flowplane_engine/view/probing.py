@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.protocol.earlier_releases import read_method
 from flowplane_engine.view.outbound.probes import run_probe
 from flowplane_engine.view.routes import VIEW_TABLE
 
@@ -19,7 +20,7 @@ async def add_probe(view: View, call: ClientRequest, response: Response, seconds
     """Return the response within these seconds. A paused setting connects to nothing."""
     if call.rest_route or response.status != HTTPStatus.OK:
         return response
-    found = VIEW_TABLE.find(call.http_method, call.path)
+    found = VIEW_TABLE.find(read_method(call.method), call.path)
     assert found is not None
     probe = found.route.probe
     if probe is None or (setting := msgspec.json.decode(response.body))["is_paused"]:

@@ -8,6 +8,7 @@ from unittest.mock import patch
 from urllib.parse import urlencode
 
 import msgspec
+from flowplane_engine.protocol.earlier_releases import set_precondition
 from flowplane_engine.protocol.losses import LossCause
 from flowplane_engine.protocol.messages import ClientRequest, LogRange, Progress, ViewSettings
 from flowplane_engine.storage.records import StoredBatch
@@ -84,7 +85,7 @@ class ViewScenario(Scenario):
         self.view.follower.progress.now, self.view.follower.as_of = self.now + self.lag_ms, self.now
         target, content = f"{path}?{urlencode(parameters, doseq=True)}", json.dumps(body).encode() if body else b""
         call = ClientRequest(method, target, content, scopes)
-        call.set_precondition(if_match)
+        set_precondition(call, if_match)
         response = asyncio.run(respond_later(self.view, call)) if sends_commands(call) else respond(self.view, call)
         if response.status == 200 and scopes is None:
             check_type(VIEW_TABLE.find(method, path.strip("/")).route, json.loads(response.body))

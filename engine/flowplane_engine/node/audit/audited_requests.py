@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.protocol.earlier_releases import read_method
 from flowplane_engine.protocol.routes.table import RouteTable
 
 if TYPE_CHECKING:
@@ -29,8 +30,8 @@ class AuditedRoutes:
 
     def find(self, method: str, target: str) -> Declaration | None:
         """Return a request's route, if that is audited."""
-        # The view ignores this suffix, even if the client has added it.
-        method = method.removesuffix("-IF")
+        # The view reads the method in this way, even if it was the client that added a suffix.
+        method = read_method(method)
         for table in self._tables:
             if found := table.find(method, table.dialect.read_path(target)):
                 return found.route

@@ -20,7 +20,6 @@ import msgspec
 
 from flowplane_engine.node.audit.audited_requests import AuditedRoutes, is_dry_run
 from flowplane_engine.node.gateway.protocol import GATEWAY_SERVICE, path_of
-from flowplane_engine.node.rest.history_deletions import HALF_DONE
 from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.server import Method
 from flowplane_engine.node.server.http import FileResponder, describe_refusal
@@ -125,7 +124,7 @@ class ChangeJournal:
                 try:
                     response = await handler(request)
                 except Refused as error:
-                    entry.is_refused = error.rpc_status in _REFUSALS and HALF_DONE not in error.detail
+                    entry.is_refused = error.rpc_status in _REFUSALS and not error.is_partly_done
                     raise
                 entry.is_confirmed = True
                 return response
@@ -175,7 +174,7 @@ class ChangeJournal:
                 if response.status < HTTPStatus.BAD_REQUEST:
                     entry.is_confirmed, entry.setting_id = True, _find_setting(operation, path, response)
                 elif response.status < HTTPStatus.INTERNAL_SERVER_ERROR:
-                    entry.is_refused = HALF_DONE.encode() not in response.body
+                    entry.is_refused = not response.is_partly_done
                 return response
         except _NotNoted as error:
             return describe_refusal(error, path)

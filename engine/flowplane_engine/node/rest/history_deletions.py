@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import AskView
 
 _ROUTE: Final = "POST /resources/{key}/deletion"
-HALF_DONE: Final = "The resource is deleted. Repeat this request to delete its history: "
+_HALF_DONE: Final = "The resource is deleted. Repeat this request to delete its history: "
 
 
 def serve_history_deletions(handlers: Handlers, view: AskView) -> Handlers:
@@ -36,16 +36,21 @@ async def _delete(delete: Callable[[Any], Any], view: AskView, request: gateway.
     key = max(request.resourceKey, 0)
     if (batch := await _start_batch(view, key)) is None:
         await delete(gateway.DeleteResourceRequest(resourceKey=key))
-        batch = await _start_batch(view, key, HALF_DONE)
+        batch = await _start_batch(view, key, is_deleted=True)
     return describe_deletion(key, batch)
 
 
-async def _start_batch(view: AskView, key: int, preface: str = "") -> dict[str, str] | None:
+async def _start_batch(view: AskView, key: int, *, is_deleted: bool = False) -> dict[str, str] | None:
     call = ClientRequest("POST", f"{REST_TARGET}{key}?", b"", None, rest_route=_ROUTE)
     try:
         response = await read_view_response(await view(call))
     except Refused as error:
-        is_passing = error.status == HTTPStatus.SERVICE_UNAVAILABLE
-        status = RpcStatus.UNAVAILABLE if is_passing else RpcStatus.FAILED_PRECONDITION
-        raise Refused(f"{preface}{error}", status) from None
-    return msgspec.json.decode(response.body, type=dict[str, str]) if response.status == HTTPStatus.OK else None
+        status = RpcStatus.FAILED_PRECONDITION
+        if error.status == HTTPStatus.SERVICE_UNAVAILABLE:
+            status = RpcStatus.UNAVAILABLE
+        if is_deleted:
+            raise Refused(_HALF_DONE + error.detail, status, is_partly_done=True) from None
+        raise Refused(error.detail, status) from None
+    if response.status != HTTPStatus.OK:
+        return None
+    return msgspec.json.decode(response.body, type=dict[str, str])

@@ -7,7 +7,7 @@ import zlib
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from http import HTTPStatus
-from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
 from flowplane_engine.node.rest.bodies import Body, read_body
@@ -23,9 +23,6 @@ if TYPE_CHECKING:
 
 _Body = TypeVar("_Body", bound=Body)
 AskView: TypeAlias = Callable[[ClientRequest], Awaitable[Response]]
-_EARLIER_VIEW: Final = (
-    "The history still runs an earlier release, which cannot answer this. Try again after the upgrade."
-)
 
 
 @dataclass(frozen=True, slots=True)
@@ -88,8 +85,6 @@ class RestRequest:
 
 async def read_view_response(response: Response) -> HttpResponse:
     """Return what a handler in the view has said. Raises `Refused`."""
-    if response.detail.startswith(f"The view has no '{REST_TARGET}"):
-        raise Refused(_EARLIER_VIEW, HTTPStatus.SERVICE_UNAVAILABLE, title="UNAVAILABLE")
     if response.detail:
         raise Refused(response.detail, HTTPStatus(response.status), title=response.title)
     body = await asyncio.to_thread(zlib.decompress, response.body) if response.is_packed else response.body

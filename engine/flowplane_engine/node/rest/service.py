@@ -31,6 +31,7 @@ from flowplane_engine.node.rest.problems import describe_error
 from flowplane_engine.node.rest.request import RestRequest
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
 from flowplane_engine.node.server.trace_context import IDEMPOTENCY_KEY, TRACEPARENT
+from flowplane_engine.protocol.earlier_releases import COMMON_PARAMETERS
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.routes.declaration import Route
 from flowplane_engine.protocol.routes.dialects import REST_PREFIX, Dialect
@@ -61,8 +62,6 @@ _ROUTERS: Final = (
     user_tasks.route,
 )
 _WHAT_IS_SERVED: Final = 'The manual\'s page "Engine REST routes" lists the operations that it has, and those it lacks.'
-# Release 1.6.0 has accepted these on every route.
-_COMMON_PARAMETERS: Final = ("", "truncateValues")
 
 
 @cache
@@ -190,7 +189,7 @@ def _read_key(text: str) -> int:
 def _read_parameters(query: str, declared: tuple[str, ...]) -> dict[str, str]:
     parameters: dict[str, str] = {}
     for name, value in parse_qsl(query, keep_blank_values=True):
-        if name not in (*_COMMON_PARAMETERS, *declared):
+        if name not in (*COMMON_PARAMETERS, *declared):
             raise Refused(f"There is no query parameter {name[:100]!r}.", RpcStatus.INVALID_ARGUMENT)
         if parameters.setdefault(name, value) != value:
             raise Refused(f"The query parameter {name!r} has several values.", RpcStatus.INVALID_ARGUMENT)

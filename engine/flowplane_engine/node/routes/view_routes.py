@@ -12,6 +12,7 @@ from flowplane_engine.node.rest.service import check_access
 from flowplane_engine.node.routes.control_routes import NO_STORE, ControlRoutes
 from flowplane_engine.node.routes.sender_access import SenderAccess
 from flowplane_engine.node.server.http import HttpResponse, describe_refusal
+from flowplane_engine.protocol.earlier_releases import set_precondition
 from flowplane_engine.protocol.messages import ClientRequest
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
@@ -27,10 +28,6 @@ if TYPE_CHECKING:
     from flowplane_engine.node.view_host.host import ViewHost
 
 _RETRY_SOON: Final = (("retry-after", "1"),)
-_EARLIER_VIEW: Final = (
-    "The history runs an earlier release, which cannot check If-Match. "
-    "Nothing was changed. Try again after the upgrade."
-)
 
 
 class ViewRoutes:
@@ -91,16 +88,11 @@ class ViewRoutes:
         call = ClientRequest(method, head.target.removeprefix(VIEW_PREFIX), body, scopes)
         call.content_type, call.event_headers = head.content_type, head.event_headers
         call.idempotency_key = head.idempotency_key
-        call.set_precondition(head.if_match)
+        set_precondition(call, head.if_match)
         try:
             response = await self._view.request(call)
         except Refused as error:
             return describe_refusal(error, head.target)
-        # Only an earlier view refuses a method that it lists as allowed.
-        if call.if_match and response.status == HTTPStatus.METHOD_NOT_ALLOWED and method in response.detail:
-            return describe_refusal(
-                Refused(_EARLIER_VIEW, HTTPStatus.SERVICE_UNAVAILABLE, title="NOT_CURRENT"), head.target
-            )
         if response.detail:
             status = HTTPStatus(response.status)
             headers = _RETRY_SOON if status is HTTPStatus.TOO_MANY_REQUESTS else ()

@@ -75,12 +75,13 @@ def _find_event(fields: Mapping[bytes, bytes]) -> tuple[tuple[str, str], ...]:
 
 
 class HttpResponse(NamedTuple):
-    """An HTTP response."""
+    """An HTTP response. `is_partly_done` comes from a `Refused`, and is not sent."""
 
     status: HTTPStatus
     body: bytes = b""
     content_type: str = "application/json"
     headers: tuple[tuple[str, str], ...] = ()
+    is_partly_done: bool = False
 
     def list_headers(self) -> list[tuple[str, str]]:
         """Return all headers, including those that describe the body."""
@@ -98,7 +99,8 @@ def describe_refusal(refusal: Refused, target: str) -> HttpResponse:
         "detail": refusal.detail,
         "instance": target.partition("?")[0],
     }
-    return HttpResponse(refusal.status, json.dumps(problem).encode(), "application/problem+json", refusal.headers)
+    body = json.dumps(problem).encode()
+    return HttpResponse(refusal.status, body, "application/problem+json", refusal.headers, refusal.is_partly_done)
 
 
 # Gets a request's body, and raises nothing. Its task is cancelled when the client leaves.

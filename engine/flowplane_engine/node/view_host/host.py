@@ -18,6 +18,7 @@ from flowplane_engine.node.view_host.view_keeper import TICK_SECONDS, ViewKeeper
 from flowplane_engine.node.view_host.worker_presence import WorkerPresence
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import NO_WEBHOOK, InboundResponse
+from flowplane_engine.protocol.earlier_releases import read_any_response
 from flowplane_engine.protocol.event_log import Appended, Counted
 from flowplane_engine.protocol.history import ReadCheckpoint
 from flowplane_engine.protocol.messages import ClientRequest, InboundRequest, Presence, Response
@@ -142,7 +143,7 @@ class ViewHost:
         if call.rest_route:
             # An application's bursts wait in a queue of their own, so that they do not block the console.
             async with asyncio.timeout(2 * RESPONSE_SECONDS), self._searches:
-                return messages.read_response(await self._ask_active(call))
+                return read_any_response(call, await self._ask_active(call))
         if call.brings_events:
             if self._node.layout.is_cluster:
                 election = await self._wait_for_generation()
@@ -157,7 +158,7 @@ class ViewHost:
             raise Unavailable("The history is busy.")
         self._requests += 1
         try:
-            return messages.read_response(await self._ask_active(call))
+            return read_any_response(call, await self._ask_active(call))
         finally:
             self._requests -= 1
 

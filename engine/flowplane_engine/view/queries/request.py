@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Final, Generic, Protocol, TypeAlias, TypeVar
 
 import msgspec
 
+from flowplane_engine.protocol.earlier_releases import NODE_DROPS_IF_MATCH
 from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Request
 from flowplane_engine.protocol.types import Json
@@ -27,10 +28,6 @@ if TYPE_CHECKING:
 
 # A proxy that compresses a response makes its tag weak, or appends the encoding.
 _ETAG: Final = re.compile(r'(?:W/)?"([^"]*?)(?:-+(?:gzip|br|zstd|deflate))?"')
-_EARLIER_NODE: Final = (
-    "The request came through a node of an earlier release, which drops If-Match. Nothing was changed. "
-    "Try again, at the latest after the upgrade."
-)
 
 
 def not_found(detail: str) -> Refused:
@@ -101,7 +98,7 @@ class FeatureRequest(Request, Generic[_View_co]):
     def check_etag(self, etag: str | None) -> None:
         """Raise `Refused` if `If-Match` names another revision. Something that does not exist has no `etag`."""
         if self.if_match is None:
-            raise Refused(_EARLIER_NODE, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
+            raise Refused(NODE_DROPS_IF_MATCH, HTTPStatus.SERVICE_UNAVAILABLE, "NOT_CURRENT")
         if not self.if_match:
             return
         given = [it.strip() for it in self.if_match if it.strip()]

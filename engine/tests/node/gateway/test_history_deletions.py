@@ -7,6 +7,7 @@ from unittest.mock import AsyncMock
 import pytest
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.rest.history_deletions import serve_history_deletions
+from flowplane_engine.node.server.http import describe_refusal
 from flowplane_engine.protocol.messages import Response
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 
@@ -20,4 +21,5 @@ def test_a_failure_before_and_after_the_deletion_can_be_retried(answers, message
         asyncio.run(handlers["DeleteResource"](gateway.DeleteResourceRequest(deleteHistory=True)))
 
     assert raised.value.detail.startswith(message)
+    assert describe_refusal(raised.value, "/").is_partly_done == bool(answers)
     assert (raised.value.rpc_status, delete.await_count) == (RpcStatus.UNAVAILABLE, answers)
