@@ -31,6 +31,7 @@ class Rule(NamedTuple):
     """How one operation is audited.
 
     Attributes:
+        sentence: what the audit page shows for the action. Its subject is the event's actor.
         of_request: what is known even if the view does not confirm. It gets the body, and the path's part as `id`.
         of_response: what is added once the view has.
         needs: a permission besides the route's scopes.
@@ -38,6 +39,7 @@ class Rule(NamedTuple):
     """
 
     action: str
+    sentence: str
     of_request: Callable[[Json], Changes] = lambda _: {}
     of_response: Callable[[Json], Changes] = lambda _: {}
     needs: Permission | None = None
@@ -83,65 +85,81 @@ def _count_erased(report: Json) -> Changes:
 # A webhook's messages show what the view does, and the responses about a monitor show its figures.
 _READ = Permission.WORKFLOWS_READ
 RULES = {
-    "start_repair": Rule("cluster.repair_started", lambda body: _type_of(body["action"]), _summarize),
-    "stop_repair": Rule("cluster.repair_stopped", of_response=_summarize),
-    "rebuild_view": Rule("cluster.view_rebuilt"),
-    "create_webhook": Rule("cluster.webhook_created", of_response=_id_of("webhook"), needs=_READ),
-    "change_webhook": Rule("cluster.webhook_changed", _id_of("webhook")),
-    "rotate_webhook_secret": Rule("cluster.webhook_secret_rotated", _id_of("webhook")),
-    "delete_webhook": Rule("cluster.webhook_deleted", _id_of("webhook")),
-    "test_webhook": Rule("cluster.webhook_tested", _id_of("webhook")),
-    "replay_delivery": Rule("cluster.delivery_replayed", of_response=_id_of("webhook", "webhook_id")),
-    "create_export": Rule("cluster.export_created", of_response=_id_of("export")),
-    "change_export": Rule("cluster.export_changed", _id_of("export")),
-    "rotate_export_secret": Rule("cluster.export_secret_rotated", _id_of("export")),
-    "delete_export": Rule("cluster.export_deleted", _id_of("export")),
-    "claim_task": Rule("cluster.task_claimed"),
-    "release_task": Rule("cluster.task_released"),
-    "assign_task": Rule("cluster.task_assigned"),
-    "change_task": Rule("cluster.task_changed"),
-    "complete_task": Rule("cluster.task_completed"),
-    "create_source": Rule("cluster.source_created", of_response=_id_of("source")),
-    "change_source": Rule("cluster.source_changed", _id_of("source")),
-    "delete_source": Rule("cluster.source_deleted", _id_of("source")),
-    "create_sender_key": Rule("cluster.sender_key_created", of_response=_id_of("sender_key")),
-    "change_sender_key": Rule("cluster.sender_key_changed", _id_of("sender_key")),
-    "delete_sender_key": Rule("cluster.sender_key_revoked", _id_of("sender_key")),
-    "try_decision": Rule("cluster.decision_tried", needs=_READ),
-    "change_connectors": Rule("cluster.connectors_switched"),
-    "store_connector_secret": Rule("cluster.connector_secret_stored"),
-    "delete_connector_secret": Rule("cluster.connector_secret_deleted"),
+    "start_repair": Rule(
+        "cluster.repair_started", "Started a batch operation", lambda body: _type_of(body["action"]), _summarize
+    ),
+    "stop_repair": Rule("cluster.repair_stopped", "Stopped a batch operation", of_response=_summarize),
+    "rebuild_view": Rule("cluster.view_rebuilt", "Rebuilt a cluster’s history"),
+    "create_webhook": Rule("cluster.webhook_created", "Created a webhook", of_response=_id_of("webhook"), needs=_READ),
+    "change_webhook": Rule("cluster.webhook_changed", "Changed a webhook", _id_of("webhook")),
+    "rotate_webhook_secret": Rule("cluster.webhook_secret_rotated", "Rotated a webhook’s secret", _id_of("webhook")),
+    "delete_webhook": Rule("cluster.webhook_deleted", "Deleted a webhook", _id_of("webhook")),
+    "test_webhook": Rule("cluster.webhook_tested", "Sent a test to a webhook", _id_of("webhook")),
+    "replay_delivery": Rule(
+        "cluster.delivery_replayed", "Replayed a webhook’s delivery", of_response=_id_of("webhook", "webhook_id")
+    ),
+    "create_export": Rule("cluster.export_created", "Set up an export", of_response=_id_of("export")),
+    "change_export": Rule("cluster.export_changed", "Changed an export", _id_of("export")),
+    "rotate_export_secret": Rule("cluster.export_secret_rotated", "Rotated an export’s secret", _id_of("export")),
+    "delete_export": Rule("cluster.export_deleted", "Removed an export", _id_of("export")),
+    "claim_task": Rule("cluster.task_claimed", "Claimed a task"),
+    "release_task": Rule("cluster.task_released", "Released a task"),
+    "assign_task": Rule("cluster.task_assigned", "Handed a task over"),
+    "change_task": Rule("cluster.task_changed", "Changed a task’s due date or priority"),
+    "complete_task": Rule("cluster.task_completed", "Completed a task"),
+    "create_source": Rule("cluster.source_created", "Added a Kafka source", of_response=_id_of("source")),
+    "change_source": Rule("cluster.source_changed", "Changed a Kafka source", _id_of("source")),
+    "delete_source": Rule("cluster.source_deleted", "Removed a Kafka source", _id_of("source")),
+    "create_sender_key": Rule("cluster.sender_key_created", "Created a sender key", of_response=_id_of("sender_key")),
+    "change_sender_key": Rule("cluster.sender_key_changed", "Changed a sender key", _id_of("sender_key")),
+    "delete_sender_key": Rule("cluster.sender_key_revoked", "Revoked a sender key", _id_of("sender_key")),
+    "try_decision": Rule("cluster.decision_tried", "Tried a decision", needs=_READ),
+    "change_connectors": Rule("cluster.connectors_switched", "Switched a cluster’s connectors on or off"),
+    "store_connector_secret": Rule("cluster.connector_secret_stored", "Saved a secret for connectors"),
+    "delete_connector_secret": Rule("cluster.connector_secret_deleted", "Deleted a secret for connectors"),
     # The editor saves by itself, and audit events are never deleted.
-    "store_draft": Rule("cluster.draft_stored", needs=Permission.MODELS_WRITE, once_within=timedelta(hours=1)),
-    "rename_draft": Rule("cluster.draft_renamed", needs=Permission.MODELS_WRITE),
-    "delete_draft": Rule("cluster.draft_deleted", needs=Permission.MODELS_WRITE),
-    "create_monitor": Rule("cluster.monitor_created", needs=_READ),
-    "change_monitor": Rule("cluster.monitor_changed", needs=_READ),
-    "delete_monitor": Rule("cluster.monitor_deleted", needs=_READ),
-    "store_monitor_model": Rule("cluster.monitor_model_stored", needs=_READ),
-    "delete_monitor_model": Rule("cluster.monitor_model_deleted", needs=_READ),
+    "store_draft": Rule(
+        "cluster.draft_stored", "Saved a model’s draft", needs=Permission.MODELS_WRITE, once_within=timedelta(hours=1)
+    ),
+    "rename_draft": Rule("cluster.draft_renamed", "Renamed a model’s draft", needs=Permission.MODELS_WRITE),
+    "delete_draft": Rule("cluster.draft_deleted", "Deleted a model’s draft", needs=Permission.MODELS_WRITE),
+    "create_monitor": Rule("cluster.monitor_created", "Created a monitor", needs=_READ),
+    "change_monitor": Rule("cluster.monitor_changed", "Changed a monitor", needs=_READ),
+    "delete_monitor": Rule("cluster.monitor_deleted", "Deleted a monitor", needs=_READ),
+    "store_monitor_model": Rule("cluster.monitor_model_stored", "Uploaded a monitor’s model", needs=_READ),
+    "delete_monitor_model": Rule("cluster.monitor_model_deleted", "Removed a monitor’s model", needs=_READ),
     # A higher limit lifts a guard.
-    "set_engine_limits": Rule("cluster.limits_changed", needs=Permission.CLUSTERS_DELETE),
-    "change_retention": Rule("cluster.retention_changed", needs=Permission.CLUSTERS_DELETE),
-    "start_erasure": Rule("cluster.data_erased", of_response=_count_erased, needs=Permission.CLUSTERS_DELETE),
-    "delete_erasure": Rule("cluster.erasure_deleted", _id_of("erasure"), needs=Permission.CLUSTERS_DELETE),
-    "choose_business_key": Rule("cluster.business_key_chosen"),
-    "deploy_models": Rule("cluster.models_deployed", of_response=_count_new, needs=Permission.MODELS_WRITE),
-    "delete_resource": Rule("cluster.model_deleted", needs=Permission.MODELS_WRITE),
-    "start_instance": Rule("cluster.instance_started"),
-    "publish_message": Rule("cluster.message_published"),
-    "broadcast_signal": Rule("cluster.signal_broadcast"),
-    "complete_job": Rule("cluster.job_completed"),
-    "fail_job": Rule("cluster.job_failed"),
-    "throw_job_error": Rule("cluster.job_error_thrown"),
-    "trigger_event": Rule("cluster.event_triggered"),
-    "add_sample": Rule("cluster.sample_added", needs=Permission.MODELS_WRITE),
-    "remove_sample": Rule("cluster.sample_removed", needs=Permission.MODELS_WRITE),
-    "pause_process": Rule("cluster.process_paused"),
-    "resume_process": Rule("cluster.process_resumed"),
-    "cancel_process_instances": Rule("cluster.instances_cancelled", of_response=_count),
-    "upload_document": Rule("cluster.document_uploaded"),
-    "upload_task_document": Rule("cluster.document_uploaded"),
-    "delete_documents": Rule("cluster.documents_deleted", of_response=_count),
-    "delete_messages": Rule("cluster.messages_deleted", of_response=_count),
+    "set_engine_limits": Rule("cluster.limits_changed", "Changed a cluster’s limits", needs=Permission.CLUSTERS_DELETE),
+    "change_retention": Rule(
+        "cluster.retention_changed", "Changed how long a cluster keeps its history", needs=Permission.CLUSTERS_DELETE
+    ),
+    "start_erasure": Rule(
+        "cluster.data_erased", "Erased workflow data", of_response=_count_erased, needs=Permission.CLUSTERS_DELETE
+    ),
+    "delete_erasure": Rule(
+        "cluster.erasure_deleted", "Deleted an erasure’s report", _id_of("erasure"), needs=Permission.CLUSTERS_DELETE
+    ),
+    "choose_business_key": Rule("cluster.business_key_chosen", "Chose the business key of a process"),
+    "deploy_models": Rule(
+        "cluster.models_deployed", "Deployed models", of_response=_count_new, needs=Permission.MODELS_WRITE
+    ),
+    "delete_resource": Rule("cluster.model_deleted", "Deleted a version of a model", needs=Permission.MODELS_WRITE),
+    "start_instance": Rule("cluster.instance_started", "Started an instance"),
+    "publish_message": Rule("cluster.message_published", "Published a message"),
+    "broadcast_signal": Rule("cluster.signal_broadcast", "Broadcast a signal"),
+    "complete_job": Rule("cluster.job_completed", "Completed a job"),
+    "fail_job": Rule("cluster.job_failed", "Failed a job"),
+    "throw_job_error": Rule("cluster.job_error_thrown", "Threw an error from a job"),
+    "trigger_event": Rule("cluster.event_triggered", "Triggered a waiting timer, message or signal"),
+    "add_sample": Rule("cluster.sample_added", "Added the sample shop", needs=Permission.MODELS_WRITE),
+    "remove_sample": Rule("cluster.sample_removed", "Removed the sample shop", needs=Permission.MODELS_WRITE),
+    "pause_process": Rule("cluster.process_paused", "Paused a process"),
+    "resume_process": Rule("cluster.process_resumed", "Resumed a process"),
+    "cancel_process_instances": Rule(
+        "cluster.instances_cancelled", "Cancelled the instances of a process", of_response=_count
+    ),
+    "upload_document": Rule("cluster.document_uploaded", "Uploaded a document"),
+    "upload_task_document": Rule("cluster.document_uploaded", "Uploaded a document"),
+    "delete_documents": Rule("cluster.documents_deleted", "Deleted documents", of_response=_count),
+    "delete_messages": Rule("cluster.messages_deleted", "Deleted buffered messages", of_response=_count),
 }

@@ -27,7 +27,7 @@ from provisioning.workflows.task_people import identify
 from tenants import tokens
 from tenants.actor import Actor
 from tenants.errors import IdempotencyMismatch
-from tenants.roles import VIEW_SCOPES
+from tenants.roles import Permission
 
 # A new token's statement also keeps the transaction from being idle for too long.
 _REUSE_SECONDS = 10
@@ -134,14 +134,25 @@ def send(
     if response.status == HTTPStatus.OK and isinstance(answer := response.content, dict):
         return answer | {"is_replay": True} if response.is_replay else answer
     if response.status == HTTPStatus.FORBIDDEN:
-        # The callers have checked the route's own scopes. The view names a further one that the content needs.
-        for scope in VIEW_SCOPES:
-            if scope in str(response.content):
-                actor.require(scope)
+        _require_permissions(actor, route, response)
     failure = _error_of(response, is_change=is_change)
     restart = _explain_restart(cluster, f"the view's endpoint responded with {response.status}")
     is_down = isinstance(failure, ViewUnreachable) and response.status != HTTPStatus.UNAUTHORIZED
     raise restart if restart and is_down else failure
+
+
+def _require_permissions(actor: Actor, route: ViewRoute, response: NodeResponse) -> None:
+    """Raise `NotPermitted` with the permission for whose lack the engine has refused a request."""
+    problem = response.content
+    if not isinstance(problem, dict) or problem.get("title") != "PERMISSION_DENIED":
+        return
+    for scope in route.scopes:
+        actor.require(Permission(scope))
+    # The actor may use the route, so the content is the reason: a model has connectors, or a request reveals variables.
+    if route.id == "get_resource":
+        actor.require(Permission.WORKFLOWS_WRITE)
+    else:
+        actor.require(Permission.VARIABLES_READ)
 
 
 def _explain_restart(cluster: ClusterDetail, internal: str) -> Restarting | None:

@@ -12,14 +12,21 @@ from django.db import transaction
 
 from common.errors import Conflict, InvalidRequest, NotFound
 from provisioning import policy
-from provisioning.domain.releases import FIRST_RELEASE_WITH, Feature, supports
-from provisioning.errors import NoView, OutcomeUnknown
+from provisioning.domain.releases import Feature, supports
+from provisioning.errors import OutcomeUnknown
 from provisioning.selectors import ClusterDetail
 from provisioning.workflows.audit_rules import RULES
 from provisioning.workflows.calls import encode, send
 from provisioning.workflows.contract import ROUTES, Json, ViewRoute, members_of
+from provisioning.workflows.earlier_releases import (
+    channels_refusal,
+    check_members,
+    check_precondition,
+    complete_dry_run,
+    kind_refusal,
+)
 from provisioning.workflows.erasures import add_backups
-from provisioning.workflows.filters import check_filter, list_samples, read_conditions
+from provisioning.workflows.filters import check_filter
 from provisioning.workflows.reads import query
 from provisioning.workflows.task_people import check_assignee
 from tenants import audit
@@ -51,13 +58,13 @@ def change(
     if operation == "create_webhook" and content.keys() & {"kind", "headers", "routing_key"}:
         policy.enforce(channels_refusal(cluster))
     if operation in ("start_repair", "complete_task", "start_instance"):
-        _check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})
+        check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)
     if operation == "start_erasure":
         return add_backups(actor, cluster, _run(actor, cluster, route, "", content | {"requested_by": actor.label}))
     if operation in ("create_export", "create_source", "store_connector_secret"):
-        _check_members(cluster, route.kinds[content["kind"]]["body"] if route.kinds else route.body, content)
+        check_members(cluster, route.kinds[content["kind"]]["body"] if route.kinds else route.body, content)
     if operation == "assign_task":
         content["assignee"] = check_assignee(actor, cluster.row.pk, content["assignee"])
     if operation == "delete_erasure":
@@ -68,7 +75,7 @@ def change(
         route,
         str(name),
         content,
-        _check_precondition(cluster, route, if_match),
+        check_precondition(cluster, route, if_match),
         idempotency_key=idempotency_key,
     )
 
@@ -76,22 +83,6 @@ def change(
 def list_permissions(route: ViewRoute) -> list[Permission]:
     """Return all that a route needs."""
     return [*map(Permission, route.scopes), *filter(None, [] if route.method == "GET" else [RULES[route.id].needs])]
-
-
-def kind_refusal(cluster: ClusterDetail, operation: str, kind: str) -> NoView | None:
-    """Return why the cluster's release lacks a kind of export that has come after the first ones, or None."""
-    since = ROUTES[operation].kinds[kind]["since"]
-    if since == ROUTES[operation].since or not cluster.situation.is_managed:
-        return None
-    return policy.release_refusal(cluster.situation.release, since, f"exports no {kind}")
-
-
-def channels_refusal(cluster: ClusterDetail) -> NoView | None:
-    """Return why the cluster's release has only plain webhooks, or None."""
-    if not cluster.situation.is_managed:
-        return None
-    lack = "has only plain webhooks without headers"
-    return policy.release_refusal(cluster.situation.release, FIRST_RELEASE_WITH[Feature.ALERT_CHANNELS], lack)
 
 
 def _check_name(route: ViewRoute, name: str) -> None:
@@ -106,31 +97,6 @@ def _check_no_backup_has(actor: Actor, cluster: ClusterDetail, erasure_id: str) 
     actor.require(Permission.CLUSTERS_READ)
     if not query(actor, cluster, f"erasures/{quote(erasure_id, safe='', errors='replace')}")["backups"]["is_clean"]:
         raise Conflict("The log or a backup may still have the data, so a restore needs this erasure. See its report.")
-
-
-def _check_members(cluster: ClusterDetail, request: str, given: Json) -> None:
-    """An earlier engine would only say that it does not know a member."""
-    for name, member in members_of(request).items():
-        if name in given and "since" in member:
-            policy.enforce(policy.release_refusal(cluster.situation.release, member["since"], f"has no “{name}” here"))
-        if "ref" in member and isinstance(given.get(name), dict):
-            _check_members(cluster, member["ref"], given[name])
-
-
-def _check_precondition(cluster: ClusterDetail, route: ViewRoute, if_match: str | None) -> str | None:
-    """Return the `If-Match` to send. An earlier engine would ignore it, also one whose upgrade has not finished."""
-    if if_match is None or not route.if_match_since:
-        return None
-    if not re.fullmatch(r"[\t -~]{1,2000}", if_match):
-        raise InvalidRequest("If-Match must be *, or ETags with their quotes. Nothing was changed.", field="If-Match")
-    rollout = cluster.situation.rollout
-    previous = rollout.previous_release if rollout and not rollout.is_committed else ""
-    for release in filter(None, (cluster.situation.release, previous)):
-        if refusal := policy.release_refusal(release, route.if_match_since, "cannot check If-Match"):
-            if if_match.strip() == "*":  # every engine checks that the setting exists
-                return None
-            raise refusal
-    return if_match
 
 
 def _run(
@@ -177,14 +143,12 @@ def _run(
 
 
 def _start_repair(actor: Actor, cluster: ClusterDetail, route: ViewRoute, body: Json) -> Json:
-    """Repair in the actor's name. Engines before 1.7.0 only count in a dry run, and refuse a `preview_id`."""
+    """Repair in the actor's name. Engines before 1.7.0 refuse a `preview_id`, even if it is null."""
     wanted = body.get("filter", {})
     check_filter(cluster.situation.release, wanted, "InstanceFilter")
     if body.get("preview_id") is None:
         body.pop("preview_id", None)
     response = _run(actor, cluster, route, "", body | {"requested_by": actor.label})
     if body.get("dry_run") and "samples" not in response:
-        has_samples = wanted and response["instance_count"] and Permission.WORKFLOWS_READ in actor.permissions
-        response["samples"] = list_samples(partial(query, actor, cluster), wanted) if has_samples else []
-        response |= {"conditions": [it.describe() for it in read_conditions(wanted)], "preview_id": None}
+        complete_dry_run(actor, cluster, wanted, response)
     return response

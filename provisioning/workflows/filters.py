@@ -1,8 +1,8 @@
-"""Checks a filter before a view gets it, and adds to a dry run what earlier engine releases leave out."""
+"""Checks a filter before a view gets it."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 from common.errors import InvalidRequest
@@ -10,9 +10,6 @@ from flowplane_shared.conditions import InvalidCondition, VariableCondition, par
 from provisioning import policy
 from provisioning.domain.releases import Feature, supports
 from provisioning.workflows.contract import members_of
-
-_SAMPLES = 5
-_MAX_VALUE_LENGTH = 200
 
 
 def tells_errors_apart(release: str) -> bool:
@@ -37,16 +34,3 @@ def read_conditions(wanted: Mapping[str, Any]) -> list[VariableCondition]:
         return [parse_condition(text) for text in ([given] if isinstance(given, str) else given)]
     except InvalidCondition as error:
         raise InvalidRequest(str(error), field="variable") from None
-
-
-def list_samples(query: Callable[..., dict[str, Any]], wanted: Mapping[str, Any]) -> list[dict[str, Any]]:
-    """Return the oldest running instances that match, each with the variables that the filter names."""
-    names = {condition.variable for condition in read_conditions(wanted)}
-    samples = query("instances", {"state": "active", **wanted, "order": "asc", "limit": _SAMPLES})["items"]
-    for sample in samples:
-        # So many values of the largest size fit into one answer.
-        variables = query(f"instances/{sample['key']}/variables", {"limit": 50})["items"] if names else []
-        sample["variables"] = [
-            {"name": it["name"], "value": it["value"][:_MAX_VALUE_LENGTH]} for it in variables if it["name"] in names
-        ]
-    return list(samples)

@@ -16,7 +16,7 @@ from console.workflows.probes import render_with_probe
 from flowplane_shared.notices import SERVICES
 from provisioning import selectors, services
 from provisioning.errors import ViewUnavailable
-from provisioning.workflows.changes import channels_refusal
+from provisioning.workflows.earlier_releases import channels_refusal
 from tenants.roles import Permission
 
 _MESSAGES = {

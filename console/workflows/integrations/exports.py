@@ -16,8 +16,8 @@ from console.workflows.page import Json, ViewPage, find_item, view_page
 from console.workflows.probes import redirect_with_probe, render_with_probe
 from provisioning import policy
 from provisioning.errors import NoView
-from provisioning.workflows.changes import kind_refusal
 from provisioning.workflows.download import download
+from provisioning.workflows.earlier_releases import kind_refusal
 from tenants.roles import Permission
 
 
