@@ -31,7 +31,7 @@ def build_contract() -> Json:
     responses = Schemas(of_responses=True)
     responses.add(Freshness)
     routes: list[Route[Any]] = [*VIEW_TABLE.routes, *control_routes.list_routes()]
-    described = {it.handler.__name__: _describe(it, requests, responses) for it in routes}
+    described = {route.handler.__name__: _describe(route, requests, responses) for route in routes}
     assert len(described) == len(routes), "Two handlers have the same name."
     return {"routes": described, "requests": requests.objects, "responses": responses.objects}
 
@@ -58,7 +58,9 @@ def _describe(route: Route[Any], requests: Schemas, responses: Schemas) -> Json:
     if query := route.types.get("query"):
         described["query"] = requests.add(query)
     if isinstance(body := route.types.get("body", route.own_body), dict):
-        described["kinds"] = {kind: {"body": requests.add(it), "since": it.first_release} for kind, it in body.items()}
+        described["kinds"] = {
+            kind: {"body": requests.add(struct), "since": struct.first_release} for kind, struct in body.items()
+        }
     elif body:
         described["body"] = requests.add(body)
     return described

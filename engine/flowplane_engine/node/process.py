@@ -77,7 +77,7 @@ class NodeParts(NamedTuple):
     erasures: ErasureCopy
     archiver: Archiver
     backups: BackupRoutes
-    seal: FreezeKeeper
+    freeze: FreezeKeeper
     fence: Fence
     sharing: AccessSharing
 
@@ -101,26 +101,32 @@ def connect_parts(
     """Build a node. Only a single one uses the clock: a cluster agrees on its time."""
     versions = DataVersions(folder.path)
     node = _make_node(settings, folder, versions, log_server, clock)
-    documents = EntryStore(node, Cipher(settings.sealing_keys), folder.path)
+    entries = EntryStore(node, Cipher(settings.sealing_keys), folder.path)
     interval = settings.archive_interval_seconds
-    revocations, journal = Revocations(folder.path), ChangeJournal(folder.path)
-    verifier, handlers = _make_verifier(settings, revocations), StartThrottle(node).wrap(node_handlers(node))
+    revocations = Revocations(folder.path)
+    journal = ChangeJournal(folder.path)
+    verifier = _make_verifier(settings, revocations)
+    handlers = StartThrottle(node).wrap(node_handlers(node))
     authorize = verifier.authorize if verifier else None
-    resources, events = ResourceMeter(node, folder.path), EventLog(node, waits_for_archive=bool(interval))
-    purges = Purges(node, events, documents, handlers, RestService(handlers, node).route)
+    resources = ResourceMeter(node, folder.path)
+    events = EventLog(node, waits_for_archive=bool(interval))
+    purges = Purges(node, events, entries, handlers, RestService(handlers, node).route)
     commands = serve_task_work(handlers, purges.route)
     erasures = ErasureCopy(settings, versions)
     keeper = ViewKeeper(
         node,
         settings,
         versions,
-        Services(resources, serve_manual_steps(handlers, commands), documents, events, erasures),
+        Services(resources, serve_manual_steps(handlers, commands), entries, events, erasures),
     )
     view = ViewHost(node, keeper, events, has_view=settings.has_view, token_version=max(settings.token_versions))
-    view_data = ViewData(node, documents, events, BackupSource(node, keeper))
+    view_data = ViewData(node, entries, events, BackupSource(node, keeper))
     writer = BackupWriter(node, versions, settings, view_data, erasures)
-    archiver, backups = Archiver(node, writer, interval), BackupRoutes(node, writer, versions, settings)
+    archiver = Archiver(node, writer, interval)
+    backups = BackupRoutes(node, writer, versions, settings)
+    ask_view = None
     if settings.has_view:
+        ask_view = view.request
         handlers = serve_history_deletions(view.presence.watch(handlers), view.request)
         handlers = hold_downloads(handlers, view.request, erasures.may_be_undone)
     handlers = warn_while_off(handlers, view.runs_connectors)
@@ -128,13 +134,13 @@ def connect_parts(
         handlers,
         node,
         authorize,
-        view.request if settings.has_view else None,
+        ask_view,
         is_test=settings.is_test,
         audiences=(settings.audience, *settings.earlier_audiences),
     )
     http = ViewRoutes(
         view,
-        ControlRoutes(node, resources, handlers, view.runs_connectors, view.request if settings.has_view else None),
+        ControlRoutes(node, resources, handlers, view.runs_connectors, ask_view),
         node,
         verifier.read_scopes if verifier else None,
         find_archived_ends=archiver.find_archived_ends,
@@ -150,28 +156,30 @@ def connect_parts(
     sharing = AccessSharing(node, revocations, journal, access)
     fence = Fence(node, settings)
     writer.on_replaced = fence.ask_now
-    seal = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
-    status = NodeStatus(node, versions, archiver, view, seal, access)
-    management = ManagementServer([*status.routes, *backups.routes, *seal.routes, *access.routes, *node.routes])
-    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing)
+    freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)
+    status = NodeStatus(node, versions, archiver, view, freeze, access)
+    management = ManagementServer([*status.routes, *backups.routes, *freeze.routes, *access.routes, *node.routes])
+    return NodeParts(node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing)
 
 
 async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[], asyncio.Event]) -> None:
     """Run a node until the event of `watch_stop` is set. Raises `CannotRun`."""
-    node, server, management, view, keeper, erasures, archiver, backups, seal, fence, sharing = parts
+    node, server, management, view, keeper, erasures, archiver, backups, freeze, fence, sharing = parts
     await fence.start()
     await management.start(settings.management)
-    await seal.start()
+    await freeze.start()
     if settings.layout.has_log_server and not settings.is_test:
         warn_if_outdated()
     running = asyncio.create_task(node.run())
-    listening, fencing = asyncio.create_task(seal.run()), asyncio.create_task(fence.run())
+    listening = asyncio.create_task(freeze.run())
+    fencing = asyncio.create_task(fence.run())
     stopped = watch_stop()
     for task in (running, listening, fencing):
         task.add_done_callback(lambda _: stopped.set())
     archiver.start()
     releasing = asyncio.create_task(_release_clients_when_cut_off(node, server))
-    viewing, telling = asyncio.create_task(view.run()), asyncio.create_task(sharing.run())
+    viewing = asyncio.create_task(view.run())
+    telling = asyncio.create_task(sharing.run())
     copying = asyncio.create_task(erasures.run(lambda: keeper.child.is_active and not node.is_held))
     try:
         await stopped.wait()
@@ -191,10 +199,16 @@ async def run_parts(parts: NodeParts, settings: Settings, watch_stop: Callable[[
         telling.cancel()
         await asyncio.wait([viewing, copying])
         backups.cancel()
-        await asyncio.gather(archiver.stop(), *([] if node.replaced_by else [erasures.finish()]))
+        stopping = [archiver.stop()]
+        if not node.replaced_by:
+            stopping.append(erasures.finish())
+        await asyncio.gather(*stopping)
         node.stop()
-        # The other nodes are leaving too, so the last batch may find no log.
-        await (asyncio.wait([running], timeout=GRACE_SECONDS) if node.replaced_by else running)
+        if node.replaced_by:
+            # The other nodes are leaving too, so the last batch may find no log.
+            await asyncio.wait([running], timeout=GRACE_SECONDS)
+        else:
+            await running
         management.stop()
 
 

@@ -1,4 +1,4 @@
-"""Reads and refuses the requests below /view/v1, whether the view answers them or a node."""
+"""Names the scopes of tokens, and reads the requests below /view/v1, whether the view answers them or a node."""
 
 from __future__ import annotations
 
@@ -44,7 +44,9 @@ class Scope(StrEnum):
 def require_any(granted: frozenset[str] | None, accepted: tuple[Scope, ...]) -> None:
     """Raise `Refused` unless a token has one of the accepted scopes. None stands for a token without scopes."""
     if granted is not None and granted.isdisjoint(accepted):
-        lack = f"lacks the scope {' or '.join(accepted)}" if accepted else "has scopes, and none covers this call"
+        lack = "has scopes, and none covers this call"
+        if accepted:
+            lack = f"lacks the scope {' or '.join(accepted)}"
         raise Refused(f"The access token {lack}.", RpcStatus.PERMISSION_DENIED)
 
 
@@ -67,9 +69,10 @@ class Request:
     @property
     def actor_id(self) -> str | None:
         """The id of the user or API credential for which Flowplane asks, or a cluster credential's client id."""
-        return next(
-            (it.removeprefix(ACTOR_PREFIX)[:64] for it in self.scopes or () if it.startswith(ACTOR_PREFIX)), None
-        )
+        for scope in self.scopes or ():
+            if scope.startswith(ACTOR_PREFIX):
+                return scope.removeprefix(ACTOR_PREFIX)[:64]
+        return None
 
     def may(self, scope: Scope) -> bool:
         """Return whether the token has this scope."""
@@ -85,9 +88,12 @@ class Request:
         values: Json = {}
         for name, given in self.parameters.items():
             if name not in known:
-                others = f", only: {', '.join(known)}" if known else ". This request takes no query parameters"
+                others = ". This request takes no query parameters"
+                if known:
+                    others = f", only: {', '.join(known)}"
                 raise Refused(f"There is no parameter {name[:100]!r} here{others}.")
-            texts, is_list = [text.strip() for text in given if text.strip()], known[name].default_factory is list
+            texts = [text.strip() for text in given if text.strip()]
+            is_list = known[name].default_factory is list
             if len(texts) > 1 and not is_list:
                 raise Refused(f"The parameter {name!r} is given more than once.")
             if texts:
@@ -109,7 +115,7 @@ class Request:
 
 
 def _refuse_repeats(members: list[tuple[str, Any]]) -> None:
-    """Only the last one would count, so a filter would lose a condition."""
+    """Of repeated members only the last one would count, so a filter would lose a condition."""
     seen = set()
     for name, _ in members:
         if name in seen:

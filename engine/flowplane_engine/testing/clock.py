@@ -15,7 +15,9 @@ class MovableClock(EngineClock):
 
     def read_ms(self) -> int:
         """Return the milliseconds since 1970."""
-        return self._offset_ms if self.is_pinned else self._offset_ms + super().read_ms()
+        if self.is_pinned:
+            return self._offset_ms
+        return self._offset_ms + super().read_ms()
 
     def continue_from(self, time_ms: int) -> None:
         """Ignore the log's times, which all come from this clock."""

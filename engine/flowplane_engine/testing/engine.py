@@ -69,7 +69,8 @@ class PurgeableEngine:
         unused = new = TemporaryNode(self._settings, self._folder / str(self.purges + 1), self._views)
         try:
             await new.wait_until_ready()
-            unused, self.node = self.node, new
+            unused = self.node
+            self.node = new
             # No key comes twice, or a slow worker of one test could complete a job of the next.
             unused.partition.halt()
             new.partition.engine.state.last_key = unused.partition.engine.state.last_key

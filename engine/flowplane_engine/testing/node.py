@@ -86,7 +86,8 @@ class TemporaryNode:
 
     async def process_due(self) -> None:
         """Return when all that is due now has happened. Raises `Unavailable`."""
-        partition, now = self.partition, self.clock.read_ms()
+        partition = self.partition
+        now = self.clock.read_ms()
         while True:
             partition.follow_clock()
             await partition.wait_for_disk()

@@ -96,7 +96,10 @@ def _begin(view: View, call: ClientRequest) -> Any:
     if found is None:
         raise _refuse_route(call)
     request = _read_request(view, call, found.name, checks_etag=found.route.checks_etag)
-    with _limiting_time(view.database, *([view.events.database] if view.events.exists else [])):
+    databases = [view.database]
+    if view.events.exists:
+        databases.append(view.events.database)
+    with _limiting_time(*databases):
         return found.route.run(request)
 
 
@@ -133,11 +136,10 @@ def _read_request(view: View, call: ClientRequest, name: str, *, checks_etag: bo
 
 def _describe_freshness(view: View) -> Freshness:
     follower = view.follower
-    return {
-        "state": follower.state,
-        "as_of": to_datetime(follower.as_of) if follower.as_of else None,
-        "age_ms": max(follower.progress.now - follower.as_of, 0) if follower.as_of else None,
-    }
+    if not follower.as_of:
+        return {"state": follower.state, "as_of": None, "age_ms": None}
+    age_ms = max(follower.progress.now - follower.as_of, 0)
+    return {"state": follower.state, "as_of": to_datetime(follower.as_of), "age_ms": age_ms}
 
 
 def _describe_result(view: View, result: Json) -> Response:

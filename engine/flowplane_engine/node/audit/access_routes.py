@@ -25,7 +25,7 @@ _ITEM: Final = re.compile("([A-Za-z0-9_-]{1,40}):([0-9]{1,18})")
 
 
 class AccessRoutes:
-    """They work while the node reads its log, or is sealed."""
+    """Serves these routes even while the node reads its log, or is frozen for a move."""
 
     def __init__(
         self, revocations: Revocations, verifier: TokenVerifier | None, server: RpcServer, journal: ChangeJournal
@@ -49,12 +49,13 @@ class AccessRoutes:
         return {"revoked_through": self._revocations.through, "unaudited_changes": self._journal.count_ended()}
 
     async def _revoke(self, query: Query) -> HttpResponse:
-        after, through = read_number(query, "after"), read_number(query, "through")
-        items = [_ITEM.fullmatch(it) for it in query.get("items", "").split(",") if it]
+        after = read_number(query, "after")
+        through = read_number(query, "through")
+        items = [_ITEM.fullmatch(text) for text in query.get("items", "").split(",") if text]
         if not all(items):
             raise refuse_parameter("items")
         with self.revoking():
-            self._revocations.add({it[1]: int(it[2]) for it in items if it}, after=after, through=through)
+            self._revocations.add({item[1]: int(item[2]) for item in items if item}, after=after, through=through)
         return json_response(self.describe())
 
     @contextmanager

@@ -35,7 +35,7 @@ class _Told:
 
 
 class AccessSharing:
-    """Sends nothing without news. A node that has restarted is told again, because its disk may be new."""
+    """Sends other nodes only what they lack. A restarted node gets everything again, as its disk may be new."""
 
     def __init__(self, node: Node, revocations: Revocations, journal: ChangeJournal, access: AccessRoutes) -> None:
         self._node = node
@@ -56,12 +56,12 @@ class AccessSharing:
 
     async def _tell(self, peer: str, told: _Told, entries: list[Entry]) -> None:
         revision = self._revocations.revision
-        told.entry_ids &= {it.id for it in entries}
-        missing = [it for it in entries if it.id not in told.entry_ids][:_ENTRIES_PER_CALL]
+        told.entry_ids &= {entry.id for entry in entries}
+        missing = [entry for entry in entries if entry.id not in told.entry_ids][:_ENTRIES_PER_CALL]
         news = _News(b"" if told.revision == revision else self._revocations.encode(), missing)
         if news.revocations or missing:
             if await self._node.call_access(peer, msgspec.msgpack.encode(news), _CALL_SECONDS) == _KEPT:
-                told.entry_ids.update(it.id for it in missing)
+                told.entry_ids.update(entry.id for entry in missing)
             told.revision = revision
 
     async def _hear(self, content: bytes) -> bytes:

@@ -133,14 +133,17 @@ class ChangeJournal:
 
     def list_own(self) -> list[Entry]:
         """Return the ended changes that this node has taken."""
-        return [it for it in self._ended.values() if not it.is_copy]
+        return [entry for entry in self._ended.values() if not entry.is_copy]
 
     async def keep_copies(self, entries: Iterable[Entry]) -> bool:
         """Store another node's entries, and return whether there was room. Raises `OSError`."""
-        for entry in (it for it in entries if it.id not in self._ended):
+        for entry in entries:
+            if entry.id in self._ended:
+                continue
             if len(self._ended) >= _MAX_WITH_COPIES:
                 return False
-            entry.id, entry.is_copy = uuid.UUID(entry.id).hex, True
+            entry.id = uuid.UUID(entry.id).hex
+            entry.is_copy = True
             await asyncio.to_thread(self.write, entry)
             self._ended[entry.id] = entry
         return True
@@ -151,9 +154,9 @@ class ChangeJournal:
 
     def list_ended(self) -> list[dict[str, Any]]:
         """Return the oldest of them."""
-        entries = sorted(self._ended.values(), key=lambda it: it.at)[:_PAGE]
-        self._covered -= {(it.client_id, it.operation) for it in entries if it.covers_repeats}
-        return [msgspec.structs.asdict(it) for it in entries]
+        entries = sorted(self._ended.values(), key=lambda entry: entry.at)[:_PAGE]
+        self._covered -= {(entry.client_id, entry.operation) for entry in entries if entry.covers_repeats}
+        return [msgspec.structs.asdict(entry) for entry in entries]
 
     def delete(self, ids: Iterable[str]) -> None:
         """Forget entries. One that comes back after a crash is known by its id."""
@@ -172,7 +175,8 @@ class ChangeJournal:
             async with self._noting(client_id, operation) as entry:
                 response = await responder(body)
                 if response.status < HTTPStatus.BAD_REQUEST:
-                    entry.is_confirmed, entry.setting_id = True, _find_setting(operation, path, response)
+                    entry.is_confirmed = True
+                    entry.setting_id = _find_setting(operation, path, response)
                 elif response.status < HTTPStatus.INTERNAL_SERVER_ERROR:
                     entry.is_refused = not response.is_partly_done
                 return response
@@ -226,4 +230,6 @@ def _find_setting(operation: str, path: str, response: HttpResponse) -> str:
 
 
 def _find_client(caller: Request) -> str | None:
-    return caller.actor_id if caller.may(Scope.CREDENTIAL) and _CLIENT_ID.fullmatch(caller.actor_id or "") else None
+    if caller.may(Scope.CREDENTIAL) and _CLIENT_ID.fullmatch(caller.actor_id or ""):
+        return caller.actor_id
+    return None

@@ -54,18 +54,23 @@ class _NodeCollector(Collector):
             ("ready", "Whether commands are accepted", self._status["state"] == "serving"),
             ("archive_failing", "Whether the last attempt to archive failed", bool(self._status["archive_failure"])),
             ("log_server_outdated", "Whether the log server is outdated", self._status["is_log_server_outdated"]),
-            ("led_partitions", "Partitions that this node leads", sum(it.is_leading for it in partitions)),
+            (
+                "led_partitions",
+                "Partitions that this node leads",
+                sum(partition.is_leading for partition in partitions),
+            ),
             ("incidents", "Open incidents", count_waits(states)[Incident.__name__]),
-            ("element_instances", "Active element instances", sum(it.count_elements() for it in states)),
+            ("element_instances", "Active element instances", sum(state.count_elements() for state in states)),
             (
                 "paged_items",
                 "Instances, messages and subscriptions on disk",
-                sum(it.pages.totals.pages for it in states),
+                sum(state.pages.totals.pages for state in states),
             ),
             (
                 "waiting_workers",
                 "Workers that wait for jobs",
-                sum(it.jobs.waiting_workers for it in partitions) + len(self._node.ready_jobs.waiters.list_all()),
+                sum(partition.jobs.waiting_workers for partition in partitions)
+                + len(self._node.ready_jobs.waiters.list_all()),
             ),
             (
                 "pending_requests",

@@ -35,10 +35,10 @@ class NodeStatus:
         versions: DataVersions,
         archiver: Archiver,
         view: ViewHost,
-        seal: FreezeKeeper,
+        freeze: FreezeKeeper,
         access: AccessRoutes,
     ) -> None:
-        self._freeze = seal
+        self._freeze = freeze
         self._access = access
         self._node = node
         self._versions = versions
@@ -64,7 +64,9 @@ class NodeStatus:
 
     async def _get_ready(self, _: Query) -> HttpResponse:
         is_ready = self._node.state == "serving"
-        return json_response({"ready": is_ready}, HTTPStatus.OK if is_ready else HTTPStatus.SERVICE_UNAVAILABLE)
+        if is_ready:
+            return json_response({"ready": True})
+        return json_response({"ready": False}, HTTPStatus.SERVICE_UNAVAILABLE)
 
     async def _get_status(self, _: Query) -> HttpResponse:
         failures = sum(replica.partition.counts.failures for replica in self._node.replicas.values())

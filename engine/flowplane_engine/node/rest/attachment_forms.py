@@ -30,7 +30,7 @@ _Name: TypeAlias = Annotated[str, msgspec.Meta(max_length=_MAX_NAME_LENGTH)]
 
 
 class AttachmentMetadata(Body):
-    """What a client says of a file. Its `size` is ignored, because the engine counts."""
+    """A client's description of a file. Its `size` is ignored, because the engine counts the bytes."""
 
     content_type: _Name = ""
     file_name: _Name = ""
@@ -50,13 +50,14 @@ class UploadedFile(NamedTuple):
 
 
 def read_files(request: RestRequest, file_part: str, metadata_part: str) -> list[UploadedFile]:
-    """Return the files in the parts with one name, each with its metadata from those with the other."""
+    """Return the files in the parts named `file_part`, each with its metadata from those named `metadata_part`."""
     how_to_send = (
         f"Send multipart/form-data, as `curl -F {file_part}=@a.pdf` does, perhaps with {metadata_part} as JSON."
     )
     if not request.content_type.lower().startswith("multipart/form-data"):
         raise Refused(how_to_send, HTTPStatus.UNSUPPORTED_MEDIA_TYPE)
-    files, described = [], []
+    files = []
+    described = []
     for part, content in read_parts(request.content_type, request.content, how_to_send, invalid_argument):
         if (name := str(part.name).removesuffix("[]")) == file_part:
             files.append((part, content))

@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 MAX_ATTACHMENT_BYTES: Final = 10 * MEGABYTE
 MAX_UPLOAD_BYTES: Final = 2 * MAX_ATTACHMENT_BYTES + MEGABYTE
 TRANSFERS_AT_ONCE: Final = 2
-# What follows this is the proof of access.
+# The rest of a link's path is signed, so the link needs no token.
 LINK_PATH: Final = "/document-links/"
 # There is one store, which answers to any name.
 _STORE_ID: Final = "flowplane"
@@ -46,7 +46,7 @@ _MAX_ID_LENGTH: Final = 256
 _LINK: Final = re.compile(r"([0-9]{1,18})-([0-9]{1,18})-([0-9a-f]{64})")
 # A browser takes the last of several types, so none may have a comma.
 _MEDIA_TYPE: Final = re.compile(r"""([\w.+-]+/[\w.+-]+)( ?;[\w .+=;"/-]*[\w"])?""", re.ASCII)
-# Another page could embed these, whatever the headers below say.
+# Another page could embed files of these types, whatever the headers below say.
 _ACTIVE_TYPE: Final = re.compile(r"html|[/+]xml$|xsl|(java|ecma|j|live|vb)script|wasm|css|^multipart/", re.IGNORECASE)
 _INERT: Final = (
     ("x-content-type-options", "nosniff"),
@@ -76,7 +76,7 @@ async def _upload(request: RestRequest) -> HttpResponse:
     if others:
         raise invalid_argument("This route takes one file. Send several to /v2/documents/batch.")
     given = request.parameters.get("documentId", "")
-    # Clients and forms would change the others on their way into a path.
+    # Clients and forms would change such an id when they put it into a path.
     if len(given) > _MAX_ID_LENGTH or not given.isprintable() or given != given.strip() or given in (".", ".."):
         raise invalid_argument(
             f"A documentId has up to {_MAX_ID_LENGTH} printable characters, and no space around them."
@@ -93,14 +93,15 @@ async def _upload(request: RestRequest) -> HttpResponse:
     max_body_bytes=MAX_UPLOAD_BYTES,
 )
 async def _upload_batch(request: RestRequest) -> HttpResponse:
-    created, failed = [], []
+    created = []
+    failed = []
     for file in read_files(request, "files", "metadataList"):
         try:
             created.append(await _store(request, file))
         except (Refused, *NODE_ERRORS) as error:
             problem = describe_error(error, request.route)
             if problem.status is HTTPStatus.SERVICE_UNAVAILABLE and not created:
-                # Clients repeat this by themselves.
+                # Clients repeat a request with this status by themselves.
                 raise
             failure = {"status": problem.status, "title": problem.title, "detail": str(problem)}
             failed.append({"fileName": file.metadata.file_name, **failure})
@@ -114,7 +115,9 @@ async def _store(request: RestRequest, file: UploadedFile, given_id: str = "") -
 
 async def store_file(handlers: Handlers, file: UploadedFile, given_id: str, store_id: str = "") -> dict[str, Any]:
     """Return the reference, once all pieces are on disk."""
-    content, metadata, attachment_id = file.content, file.metadata, given_id or str(uuid.uuid4())
+    content = file.content
+    metadata = file.metadata
+    attachment_id = given_id or str(uuid.uuid4())
     if len(content) > MAX_ATTACHMENT_BYTES:
         detail = f"The document has {len(content):,} bytes. The limit is {MAX_ATTACHMENT_BYTES // MEGABYTE} MB."
         raise Refused(detail, HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
@@ -147,20 +150,20 @@ async def store_file(handlers: Handlers, file: UploadedFile, given_id: str, stor
     return _describe(begun, store_id or _STORE_ID)
 
 
-def _describe(it: Attachment, store_id: str) -> dict[str, Any]:
+def _describe(attachment: Attachment, store_id: str) -> dict[str, Any]:
     return {
         REFERENCE_MARK: "camunda",
         "storeId": store_id,
-        "documentId": it.id,
-        "contentHash": it.content_hash,
+        "documentId": attachment.id,
+        "contentHash": attachment.content_hash,
         "metadata": {
-            "contentType": it.content_type,
-            "fileName": it.file_name,
-            "expiresAt": to_datetime(it.expires_at) if it.expires_at else None,
-            "size": it.size,
-            "processDefinitionId": it.process_id or None,
-            "processInstanceKey": str(it.instance_key) if it.instance_key else None,
-            "customProperties": msgspec.Raw(it.properties),
+            "contentType": attachment.content_type,
+            "fileName": attachment.file_name,
+            "expiresAt": to_datetime(attachment.expires_at) if attachment.expires_at else None,
+            "size": attachment.size,
+            "processDefinitionId": attachment.process_id or None,
+            "processInstanceKey": str(attachment.instance_key) if attachment.instance_key else None,
+            "customProperties": msgspec.Raw(attachment.properties),
         },
     }
 
@@ -183,16 +186,17 @@ async def _download(request: RestRequest) -> HttpResponse:
     return await _read(request, (await _find(request)).attachment)
 
 
-async def _read(request: RestRequest, it: Attachment) -> HttpResponse:
+async def _read(request: RestRequest, attachment: Attachment) -> HttpResponse:
     content = BytesIO()
-    for key in it.piece_keys:
-        content.write((await request.call("ReadAttachment", own.PieceTransfer(it.key, key))).content)
+    for key in attachment.piece_keys:
+        content.write((await request.call("ReadAttachment", own.PieceTransfer(attachment.key, key))).content)
         await asyncio.sleep(0)
-    is_inert = (media := _MEDIA_TYPE.fullmatch(it.content_type)) and not _ACTIVE_TYPE.search(media[1])
-    name = "".join(char if char.isprintable() and char not in "/\\" else "_" for char in it.file_name)
+    media = _MEDIA_TYPE.fullmatch(attachment.content_type)
+    is_inert = media and not _ACTIVE_TYPE.search(media[1])
+    name = "".join(char if char.isprintable() and char not in "/\\" else "_" for char in attachment.file_name)
     plain = re.sub(r"[^A-Za-z0-9 ._()-]", "_", name)
     disposition = "content-disposition", f"attachment; filename=\"{plain}\"; filename*=UTF-8''{quote(name)}"
-    media_type = it.content_type if is_inert else ANY_TYPE
+    media_type = attachment.content_type if is_inert else ANY_TYPE
     return HttpResponse(HTTPStatus.OK, content.getvalue(), media_type, (disposition, *_INERT))
 
 
@@ -207,11 +211,12 @@ async def _delete(request: RestRequest) -> None:
 @route("POST", "/documents/{name}/link", scopes=_WRITERS, parameters=("storeId", "contentHash"))
 async def _create_link(request: RestRequest) -> HttpResponse:
     """Links are signed and not stored, so their number needs no limit."""
-    duration, found = request.read(_LinkBody).time_to_live, await _find(request)
-    it = found.attachment
-    expires_at = min(filter(None, (found.now + duration, it.expires_at)))
-    signature = sign_link(it, expires_at, request.audiences[0])
-    url = f"{request.head.base_url}/v2{LINK_PATH}{it.key}-{expires_at}-{signature}"
+    duration = request.read(_LinkBody).time_to_live
+    found = await _find(request)
+    attachment = found.attachment
+    expires_at = min(filter(None, (found.now + duration, attachment.expires_at)))
+    signature = sign_link(attachment, expires_at, request.audiences[0])
+    url = f"{request.head.base_url}/v2{LINK_PATH}{attachment.key}-{expires_at}-{signature}"
     return HttpResponse(HTTPStatus.CREATED, msgspec.json.encode({"url": url, "expiresAt": to_datetime(expires_at)}))
 
 

@@ -47,12 +47,12 @@ class BodyWithVariables(Body, kw_only=True):
         return bytes(self.variables).decode()
 
     @property
-    def document(self) -> bytes:
+    def stored_variables(self) -> bytes:
         """The variables as they are stored. Raises `Refused`."""
-        return to_document(self.variables)
+        return to_stored_variables(self.variables)
 
 
-def to_document(variables: msgspec.Raw) -> bytes:
+def to_stored_variables(variables: msgspec.Raw) -> bytes:
     """Return variables as they are stored. Raises `Refused`."""
     return read_variables(bytes(variables).decode())
 

@@ -59,8 +59,8 @@ def _describe_step(step: gateway.EvaluatedDecision, key: str) -> dict[str, Any]:
         "decisionDefinitionType": step.decisionType,
         "decisionEvaluationInstanceKey": key,
         "evaluatedInputs": [
-            {"inputId": it.inputId, "inputName": it.inputName, "inputValue": it.inputValue}
-            for it in step.evaluatedInputs
+            {"inputId": given.inputId, "inputName": given.inputName, "inputValue": given.inputValue}
+            for given in step.evaluatedInputs
         ],
         "matchedRules": list(map(_describe_rule, step.matchedRules)),
     }
@@ -69,8 +69,8 @@ def _describe_step(step: gateway.EvaluatedDecision, key: str) -> dict[str, Any]:
 def _describe_rule(rule: gateway.MatchedDecisionRule) -> dict[str, Any]:
     identity = {"ruleId": rule.ruleId, "ruleIndex": rule.ruleIndex}
     outputs = [
-        {"outputId": it.outputId, "outputName": it.outputName, "outputValue": it.outputValue, **identity}
-        for it in rule.evaluatedOutputs
+        {"outputId": output.outputId, "outputName": output.outputName, "outputValue": output.outputValue, **identity}
+        for output in rule.evaluatedOutputs
     ]
     return {**identity, "evaluatedOutputs": outputs}
 

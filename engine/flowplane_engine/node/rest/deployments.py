@@ -50,49 +50,41 @@ async def _deploy(request: RestRequest) -> dict[str, Any]:
 
 def _describe(item: gateway.Deployment) -> dict[str, Any]:
     if item.HasField("process"):
-        kind, members = (
-            "processDefinition",
-            {
-                "processDefinitionId": item.process.bpmnProcessId,
-                "processDefinitionVersion": item.process.version,
-                "processDefinitionKey": str(item.process.processDefinitionKey),
-                "resourceName": item.process.resourceName,
-            },
-        )
+        kind = "processDefinition"
+        members = {
+            "processDefinitionId": item.process.bpmnProcessId,
+            "processDefinitionVersion": item.process.version,
+            "processDefinitionKey": str(item.process.processDefinitionKey),
+            "resourceName": item.process.resourceName,
+        }
     elif item.HasField("decision"):
-        kind, members = (
-            "decisionDefinition",
-            {
-                "decisionDefinitionId": item.decision.dmnDecisionId,
-                "name": item.decision.dmnDecisionName,
-                "version": item.decision.version,
-                "decisionDefinitionKey": str(item.decision.decisionKey),
-                "decisionRequirementsId": item.decision.dmnDecisionRequirementsId,
-                "decisionRequirementsKey": str(item.decision.decisionRequirementsKey),
-            },
-        )
+        kind = "decisionDefinition"
+        members = {
+            "decisionDefinitionId": item.decision.dmnDecisionId,
+            "name": item.decision.dmnDecisionName,
+            "version": item.decision.version,
+            "decisionDefinitionKey": str(item.decision.decisionKey),
+            "decisionRequirementsId": item.decision.dmnDecisionRequirementsId,
+            "decisionRequirementsKey": str(item.decision.decisionRequirementsKey),
+        }
     elif item.HasField("form"):
-        kind, members = (
-            "form",
-            {
-                "formId": item.form.formId,
-                "version": item.form.version,
-                "formKey": str(item.form.formKey),
-                "resourceName": item.form.resourceName,
-            },
-        )
+        kind = "form"
+        members = {
+            "formId": item.form.formId,
+            "version": item.form.version,
+            "formKey": str(item.form.formKey),
+            "resourceName": item.form.resourceName,
+        }
     else:
         file = item.decisionRequirements
-        kind, members = (
-            "decisionRequirements",
-            {
-                "decisionRequirementsId": file.dmnDecisionRequirementsId,
-                "decisionRequirementsName": file.dmnDecisionRequirementsName,
-                "version": file.version,
-                "decisionRequirementsKey": str(file.decisionRequirementsKey),
-                "resourceName": file.resourceName,
-            },
-        )
+        kind = "decisionRequirements"
+        members = {
+            "decisionRequirementsId": file.dmnDecisionRequirementsId,
+            "decisionRequirementsName": file.dmnDecisionRequirementsName,
+            "version": file.version,
+            "decisionRequirementsKey": str(file.decisionRequirementsKey),
+            "resourceName": file.resourceName,
+        }
     return {kind: {**members, "tenantId": DEFAULT_TENANT}}
 
 
@@ -101,7 +93,9 @@ def look_up(name: str, content_type: str = "application/json") -> RestHandler:
 
     async def handle(request: RestRequest) -> HttpResponse | None:
         found: Found = await request.call(name, Lookup(request.key))
-        return HttpResponse(HTTPStatus.OK, found.content, content_type) if found.content else None
+        if found.content:
+            return HttpResponse(HTTPStatus.OK, found.content, content_type)
+        return None
 
     return handle
 

@@ -64,7 +64,7 @@ async def _correlate(request: RestRequest) -> dict[str, Any]:
     asked directly.
     """
     body = request.read(_MessageBody)
-    message = MessageCorrelation(body.name, str(body.correlation_key), body.document)
+    message = MessageCorrelation(body.name, str(body.correlation_key), body.stored_variables)
     receivers: Receivers = await request.call("CorrelateMessage", message)
     for subscriptions in receivers.remote_subscriptions:
         for key in subscriptions:
@@ -94,7 +94,7 @@ async def _broadcast(request: RestRequest) -> dict[str, Any]:
 @route("POST", "/conditionals/evaluation")
 async def _evaluate_conditions(request: RestRequest) -> dict[str, Any]:
     body = request.read(_ConditionsBody)
-    evaluation = ConditionEvaluation(max(body.process_definition_key, 0), body.document)
+    evaluation = ConditionEvaluation(max(body.process_definition_key, 0), body.stored_variables)
     started: StartedInstances = await request.call("EvaluateConditions", evaluation)
     instances = [
         {"processDefinitionKey": str(process), "processInstanceKey": str(key)} for process, key in started.keys

@@ -32,5 +32,5 @@ async def _evaluate(request: RestRequest) -> msgspec.Raw:
     if not body.expression.strip() or len(body.expression) > MAX_LENGTH:
         raise invalid_argument(f'Give an expression such as "=x + y", of at most {MAX_LENGTH:,} characters.')
     # Clients send -1 for no key.
-    evaluation = ExpressionEvaluation(max(body.scope_key, 0), body.expression, body.document)
+    evaluation = ExpressionEvaluation(max(body.scope_key, 0), body.expression, body.stored_variables)
     return msgspec.Raw((await request.call("EvaluateExpression", evaluation)).content)

@@ -10,7 +10,7 @@ from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, invalid_argu
 from flowplane_engine.node.gateway.labels import add_ends, add_labels, read_labels
 from flowplane_engine.node.gateway.own_protocol import AdHocActivation
 from flowplane_engine.node.gateway.protocol import gateway
-from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_document
+from flowplane_engine.node.rest.bodies import EMPTY, Body, BodyWithVariables, Int32, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.business_ids import write_business_id
 from flowplane_engine.protocol.requests import Scope
@@ -69,11 +69,12 @@ async def _create(request: RestRequest) -> dict[str, Any]:
         version=body.process_definition_version,
         variables=body.text,
         startInstructions=[
-            gateway.ProcessInstanceCreationStartInstruction(elementId=it.element_id) for it in body.start_instructions
+            gateway.ProcessInstanceCreationStartInstruction(elementId=instruction.element_id)
+            for instruction in body.start_instructions
         ],
     )
     add_labels(creation, body.tags, body.business_id)
-    add_ends(creation, (it.after_element_id for it in body.runtime_instructions))
+    add_ends(creation, (instruction.after_element_id for instruction in body.runtime_instructions))
     if body.await_completion:
         waiting = gateway.CreateProcessInstanceWithResultRequest(
             request=creation, requestTimeout=body.request_timeout, fetchVariables=body.fetch_variables
@@ -116,5 +117,5 @@ async def _resolve_incident(request: RestRequest) -> None:
 @route("POST", "/element-instances/ad-hoc-activities/{key}/activation")
 async def _activate_ad_hoc_elements(request: RestRequest) -> None:
     body = request.read(_AdHocBody)
-    elements = [(element.element_id, to_document(element.variables)) for element in body.elements]
+    elements = [(element.element_id, to_stored_variables(element.variables)) for element in body.elements]
     await request.call("ActivateAdHocElements", AdHocActivation(request.key, elements, body.cancel_remaining_instances))

@@ -10,7 +10,7 @@ from flowplane_engine.core.commands.modification import Activation, Modification
 from flowplane_engine.node.gateway.arguments import invalid_argument
 from flowplane_engine.node.gateway.own_protocol import InstanceModification
 from flowplane_engine.node.gateway.protocol import gateway
-from flowplane_engine.node.rest.bodies import Body, Int64, Part, to_document
+from flowplane_engine.node.rest.bodies import Body, Int64, Part, to_stored_variables
 from flowplane_engine.node.rest.request import make_router
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_REST
@@ -78,17 +78,23 @@ async def _modify(request: RestRequest) -> None:
     body = request.read(_ModificationBody)
     modification = Modification(
         [
-            _read_activation(it.element_id, it.variable_instructions, it.ancestor_element_instance_key)
-            for it in body.activate_instructions
+            _read_activation(
+                instruction.element_id, instruction.variable_instructions, instruction.ancestor_element_instance_key
+            )
+            for instruction in body.activate_instructions
         ],
-        [_choose_name(it.element_id, it.element_instance_key) for it in body.terminate_instructions],
+        [
+            _choose_name(instruction.element_id, instruction.element_instance_key)
+            for instruction in body.terminate_instructions
+        ],
         list(map(_read_move, body.move_instructions)),
     )
     await request.call("ApplyModification", InstanceModification(request.key, modification))
 
 
 def _read_move(move: _MoveInstruction) -> Move:
-    source, ancestor = move.source_element_instruction, move.ancestor_scope_instruction or _AncestorInstruction()
+    source = move.source_element_instruction
+    ancestor = move.ancestor_scope_instruction or _AncestorInstruction()
     return Move(
         _choose_name(source.source_element_id, source.source_element_instance_key),
         _read_activation(move.target_element_id, move.variable_instructions, ancestor.ancestor_element_instance_key),
@@ -96,9 +102,11 @@ def _read_move(move: _MoveInstruction) -> Move:
 
 
 def _read_activation(element_id: str, variables: list[_VariableInstruction] | None, key: int | None) -> Activation:
-    documents = [(it.scope_id or "", to_document(it.variables)) for it in variables or ()]
+    scoped_variables = [
+        (instruction.scope_id or "", to_stored_variables(instruction.variables)) for instruction in variables or ()
+    ]
     # Clients send -1 for no key.
-    return Activation(element_id, documents, max(key or 0, 0))
+    return Activation(element_id, scoped_variables, max(key or 0, 0))
 
 
 def _choose_name(element_id: str | None, key: int | None) -> int | str:

@@ -87,7 +87,10 @@ async def read_view_response(response: Response) -> HttpResponse:
     """Return what a handler in the view has said. Raises `Refused`."""
     if response.detail:
         raise Refused(response.detail, HTTPStatus(response.status), title=response.title)
-    body = await asyncio.to_thread(zlib.decompress, response.body) if response.is_packed else response.body
+    if response.is_packed:
+        body = await asyncio.to_thread(zlib.decompress, response.body)
+    else:
+        body = response.body
     return HttpResponse(HTTPStatus(response.status), body)
 
 

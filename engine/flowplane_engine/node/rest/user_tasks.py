@@ -76,4 +76,4 @@ async def _change(request: RestRequest) -> None:
 @route("POST", "/user-tasks/{key}/completion")
 async def _complete(request: RestRequest) -> None:
     body = request.read(_TaskResultBody)
-    await request.call("CompleteUserTask", VariablesFor(request.key, body.document, body.action))
+    await request.call("CompleteUserTask", VariablesFor(request.key, body.stored_variables, body.action))

@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from flowplane_engine.node.rest.request import AskView
 
 _MAX_WAITING: Final = 100
-# They share a queue with the clients' searches.
+# The reports share a queue with the clients' searches.
 _AT_ONCE: Final = 2
 _PAUSE_SECONDS: Final = 5.0
 

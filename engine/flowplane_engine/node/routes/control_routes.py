@@ -48,12 +48,12 @@ route = Router[GatewayRequest](
 
 
 def list_routes() -> list[Route[GatewayRequest]]:
-    """Return all that a node answers itself."""
+    """Return the routes of the contract that a node answers itself."""
     return [*route.routes, *model_routes.route.routes, *upload_routes.route.routes]
 
 
 class ControlRoutes:
-    """Serves the routes below."""
+    """Serves the routes of `list_routes`."""
 
     def __init__(
         self,
@@ -92,7 +92,9 @@ class ControlRoutes:
                 self._reporter.add(CancellationReport(name, request.actor_id, since, request.node.clock.read_ms()))
             return HttpResponse(HTTPStatus.OK, msgspec.json.encode(result), headers=NO_STORE)
 
-        return FileResponder(respond, found.max_body_bytes) if found.max_body_bytes else respond
+        if found.max_body_bytes:
+            return FileResponder(respond, found.max_body_bytes)
+        return respond
 
 
 @route("GET", "capacity", since=Since("1.7.0", "does not report its memory and disk"))
@@ -114,7 +116,8 @@ async def get_capacity(request: GatewayRequest) -> schemas.NodeCapacity:
 @route("GET", "limits")
 async def get_engine_limits(request: GatewayRequest) -> schemas.LimitsWithUse:
     """Read the engine's limits, and what uses its memory and disk."""
-    node, resources = request.node, request.resources
+    node = request.node
+    resources = request.resources
     if not node.is_ready:
         raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
     limits = _describe_limits(node, msgspec.structs.asdict(node.replicas[FIRST_PARTITION].state.controls))
@@ -175,7 +178,10 @@ async def cancel_process_instances(request: GatewayRequest, body: schemas.Remova
 @route("POST", "messages/deletion", has_dry_run=True)
 async def delete_messages(request: GatewayRequest, body: schemas.MessageDeletion) -> schemas.Removed:
     """Delete buffered messages by their name."""
-    correlation_key = None if body.correlation_key is UNSET else body.correlation_key
+    if body.correlation_key is UNSET:
+        correlation_key = None
+    else:
+        correlation_key = body.correlation_key
     return await _remove("DeleteMessages", request, body, body.name, correlation_key)
 
 
@@ -191,7 +197,7 @@ async def delete_documents(request: GatewayRequest, body: schemas.DocumentDeleti
 async def _remove(
     call: str, request: GatewayRequest, body: schemas.Removal, name: str, correlation_key: str | None
 ) -> schemas.Removed:
-    """A preview's id has each partition's last key, so what has come since neither blocks a removal nor is hit."""
+    """A preview's id has each partition's last key, so later items neither block a removal nor are removed."""
     checksum = f"{zlib.crc32(ascii((call, name, correlation_key)).encode()):08x}."
     last_keys: dict[int, int | None] = dict.fromkeys(request.node.replicas)
     if body.preview_id is not UNSET:
@@ -204,7 +210,10 @@ async def _remove(
         await request.handlers[call](Removal(partition, name, correlation_key, last_key, body.dry_run))
         for partition, last_key in last_keys.items()
     ]
-    samples = [sample for part in parts for sample in part.samples] if request.may(Scope.READ) else []
+    samples = []
+    if request.may(Scope.READ):
+        for part in parts:
+            samples += part.samples
     return {
         "count": sum(part.count for part in parts),
         "samples": samples[:MAX_SAMPLES],

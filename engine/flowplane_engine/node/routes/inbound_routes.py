@@ -24,7 +24,8 @@ MAX_BODY_BYTES: Final = 1024 * 1024
 MAX_PLACES: Final = 128
 # A large request takes several places, which keeps the view's channel open for others.
 _PLACE_BYTES: Final = 20 * 1024
-# For short bodies, and again for the others, so that slow uploads keep out neither those nor clients with a token.
+# Short and long bodies each have a budget of this size.
+# Slow uploads therefore keep out neither short requests nor clients with a token.
 BUFFERED_BYTES: Final = 8 * MAX_BODY_BYTES
 _SHORT_BODY: Final = re.compile("[0-9]{1,4}")
 # A model may respond with a page, and its host may share a domain with the console.
@@ -41,13 +42,15 @@ class InboundRoutes:
         self._otherwise = otherwise
         self._asking = BackgroundTasks()
         self._places = 0
-        self._short_bodies, self._long_bodies = ByteBudget(BUFFERED_BYTES), ByteBudget(BUFFERED_BYTES)
+        self._short_bodies = ByteBudget(BUFFERED_BYTES)
+        self._long_bodies = ByteBudget(BUFFERED_BYTES)
 
     def route(self, head: HttpHead) -> Responder:
         """Accept a request by its head, or raise `Refused`."""
         if not head.target.startswith(INBOUND_PREFIX):
             return self._otherwise(head)
-        respond, length = partial(self._respond, head), dict(head.all_headers).get("content-length", "")
+        respond = partial(self._respond, head)
+        length = dict(head.all_headers).get("content-length", "")
         if _SHORT_BODY.fullmatch(length):
             return FileResponder(respond, int(length), self._short_bodies)
         return FileResponder(respond, MAX_BODY_BYTES, self._long_bodies)
@@ -58,10 +61,11 @@ class InboundRoutes:
                 Refused(_BUSY, HTTPStatus.TOO_MANY_REQUESTS, headers=(("retry-after", "1"),)), head.target
             )
         self._places += places
-        # The view works on when a caller leaves, so its places stay taken.
+        # The view continues its work when a caller leaves, so its places stay taken.
         request = InboundRequest(head.method, head.target, dict(head.all_headers), body)
         response = await asyncio.shield(self._asking.start(self._pass_on(request, places)))
-        status, headers = HTTPStatus(response.status), _HEADERS | response.headers | _SANDBOX
+        status = HTTPStatus(response.status)
+        headers = _HEADERS | response.headers | _SANDBOX
         headers.pop("set-cookie", None)
         if response.detail:
             return describe_refusal(

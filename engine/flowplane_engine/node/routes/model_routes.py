@@ -34,9 +34,9 @@ if TYPE_CHECKING:
 _MIGRATION_SECONDS: Final = 4.0
 _CATCH_UP_SECONDS: Final = 5.0
 _SLICE_SECONDS: Final = 0.002
-# One thread, so that previews never take more from commands than one does.
+# There is one thread, so that many previews slow down commands no more than a single preview does.
 _READER: Final = ThreadPoolExecutor(1, "preview")
-# The settings of all connectors have this, in UTF-16 between zero bytes.
+# The settings of all connectors contain this text. In a UTF-16 file, it has zero bytes between its letters.
 _CONNECTOR: Final = b"io.camunda:"
 
 route = Router[GatewayRequest](FIRST_RESOURCES, process=Process.NODE)
@@ -70,15 +70,15 @@ async def deploy_models(
         raise
     items: list[schemas.DeployedModel] = [
         {
-            "kind": schemas.KINDS[it.kind],
-            "id": it.id,
-            "name": show_text(it.name or it.id),
-            "version": it.version,
-            "resource_key": str(it.key),
-            "file_name": it.file_name,
-            "is_new": it.is_new,
+            "kind": schemas.KINDS[model.kind],
+            "id": model.id,
+            "name": show_text(model.name or model.id),
+            "version": model.version,
+            "resource_key": str(model.key),
+            "file_name": model.file_name,
+            "is_new": model.is_new,
         }
-        for it in deployed.items
+        for model in deployed.items
     ]
     return schemas.Deployment(items=items)
 
@@ -89,20 +89,24 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
 
     A process with connectors also needs `workflows:write`, because a webhook's path is a credential.
     """
-    key, state = request.key, (await _catch_up(request.node)).engine.state
+    key = request.key
+    state = (await _catch_up(request.node)).engine.state
     if key not in state.catalogue.deployed:
         detail = f"No process, DMN file or form with the key {key} is deployed."
         raise Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
     kind, model_id, version = state.catalogue.deployed[key][0]
     if kind is ResourceKind.PROCESS:
         row = state.processes.read_row(key)
-        name, content = row.resource_name or f"{model_id}.bpmn", row.xml
+        name = row.resource_name or f"{model_id}.bpmn"
+        content = row.xml
         if _CONNECTOR in content.replace(b"\0", b""):
             request.require(Scope.WRITE)
     elif isinstance(resource := state.resources.by_key[key], AddDecisions):
-        name, content = resource.resource_name or f"{model_id}.dmn", resource.content
+        name = resource.resource_name or f"{model_id}.dmn"
+        content = resource.content
     else:
-        name, content = f"{model_id}.form", resource.content
+        name = f"{model_id}.form"
+        content = resource.content
     other = state.catalogue.find_latest(kind, model_id, without=key)
     return {
         "kind": schemas.KINDS[kind],
@@ -152,8 +156,10 @@ async def _catch_up(node: Node) -> Partition:
 
 
 async def _preview(request: GatewayRequest, files: dict[str, bytes]) -> schemas.DeploymentPreview:
-    node, previewer, loop = request.node, Previewer(files), asyncio.get_running_loop()
-    forms = [it.content for it in node.replicas[FIRST_PARTITION].state.resources.forms.values()]
+    node = request.node
+    previewer = Previewer(files)
+    loop = asyncio.get_running_loop()
+    forms = [form.content for form in node.replicas[FIRST_PARTITION].state.resources.forms.values()]
     await loop.run_in_executor(_READER, previewer.read, forms)
     for name, content in files.items():
         if uses_connectors(content) and not request.runs_connectors():
@@ -168,7 +174,7 @@ async def _preview(request: GatewayRequest, files: dict[str, bytes]) -> schemas.
 
 
 async def _check_instances(node: Node, previewer: Previewer) -> bool:
-    """Return whether all were checked. A node has every partition's state, so it asks no other."""
+    """Return whether all instances were checked. A node has every partition's state, so it asks no other."""
     resumed_at = started_at = time.monotonic()
     for replica in list(node.replicas.values()):
         engine = replica.partition.engine

@@ -54,7 +54,8 @@ class SenderAccess:
         self._read_keys = read_keys
         self._read_scopes = read_scopes
         self._receive = receive
-        self._keys, self._read_at = KeyDigests(), -math.inf
+        self._keys = KeyDigests()
+        self._read_at = -math.inf
         self._reading: asyncio.Task[bool] | None = None
         # Strangers get their own share of the memory, so that they keep out nobody else.
         self._unknown_uploads = ByteBudget(_BUFFERED_BYTES)
@@ -66,7 +67,8 @@ class SenderAccess:
             return None
         key, head = _take_key(head)
         respond: Responder
-        if head.method == "OPTIONS" and (origin := dict(head.all_headers).get("webhook-request-origin")):
+        origin = dict(head.all_headers).get("webhook-request-origin")
+        if head.method == "OPTIONS" and origin:
             respond = partial(_consent, origin)
             if not key and (head.authorization or self._read_scopes is None):
                 require_any(check_access(head, self._read_scopes), (Scope.PUBLISH, Scope.WRITE))
@@ -91,14 +93,16 @@ class SenderAccess:
         # A handshake grants nothing, and may lack the headers that its sender adds to events.
         if digest in self._keys.active or (not digest and self._keys.active):
             return await respond(body)
-        detail, headers = _UNKNOWN if digest else _UNEXPECTED, (("www-authenticate", "Bearer"),)
+        detail = _UNKNOWN if digest else _UNEXPECTED
+        headers = (("www-authenticate", "Bearer"),)
         return describe_refusal(
             Refused(detail, HTTPStatus.UNAUTHORIZED, title="UNAUTHENTICATED", headers=headers), target
         )
 
     async def _refresh(self, digest: str, size: int) -> bool:
         """Return whether the keys are new enough. A refusal is final for a sender, so it needs the very latest."""
-        arrived_at, budget = time.monotonic(), self._waiting[digest in self._keys.active]
+        arrived_at = time.monotonic()
+        budget = self._waiting[digest in self._keys.active]
         while self._read_at < arrived_at - (FRESH_SECONDS if digest in self._keys.active else 0):
             if not budget.reserve(size):
                 return False
@@ -118,7 +122,8 @@ class SenderAccess:
         await asyncio.sleep(max(self._read_at + _READ_INTERVAL_SECONDS - time.monotonic(), 0))
         asked_at = time.monotonic()
         if (keys := await self._read_keys()) is not None:
-            self._keys, self._read_at = keys, asked_at
+            self._keys = keys
+            self._read_at = asked_at
         return keys is not None
 
 
@@ -130,15 +135,17 @@ def _take_key(head: HttpHead) -> tuple[str, HttpHead]:
     if head.authorization.lower().startswith("basic "):
         with suppress(ValueError):
             given += base64.b64decode(given[-1]).decode().split(":", 1)[::-1]
-    key = next((it for it in map(str.strip, given) if it.startswith(KEY_PREFIX)), "")
+    key = next((text for text in map(str.strip, given) if text.startswith(KEY_PREFIX)), "")
     if key and query:
-        head = replace(head, target=f"{path}?{urlencode([it for it in parameters if it[0] != _PARAMETER])}")
+        head = replace(head, target=f"{path}?{urlencode([pair for pair in parameters if pair[0] != _PARAMETER])}")
     return key, head
 
 
 async def _consent(origin: str, _body: bytes) -> HttpResponse:
-    """The headers suffice, so a `WebHook-Request-Callback` is never called. Too fast a sender gets 429 later."""
-    allowed = origin if re.fullmatch("[A-Za-z0-9._-]{1,253}", origin) else "*"
+    """The headers suffice, so a `WebHook-Request-Callback` is never called. A sender that is too fast gets 429."""
+    allowed = "*"
+    if re.fullmatch("[A-Za-z0-9._-]{1,253}", origin):
+        allowed = origin
     headers = ("allow", "GET, POST, OPTIONS"), ("webhook-allowed-origin", allowed), ("webhook-allowed-rate", "*")
     return HttpResponse(HTTPStatus.OK, b"{}", headers=(*NO_STORE, *headers))
 

@@ -66,7 +66,8 @@ async def upload_task_document(request: GatewayRequest, body: DocumentUpload) ->
 async def _store(
     request: GatewayRequest, body: DocumentUpload, metadata: AttachmentMetadata, prefix: str = ""
 ) -> StoredDocument:
-    metadata.file_name, metadata.content_type = body.file_name, body.content_type or ANY_TYPE
+    metadata.file_name = body.file_name
+    metadata.content_type = body.content_type or ANY_TYPE
     file = UploadedFile(memoryview(body.content_base64), metadata, 0)
     try:
         return {"reference": await store_file(request.handlers, file, f"{prefix}{uuid.uuid4()}")}

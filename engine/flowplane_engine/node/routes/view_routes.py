@@ -74,7 +74,10 @@ class ViewRoutes:
         topology = self._topology
         partitions = topology.layout.partition_ids
         nodes = [
-            {"id": member.node_id, "leads": [it for it in partitions if topology.find_leader(it) == member.node_id]}
+            {
+                "id": member.node_id,
+                "leads": [partition for partition in partitions if topology.find_leader(partition) == member.node_id],
+            }
             for member in topology.members
         ]
         return HttpResponse(HTTPStatus.OK, msgspec.json.encode({"items": nodes}), headers=NO_STORE)
@@ -86,7 +89,8 @@ class ViewRoutes:
     async def _respond(self, head: HttpHead, scopes: frozenset[str] | None, body: bytes) -> HttpResponse:
         method = "GET" if head.method == "HEAD" else head.method
         call = ClientRequest(method, head.target.removeprefix(VIEW_PREFIX), body, scopes)
-        call.content_type, call.event_headers = head.content_type, head.event_headers
+        call.content_type = head.content_type
+        call.event_headers = head.event_headers
         call.idempotency_key = head.idempotency_key
         set_precondition(call, head.if_match)
         try:
@@ -99,6 +103,9 @@ class ViewRoutes:
             return describe_refusal(
                 Refused(response.detail, status, title=response.title, headers=headers), head.target
             )
-        etag = (("etag", response.etag),) if response.etag else ()
-        replay = (("idempotent-replay", "true"),) if response.is_replay else ()
-        return HttpResponse(HTTPStatus(response.status), response.body, headers=(*NO_STORE, *etag, *replay))
+        further = []
+        if response.etag:
+            further.append(("etag", response.etag))
+        if response.is_replay:
+            further.append(("idempotent-replay", "true"))
+        return HttpResponse(HTTPStatus(response.status), response.body, headers=(*NO_STORE, *further))

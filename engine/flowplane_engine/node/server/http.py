@@ -47,10 +47,17 @@ class HttpHead:
         names = b"authorization", b"content-type", b"origin", b"traceparent"
         authorization, content_type, origin, traceparent = (fields.get(name, b"").decode("latin-1") for name in names)
         request = method.decode("latin-1"), target.decode("latin-1")
-        if_match = fields[b"if-match"].decode("latin-1") if b"if-match" in fields else None
+        if_match = None
+        if b"if-match" in fields:
+            if_match = fields[b"if-match"].decode("latin-1")
         key = fields.get(b"idempotency-key", b"").decode("latin-1")
         host = fields.get(b":authority") or fields.get(b"host")
-        base_url = (b"%s://%s" % (fields.get(b":scheme", b"http"), host)).decode("latin-1") if host else ""
+        base_url = ""
+        if host:
+            base_url = (b"%s://%s" % (fields.get(b":scheme", b"http"), host)).decode("latin-1")
+        all_headers: tuple[tuple[str, str], ...] = ()
+        if request[1].startswith(INBOUND_PREFIX) or method == b"OPTIONS":
+            all_headers = _list_headers(fields)
         return cls(
             *request,
             authorization,
@@ -61,7 +68,7 @@ class HttpHead:
             if_match,
             key,
             base_url,
-            _list_headers(fields) if request[1].startswith(INBOUND_PREFIX) or method == b"OPTIONS" else (),
+            all_headers,
         )
 
 
@@ -132,33 +139,40 @@ def serve_nothing(_: HttpHead) -> Responder:
 
 def check_body_length(responder: Responder | None, length: int, usual_bytes: int) -> None:
     """Raise `Refused` for a body that is too long."""
-    if length > (limit_bytes := responder.max_body_bytes if type(responder) is FileResponder else usual_bytes):
+    limit_bytes = usual_bytes
+    if type(responder) is FileResponder:
+        limit_bytes = responder.max_body_bytes
+    if length > limit_bytes:
         detail = f"The request is too long. The limit is {limit_bytes} bytes."
         raise Refused(detail, HTTPStatus.REQUEST_ENTITY_TOO_LARGE)
 
 
 def choose_budget(responder: Responder | None, usual: ByteBudget) -> ByteBudget:
-    """Return what a request counts against."""
-    return (responder.budget if type(responder) is FileResponder else None) or usual
+    """Return the memory budget that a request counts against."""
+    if type(responder) is FileResponder and responder.budget:
+        return responder.budget
+    return usual
 
 
 def reserve_body(responder: Responder | None, budget: ByteBudget, size: int) -> None:
     """Count a part of a body against the server's memory, or raise `Refused`."""
-    if _lacks_room_for_file(responder, budget, size) or not budget.reserve(size):
-        raise _no_room()
+    if _lacks_memory_for_file(responder, budget, size) or not budget.reserve(size):
+        raise _refuse_for_memory()
 
 
 def fit_response(responder: Responder, budget: ByteBudget, head: HttpHead, response: HttpResponse) -> HttpResponse:
     """Return the response, or a refusal of a large download while too much waits for slow clients."""
     size = len(response.body)
-    is_refused = size > MEGABYTE and head.method == "GET" and _lacks_room_for_file(responder, budget, size)
-    return describe_refusal(_no_room(), head.target) if is_refused else response
+    is_refused = size > MEGABYTE and head.method == "GET" and _lacks_memory_for_file(responder, budget, size)
+    if is_refused:
+        return describe_refusal(_refuse_for_memory(), head.target)
+    return response
 
 
-def _lacks_room_for_file(responder: Responder | None, budget: ByteBudget, size: int) -> bool:
+def _lacks_memory_for_file(responder: Responder | None, budget: ByteBudget, size: int) -> bool:
     return type(responder) is FileResponder and budget.used_by_all + size > BUFFERED_FILES_BYTES
 
 
-def _no_room() -> Refused:
+def _refuse_for_memory() -> Refused:
     detail = "The server has no room for another long request now. Try again later."
     return Refused(detail, HTTPStatus.SERVICE_UNAVAILABLE, title="RESOURCE_EXHAUSTED")

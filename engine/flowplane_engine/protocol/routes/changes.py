@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import secrets
+from collections.abc import Iterable
 from typing import Annotated, Any, Final, Self, TypeVar, get_args
 
 import msgspec
@@ -55,9 +56,12 @@ def make_change(name: str, *kinds: type[msgspec.Struct], **others: Any) -> Any:
                 members.setdefault(field.name, []).append(field.type)
     types = {}
     for member, found in members.items():
-        inner = [struct for it in found for struct in _find_structs(it)]
-        types[member] = make_change(f"{member.title()}Change", *inner) if inner else Annotated[found[0], _UNDESCRIBED]
-    fields = [(member, it, msgspec.UNSET) for member, it in (types | others).items()]
+        inner = _find_structs(found)
+        if inner:
+            types[member] = make_change(f"{member.title()}Change", *inner)
+        else:
+            types[member] = Annotated[found[0], _UNDESCRIBED]
+    fields = [(member, annotation, msgspec.UNSET) for member, annotation in (types | others).items()]
     description = "The members mean the same as in a creation. Omitted ones stay. A list or a map is replaced whole."
     return msgspec.defstruct(name, fields, bases=(Input,), namespace={"__doc__": description})
 
@@ -68,7 +72,10 @@ def merge(setting: _Struct, given: Json) -> _Struct:
     for name, value in given.items():
         if members.get(name) is None:
             raise ValueError(f"This kind of setting has no field `{name}`. For another kind, create a new setting.")
-        members[name] = merge(members[name], value) if isinstance(members[name], msgspec.Struct) else value
+        if isinstance(members[name], msgspec.Struct):
+            members[name] = merge(members[name], value)
+        else:
+            members[name] = value
     return msgspec.convert(members, type(setting))
 
 
@@ -86,7 +93,11 @@ def require_again(given: Json, **stored: object) -> None:
             raise ValueError(f"Stored credentials are not sent to a new address or without TLS. Give “{name}” again.")
 
 
-def _find_structs(annotation: Any) -> list[type[msgspec.Struct]]:
-    if isinstance(annotation, type) and issubclass(annotation, msgspec.Struct):
-        return [annotation]
-    return [struct for it in get_args(annotation) for struct in _find_structs(it)]
+def _find_structs(annotations: Iterable[Any]) -> list[type[msgspec.Struct]]:
+    structs = []
+    for annotation in annotations:
+        if isinstance(annotation, type) and issubclass(annotation, msgspec.Struct):
+            structs.append(annotation)
+        else:
+            structs += _find_structs(get_args(annotation))
+    return structs

@@ -49,7 +49,7 @@ class Schemas:
             case types.Metadata():
                 return self._describe(kind.type) | (kind.extra_json_schema or {})
             case types.UnionType():
-                # A request's other forms are a courtesy of the engine.
+                # The engine accepts the union's other types too, but only the first one is documented.
                 is_nullable = self._of_responses and kind.includes_none
                 return self._describe(kind.types[0]) | ({"nullable": True} if is_nullable else {})
             case types.StructType() | types.TypedDictType():
@@ -63,7 +63,7 @@ class Schemas:
                 # The empty text is the default of a filter.
                 return {"type": "string", "enum": list(filter(None, kind.values))}
             case types.EnumType():
-                return {"type": "string", "enum": [it.value for it in kind.cls]}
+                return {"type": "string", "enum": [member.value for member in kind.cls]}
             case types.StrType():
                 return {"type": "string", "maxLength": kind.max_length}
             case types.IntType() | types.FloatType():
@@ -76,7 +76,9 @@ class Schemas:
         members = {name: member for name, member in members.items() if not member.get("internal")}
         # A struct is written with its defaults.
         is_whole = self._of_responses and isinstance(kind, types.StructType)
-        required = [it.encode_name for it in kind.fields if (it.required or is_whole) and it.encode_name in members]
+        required = [
+            field.encode_name for field in kind.fields if (field.required or is_whole) and field.encode_name in members
+        ]
         if isinstance(kind, types.StructType) and kind.tag_field:
             members = {kind.tag_field: {"type": "string", "description": f"`{kind.tag}`"}} | members
             required.insert(0, kind.tag_field)
@@ -85,10 +87,12 @@ class Schemas:
 
     def _merge(self, union: types.UnionType, name: str, description: str) -> Json:
         """Describe tagged structs as one object. The engine checks which members go with the tag."""
-        kinds = [it for it in union.types if isinstance(it, types.StructType)]
-        members = {name: member for it in kinds for name, member in self._describe_object(it)["properties"].items()}
+        kinds = [kind for kind in union.types if isinstance(kind, types.StructType)]
+        members = {}
+        for kind in kinds:
+            members.update(self._describe_object(kind)["properties"])
         tag = kinds[0].tag_field
-        members[tag] = {"type": "string", "enum": [it.tag for it in kinds]}
+        members[tag] = {"type": "string", "enum": [kind.tag for kind in kinds]}
         return self._keep(name, {"description": description, "properties": members, "required": [tag]})
 
     def _keep(self, name: str, schema: Json) -> Json:
@@ -99,4 +103,4 @@ class Schemas:
 
 def _name(cls: Any) -> str:
     """`Page[Job]` is named JobPage."""
-    return "".join(it.__name__ for it in (*get_args(cls), get_origin(cls) or cls))
+    return "".join(kind.__name__ for kind in (*get_args(cls), get_origin(cls) or cls))
