@@ -11,7 +11,8 @@ from typing import Any, Final, TypeAlias
 import msgspec
 
 from flowplane_engine.languages.feel import EvaluationError, decode_json, encode_json
-from flowplane_engine.protocol.searches.conditions import (
+from flowplane_engine.protocol.searches.filters import compile_group, read_groups
+from flowplane_engine.protocol.searches.operators import (
     JSON_OPERAND,
     FieldTest,
     list_tag_conditions,
@@ -21,7 +22,6 @@ from flowplane_engine.protocol.searches.conditions import (
     read_text,
     read_value_tests,
 )
-from flowplane_engine.protocol.searches.filters import compile_group, read_groups
 
 Row: TypeAlias = Mapping[str, Any]
 Predicate: TypeAlias = Callable[[Any], bool]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from flowplane_engine.protocol.searches.conditions import choose_words, read_tests
+from flowplane_engine.protocol.searches.operators import choose_words, read_tests
 
 OPEN_STATES: Final = frozenset({"CREATING", "CREATED", "ASSIGNING", "UPDATING", "COMPLETING", "CANCELING"})
 ENDED_STATES: Final = frozenset({"COMPLETED", "CANCELED", "FAILED"})

@@ -24,7 +24,7 @@ from flowplane_engine.node.gateway.filters import (
 )
 from flowplane_engine.node.gateway.search import Columns
 from flowplane_engine.protocol.business_ids import write_business_id
-from flowplane_engine.protocol.searches.conditions import read_business_id, read_date, read_number
+from flowplane_engine.protocol.searches.operators import read_business_id, read_date, read_number
 
 if TYPE_CHECKING:
     from flowplane_engine.core.records.requests import AddForm

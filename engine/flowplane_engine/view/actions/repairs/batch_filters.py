@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.protocol.refusals import Refused
-from flowplane_engine.protocol.searches.conditions import read_tests
+from flowplane_engine.protocol.searches.operators import read_tests
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
 from flowplane_engine.view.queries.searches.operators import Bindings
 

@@ -9,7 +9,7 @@ from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
-from flowplane_engine.protocol.searches.conditions import choose_words
+from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.history.jobs import MAX_DISTANCE
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.operators import KEY, NUMBER, TIME

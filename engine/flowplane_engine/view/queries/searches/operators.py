@@ -9,7 +9,7 @@ from typing import Any, Final, NamedTuple, TypeAlias
 import msgspec
 
 from flowplane_engine.languages.bpmn.assignments import write_time
-from flowplane_engine.protocol.searches.conditions import (
+from flowplane_engine.protocol.searches.operators import (
     FieldTest,
     choose_words,
     read_boolean,

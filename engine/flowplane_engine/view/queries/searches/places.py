@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, Final
 import msgspec
 
 from flowplane_engine.protocol.business_ids import write_business_id
-from flowplane_engine.protocol.searches.conditions import list_tag_conditions, read_business_id
+from flowplane_engine.protocol.searches.operators import list_tag_conditions, read_business_id
 from flowplane_engine.view.queries.searches.operators import KEY, TEXT, ValueKind, all_of, compare
 from flowplane_engine.view.queries.searches.resource import TENANT, ResultMember, column, lookup
 

@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING, Any, Final
 
 import msgspec
 
-from flowplane_engine.protocol.searches.conditions import choose_words
 from flowplane_engine.protocol.searches.filters import compile_group, drop_unset, read_groups
+from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.queries.searches.operators import TEXT, all_of, any_of, choose, compare, whether
 
 if TYPE_CHECKING:

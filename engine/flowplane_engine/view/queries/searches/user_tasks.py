@@ -8,7 +8,7 @@ from typing import Any, Final
 
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
-from flowplane_engine.protocol.searches.conditions import read_date, read_tests
+from flowplane_engine.protocol.searches.operators import read_date, read_tests
 from flowplane_engine.protocol.searches.task_states import OPEN_STATES, choose_states
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.queries.request import ViewRequest

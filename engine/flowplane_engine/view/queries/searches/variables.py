@@ -15,7 +15,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
-from flowplane_engine.protocol.searches.conditions import (
+from flowplane_engine.protocol.searches.operators import (
     JSON_OPERAND,
     list_variable_conditions,
     read_tests,

@@ -8,7 +8,7 @@ from typing import Final
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_SEARCHES, SEARCH, Router
 from flowplane_engine.protocol.routes.dialects import Dialect
-from flowplane_engine.protocol.searches.conditions import choose_words
+from flowplane_engine.protocol.searches.operators import choose_words
 from flowplane_engine.view.queries.request import ViewRequest
 from flowplane_engine.view.queries.searches.instances import ELEMENTS
 from flowplane_engine.view.queries.searches.operators import KEY, compare
