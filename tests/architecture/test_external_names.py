@@ -5,9 +5,12 @@ from enum import StrEnum
 from pathlib import Path
 
 from drf_spectacular.generators import SchemaGenerator
+from flowplane_engine.core.records.freeze import FROZEN_REASON
 
 from common.errors import ControlPlaneError
 from provisioning.domain import enums, spec
+from provisioning.services import orphans
+from provisioning.services.maintenance.waves.members import UNOBSERVED
 
 ROOT = Path(__file__).parents[2]
 PINNED = Path(__file__).with_name("external_names.txt")
@@ -45,3 +48,10 @@ def test_every_pinned_name_still_exists():
     lines = [line.split() for line in PINNED.read_text().splitlines() if not line.startswith("#")]
     pinned = {(group, name) for group, *names in lines for name in names}
     assert pinned - set(current_names()) == set()
+
+
+def test_the_texts_that_release_0_3_0_stored_or_sent_as_markers_are_unchanged():
+    assert FROZEN_REASON == "The cluster is moving, and nothing was done. Try again soon."
+    assert UNOBSERVED == "Its state is not known."
+    assert orphans.FOUND_REASON == "These resources were found in the region but belong to no known cluster."
+    assert orphans.IN_STORE == "Backups in the region's store."

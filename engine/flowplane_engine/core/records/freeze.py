@@ -6,6 +6,7 @@ from typing import Final
 
 import msgspec
 
+# The released protocol has no code for this refusal, so views recognize it by this text. It must not change.
 FROZEN_REASON: Final = "The cluster is moving, and nothing was done. Try again soon."
 
 

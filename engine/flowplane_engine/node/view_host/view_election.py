@@ -1,7 +1,8 @@
 """Decides from the heartbeats which view is active.
 
 This only decides who tries. The lease among the settings decides who may write
-(`view.settings.replication.replicator`).
+(`view.settings.replication.replicator`). `node.cluster.heartbeats` decides when a node counts as dead, and
+`view_keeper` decides how long a chosen view waits before it takes over.
 """
 
 from __future__ import annotations

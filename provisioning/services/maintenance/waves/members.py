@@ -26,6 +26,7 @@ from provisioning.services.maintenance.kinds import IS_ARCHIVE_FAILING, is_servi
 OBSERVE_EVERY = timedelta(minutes=5)
 # A pass runs every 10 s. A large wave gets a larger batch, so that its rotation takes no longer.
 OBSERVATION_BATCH, PASSES_PER_ROTATION = 10, 30
+# It is stored in members' rows, and queries match it, so it must not change.
 UNOBSERVED = "Its state is not known."
 
 # A member with the annotations of `_FACTS`.

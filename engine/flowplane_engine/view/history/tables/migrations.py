@@ -1,7 +1,8 @@
 """Changes the history's tables, beginning with those of release 1.6.0.
 
 A failed upgrade goes back to the earlier release, which must still write the file. So a migration only adds, and
-readers expect rows without the addition. Release 1.6.0 inserts by position, so only `elements` can get a column.
+readers expect rows without the addition. Release 1.6.0 inserts by position, so among its tables only `elements` can get
+a column.
 """
 
 from __future__ import annotations
