@@ -81,7 +81,9 @@ def make_client() -> Client:
         raise ProtocolError(known.failure)
     # Only this redirect URI is registered at the provider, whichever host the browser has asked.
     callback_url = f"{settings.PUBLIC_URL}{reverse('oidc_callback')}"
-    return Client(oidc.issuer, oidc.client_id, callback_url, known.endpoints, transport)
+    # Installations rely on an unencoded secret if their provider offers only HTTP Basic authentication.
+    encodes_basic = known.endpoints["posts_secret"]
+    return Client(oidc.issuer, oidc.client_id, callback_url, known.endpoints, transport, encodes_basic=encodes_basic)
 
 
 def fetch_claims(code: str, verifier: str) -> Claims:

@@ -26,6 +26,13 @@ DISCOVERY_PATH = "/.well-known/openid-configuration"
 _CLIENT_REFUSALS = ("invalid_client", "unauthorized_client", HTTPStatus.UNAUTHORIZED)
 
 
+class _IdTokenLimits(jws.JWSRegistry):
+    """The library allows a header of only 512 bytes, but some providers put their certificate chain there."""
+
+    max_header_length = 32_000
+    max_signature_length = 8_000
+
+
 class ProtocolError(Exception):
     """The provider's response is not acceptable. The caller adds who can correct that."""
 
@@ -86,6 +93,8 @@ class Client:
     callback_url: str
     endpoints: Mapping[str, Any]
     transport: Transport
+    # RFC 6749, 2.3.1 asks for form encoding inside HTTP Basic authentication, but not every provider decodes it.
+    encodes_basic: bool = True
 
     def build_request(self, *, state: str, verifier: str, scopes: Iterable[str] = ()) -> dict[str, str]:
         """Return the query that starts a sign-in."""
@@ -119,7 +128,8 @@ class Client:
         if "id_token" not in granted:
             raise CodeRefused(str(granted["error"])[:64])
         try:
-            claims = dict(json.loads(jws.extract_compact(str(granted["id_token"]).encode()).payload))
+            token = jws.extract_compact(str(granted["id_token"]).encode(), registry=_IdTokenLimits())
+            claims = dict(json.loads(token.payload))
         except (JoseError, ValueError, TypeError, RecursionError) as error:
             raise InvalidIdToken(error) from error
         return Grant(claims, str(granted.get("access_token")))
@@ -157,7 +167,9 @@ class Client:
         if posts_secret:
             form = {**form, "client_id": self.client_id, "client_secret": secret}
         else:
-            pair = f"{quote_plus(self.client_id)}:{quote_plus(secret)}"
+            pair = f"{self.client_id}:{secret}"
+            if self.encodes_basic:
+                pair = f"{quote_plus(self.client_id)}:{quote_plus(secret)}"
             headers["Authorization"] = f"Basic {b64encode(pair.encode()).decode()}"
         response = self.transport.send("POST", self.endpoints["token"], headers=headers, body=urlencode(form).encode())
         try:
