@@ -26,8 +26,8 @@ INDIRECT = {
     "provisioning/backends/kubernetes/checks/preflight.py",
     "provisioning/backends/kubernetes/settings.py",
 }
-INDIRECT_FUNCTIONS = {"_explain_missing", "_describe"}
-LOGGED = re.compile(r"log(ger)?\.|ImproperlyConfigured|OAuth2Error")
+INDIRECT_FUNCTIONS = {"_explain_missing", "_describe", "_discover"}
+LOGGED = re.compile(r"log(ger)?\.|ImproperlyConfigured")
 # The reconciler turns a backend's message for these into a note.
 REWORDED = {name for name, error in vars(errors).items() if getattr(error, "code", "") in TEAM_TEXTS}
 

@@ -19,5 +19,5 @@ def test_only_a_message_that_was_taken_is_waited_for(state, wanted):
     with closing(sqlite3.connect(":memory:")) as database:
         database.execute("CREATE TABLE messages (key, state)")
         database.execute("CREATE TABLE correlations (message, correlation_key, instance, owner, element)")
-        request = SimpleNamespace(database=database, view=SimpleNamespace(commands=SimpleNamespace(catch_up=catch_up)))
+        request = SimpleNamespace(database=database, view=SimpleNamespace(node=SimpleNamespace(catch_up=catch_up)))
         assert asyncio.run(find_receivers(request, "A-1", 1)) == wanted
