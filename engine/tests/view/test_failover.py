@@ -30,7 +30,7 @@ from tests.view.settings import (
 
 pytestmark = [pytest.mark.faults, pytest.mark.timeout(900)]
 
-SHORT_EVENT_LOG = with_limit("node.event_log", "KEPT_BYTES", 0)
+SHORT_EVENT_LOG = with_limit("flowplane_engine.node.partitions.event_log", "KEPT_BYTES", 0)
 
 
 @pytest.fixture
@@ -153,7 +153,9 @@ def test_a_node_without_files_turns_to_the_peer_that_has_room_for_a_checkpoint(c
     # Either peer may be asked first.
     for cramped, roomy in ((0, 1), (1, 0)):
         cluster.kill_machine(cramped)
-        cluster.start(cramped, program=with_limit("app.checkpoints", "_SPACE_FACTOR", 10**12))
+        cluster.start(
+            cramped, program=with_limit("flowplane_engine.node.view_host.checkpoints", "_SPACE_FACTOR", 10**12)
+        )
         cluster.kill_machine(roomy)
         cluster.start(roomy, program=SHORT_EVENT_LOG)
         wait_for_views(cluster)
@@ -169,7 +171,9 @@ def test_a_standby_finds_damage_that_nothing_reads_and_copies_whole_files(cluste
     damage_unread_page(node.folder / "view/view.db")
     assert scrub(node.folder).damaged_files == ["view/view.db"]
 
-    cluster.start(standby, program=with_limit("app.view_keeper", "FIRST_SCRUB_SECONDS", 0.5))
+    cluster.start(
+        standby, program=with_limit("flowplane_engine.node.view_host.view_keeper", "FIRST_SCRUB_SECONDS", 0.5)
+    )
 
     wait_until(lambda: "view_copied" in node.errors.partition("view_scrubbed has_damage=True")[2])
     wait_for_views(cluster)

@@ -112,12 +112,13 @@ def back_up(node, number=1):
 
 def with_limit(module, name, value):
     """Return the engine's program with another value for one of its limits."""
-    code = f"import flowplane_engine.{module} as it; it.{name} = {value}"
+    # Setting a limit that was renamed would have no effect, and the test would prove nothing.
+    code = f"import {module} as it; assert hasattr(it, {name!r}); it.{name} = {value}"
     return "-c", f"{code}; from flowplane_engine.__main__ import main; main()"
 
 
 # On a busy machine, the last restore point may take longer than a node waits for it.
-PATIENT_AT_STOP = with_limit("backup.archiving", "STOP_SECONDS", 50)
+PATIENT_AT_STOP = with_limit("flowplane_engine.node.backup.archiving", "STOP_SECONDS", 50)
 
 
 def note_time():

@@ -105,7 +105,7 @@ def test_a_restore_runs_once_and_can_be_rolled_back_with_its_usage_until_the_old
 
 def test_a_restore_leaves_the_outside_events_as_they_are(prefix, tmp_path):
     # A node counts every event as new if its view does not answer in time.
-    patient = with_limit("app.event_intake", "_FIRST_COUNT_SECONDS", 200)
+    patient = with_limit("flowplane_engine.node.view_host.event_intake", "_FIRST_COUNT_SECONDS", 200)
     with NodeProcess(tmp_path / "data", *prefix.options, program=patient) as node, ViewClient(node.port) as client:
         node.deploy()
         back_up(node)

@@ -59,7 +59,7 @@ def test_settings_come_back_on_an_empty_disk_and_paused_in_a_copy(tmp_path, pref
 
 @pytest.mark.product
 def test_a_changed_setting_alone_gets_a_restore_point(tmp_path, prefix):
-    never_idle = with_limit("backup.archiving", "IDLE_INTERVALS", 10**6)
+    never_idle = with_limit("flowplane_engine.node.backup.archiving", "IDLE_INTERVALS", 10**6)
     options = *OPTIONS, *prefix.options, "--archive-interval", "1"
     with NodeProcess(tmp_path / "data", *options, program=never_idle) as node, ViewClient(node.port) as client:
         node.wait_until(prefix.points)

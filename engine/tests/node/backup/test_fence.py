@@ -13,7 +13,7 @@ pytestmark = pytest.mark.faults
 
 
 def test_a_replaced_node_stores_no_backup_and_starts_only_as_the_owner(tmp_path, prefix):
-    never = with_limit("app.fence", "POLL_SECONDS", 10**6)
+    never = with_limit("flowplane_engine.node.moves.fence", "POLL_SECONDS", 10**6)
     with NodeProcess(tmp_path / "data", *prefix.options, "--placement=0", program=never) as node:
         prefix.write("owner", b"1 or 2")
         assert back_up(node, 1) == "done"
@@ -41,7 +41,7 @@ def test_the_url_is_asked_whatever_the_store_says(tmp_path, prefix, secret):
         with NodeProcess(
             tmp_path / "data",
             *(*prefix.options, "--placement=3", "--owner-url", server.url("/owner")),
-            program=with_limit("app.fence", "POLL_SECONDS", 0.02),
+            program=with_limit("flowplane_engine.node.moves.fence", "POLL_SECONDS", 0.02),
             environment={"SSL_CERT_FILE": str(server.certificate), "FLOWPLANE_ENGINE_BACKUP_SECRET_KEY": secret},
         ) as node:
             for server.page in (b'{"placement": "4"}', b"[" * 100_000, b"\xff", b'{"placement": 3}'):
@@ -52,7 +52,7 @@ def test_the_url_is_asked_whatever_the_store_says(tmp_path, prefix, secret):
 
 
 def test_a_node_starts_while_the_store_and_the_url_hang(tmp_path, prefix):
-    forever = with_limit("backup.owner", "_TIMEOUT_SECONDS", 10**6)
+    forever = with_limit("flowplane_engine.node.backup.owner", "_TIMEOUT_SECONDS", 10**6)
     with socket.create_server(("127.0.0.1", 0)) as silent:
         url = f"http://127.0.0.1:{silent.getsockname()[1]}"
         options = *prefix.options, "--backup-endpoint", url, "--placement=0", "--owner-url", url

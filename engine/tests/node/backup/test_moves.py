@@ -119,7 +119,7 @@ def test_a_node_moves_under_load_with_its_port_history_and_export(tmp_path, pref
 def test_a_cluster_moves_under_load_with_a_kill_at_each_step(tmp_path, prefix, monkeypatch):
     monkeypatch.setenv("SSL_CERT_FILE", str((receiver := Receiver(tmp_path)).certificate))
     options = *OPTIONS, "--archive-interval=30"
-    never = with_limit("app.fence", "POLL_SECONDS", 10**6)
+    never = with_limit("flowplane_engine.node.moves.fence", "POLL_SECONDS", 10**6)
     with (
         receiver,
         Cluster(tmp_path / "source", *options, *prefix.options, "--placement=0", program=never) as source,

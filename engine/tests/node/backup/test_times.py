@@ -131,7 +131,7 @@ def test_the_log_waits_for_a_store_that_is_down_through_snapshots_and_a_kill(arc
 
 def test_a_store_that_refuses_is_reported_and_does_not_fill_the_disk(tmp_path, prefix, monkeypatch):
     monkeypatch.setenv("FLOWPLANE_ENGINE_BACKUP_SECRET_KEY", "another-secret")
-    program = with_limit("node.snapshotting", "MAX_UNARCHIVED_BYTES", 100_000)
+    program = with_limit("flowplane_engine.node.partitions.snapshotting", "MAX_UNARCHIVED_BYTES", 100_000)
     with NodeProcess(tmp_path / "data", *prefix.options, *RARELY, program=program) as node:
         node.deploy()
         node.wait_until(lambda: node.status()["archive_failure"] == "store_refused")
@@ -145,7 +145,7 @@ def test_a_store_that_refuses_is_reported_and_does_not_fill_the_disk(tmp_path, p
 
 
 def test_a_chain_that_has_outgrown_its_snapshots_is_followed_by_another_without_a_gap(tmp_path, prefix):
-    program = with_limit("backup.writer", "MIN_CHAIN_LOG_BYTES", 10_000)
+    program = with_limit("flowplane_engine.node.backup.writer", "MIN_CHAIN_LOG_BYTES", 10_000)
     with NodeProcess(tmp_path / "data", *prefix.options, *RARELY, program=program) as node:
         node.deploy()
         node.wait_until(prefix.points)
@@ -168,7 +168,7 @@ def test_a_chain_that_has_outgrown_its_snapshots_is_followed_by_another_without_
 
 
 def test_an_idle_node_extends_its_archive_now_and_then_without_a_segment(tmp_path, prefix):
-    program = with_limit("backup.archiving", "IDLE_INTERVALS", 3)
+    program = with_limit("flowplane_engine.node.backup.archiving", "IDLE_INTERVALS", 3)
     with NodeProcess(tmp_path / "data", *prefix.options, *OFTEN, program=program) as node:
         node.wait_until(lambda: len(prefix.points()) >= 3)
 
