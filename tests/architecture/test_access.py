@@ -104,6 +104,8 @@ def hidden_from(name: str, acorns: TenantResources) -> set[str]:
     return {acorns.cluster.name, *ids} if name.startswith("limited") else set()
 
 
+# Its thousands of requests need minutes of CPU time, and beside the other suites it gets a fifth of a core.
+@pytest.mark.timeout(2700)
 @pytest.mark.product
 def test_every_route_admits_those_in_the_table(
     acorns: TenantResources, insiders: dict[str, Clients], tmp_path: Path
