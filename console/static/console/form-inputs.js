@@ -74,7 +74,7 @@ window.createFormInputs = (form) => {
     const minutes = formLocale.readMinutes(input.value);
     if (minutes === undefined) return `Enter a time such as ${use24h ? "14:00" : "2:00 PM"}.`;
     const interval = TIME_INTERVALS.includes(timeInterval) ? timeInterval : 15;
-    return minutes % interval ? `This field accepts only times at intervals of ${interval} minutes. Choose a time from the list.` : undefined;
+    return minutes % interval ? `Enter a time whose minutes are a multiple of ${interval}, or choose one from the list.` : undefined;
   };
 
   // A refused text stays in the input, where the validation finds it.
