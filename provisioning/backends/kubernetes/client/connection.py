@@ -15,8 +15,9 @@ from kubernetes.client import Configuration
 from kubernetes.client.rest import RESTClientObject
 from kubernetes.config import load_incluster_config, load_kube_config
 from kubernetes.config.config_exception import ConfigException
-from yaml import YAMLError
+from yaml import YAMLError, safe_load
 
+from provisioning.backends.kubernetes.objects.values import value_at
 from provisioning.errors import RegionUnreachable
 
 
@@ -41,7 +42,7 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
     """Load the credentials and create a connection pool.
 
     Raises:
-        RegionUnreachable: the credentials are missing or unreadable.
+        RegionUnreachable: the credentials are missing or unreadable, or their plugin gives none.
     """
     configuration = Configuration()
     try:
@@ -51,6 +52,8 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
             load_kube_config(  # type: ignore[no-untyped-call]
                 str(kubeconfig), client_configuration=configuration, persist_config=False
             )
+            if not (configuration.api_key or configuration.cert_file):
+                _refuse_failed_plugin(kubeconfig)
         if "://" not in str(configuration.host):
             raise ValueError("no server URL is configured")
         configuration.connection_pool_maxsize = 32
@@ -62,3 +65,24 @@ def connect(kubeconfig: Path | None) -> ApiConnection:
             internal=repr(error)[:500],
         ) from error
     return ApiConnection(configuration, http)
+
+
+def _refuse_failed_plugin(kubeconfig: Path) -> None:
+    """Raise `RegionUnreachable` if a kubeconfig that gave no credentials names a plugin.
+
+    The `kubernetes` package only logs a plugin's failure, and would send anonymous requests.
+    """
+    user = _read_current_user(kubeconfig)
+    plugin = value_at(user, "exec.command") or value_at(user, "auth-provider.name")
+    if plugin:
+        raise RegionUnreachable(
+            f"The region's kubeconfig needs the credential plugin “{plugin}”, which is missing or has failed. Install "
+            "or repair the plugin, or use a ServiceAccount's token as docs/admin/kubernetes.md describes."
+        )
+
+
+def _read_current_user(kubeconfig: Path) -> object:
+    content = safe_load(kubeconfig.read_text())
+    contexts = {entry["name"]: entry.get("context") for entry in content["contexts"]}
+    users = {entry["name"]: entry.get("user") for entry in content.get("users") or ()}
+    return users.get(value_at(contexts[content["current-context"]], "user"))

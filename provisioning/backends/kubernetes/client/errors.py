@@ -96,6 +96,12 @@ def parse_retry_after(headers: Mapping[str, str]) -> float:
 def _forbidden(subject: str, message: str, internal: str) -> ControlPlaneError:
     if "exceeded quota" in message:
         return NoCapacity(f"The region's quota does not allow the {subject}.", internal=internal, resource="quota")
+    if 'User "system:anonymous"' in message:
+        return Permanent(
+            "The region received Flowplane's request without credentials. Put a ServiceAccount's token into the "
+            "region's kubeconfig, and restart Flowplane.",
+            internal=internal,
+        )
     if "is forbidden: User" in message:
         return Permanent(
             f"Flowplane is not allowed to access the {subject} in this region. Grant it the permissions in "

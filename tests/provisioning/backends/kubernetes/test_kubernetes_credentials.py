@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
@@ -10,12 +11,15 @@ import yaml
 from django.conf import settings
 
 from provisioning.backends.kubernetes.backend import KubernetesBackend
+from provisioning.backends.kubernetes.client.connection import connect
+from provisioning.backends.kubernetes.client.errors import error_from_response
 from provisioning.backends.kubernetes.settings import KubernetesSettings
 from provisioning.errors import RegionUnreachable
 
 UNREADABLE = "The credentials for this region cannot be read."
 # Nothing listens on this loopback port.
 CLOSED_PORT_URL = "https://127.0.0.1:1"
+PLUGIN_API = "client.authentication.k8s.io/v1"
 
 
 def config(cluster: dict[str, Any], user: dict[str, Any]) -> str:
@@ -79,3 +83,38 @@ def test_unusable_server_makes_the_region_unreachable(
     file.write_text(config(cluster, user))
     with pytest.raises(RegionUnreachable):
         read_record_with(file)
+
+
+@pytest.mark.parametrize(
+    ("user", "plugin"),
+    [
+        ({"exec": {"apiVersion": PLUGIN_API, "command": "missing-plugin", "args": ["hidden"]}}, "missing-plugin"),
+        ({"exec": {"apiVersion": PLUGIN_API, "command": "false"}}, "false"),
+        ({"auth-provider": {"name": "unknown-provider"}}, "unknown-provider"),
+    ],
+)
+def test_a_plugin_that_gives_no_credentials_is_named(tmp_path: Path, user: dict[str, Any], plugin: str) -> None:
+    file = tmp_path / "r.yaml"
+    file.write_text(config({"server": CLOSED_PORT_URL}, user))
+    with pytest.raises(RegionUnreachable, match=f"credential plugin “{plugin}”") as caught:
+        read_record_with(file)
+    assert "hidden" not in caught.value.message
+
+
+def test_a_working_plugin_gives_its_token(tmp_path: Path) -> None:
+    answer = json.dumps({"apiVersion": PLUGIN_API, "kind": "ExecCredential", "status": {"token": "x"}})
+    user = {"exec": {"apiVersion": PLUGIN_API, "command": "echo", "args": [answer]}}
+    file = tmp_path / "r.yaml"
+    file.write_text(config({"server": CLOSED_PORT_URL}, user))
+    assert connect(file).headers() == {"Authorization": "Bearer x"}
+
+
+def test_a_kubeconfig_for_an_authenticating_proxy_needs_no_credentials(tmp_path: Path) -> None:
+    file = tmp_path / "r.yaml"
+    file.write_text(config({"server": CLOSED_PORT_URL}, {}))
+    assert connect(file).headers() == {}
+
+
+def test_an_anonymous_request_is_not_blamed_on_permissions() -> None:
+    body = json.dumps({"message": 'pods is forbidden: User "system:anonymous" cannot list resource "pods"'})
+    assert "without credentials" in error_from_response(403, body.encode(), {}, "pods").message
