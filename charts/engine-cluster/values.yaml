@@ -129,6 +129,7 @@ backupStore:
   secretKey: ""
   # From release 1.7, instead of those and with sealingKeys: an AWS credentials file, which can change without a restart,
   # and its profile. Or `identity`, if the platform gives the pod one through serviceAccount.annotations or extraEnv.
+  # `identity` opens the agent of EKS Pod Identity, and port 443 of the addresses that networkPolicy.webhooks allows.
   credentials: ""
   profile: ""
   identity: false
@@ -152,6 +153,8 @@ scheduling:
   # Without a labelSelector a constraint selects this engine's pods; with replication, one for the zone selects only its
   # log servers. To spread different engines over zones, use affinity.
   topologySpreadConstraints: []
+  # Without replication, tells Karpenter and the Cluster Autoscaler not to evict the pod in order to save a machine.
+  keepSingleNodeInPlace: false
 
 # Added to every object and pod.
 commonLabels: {}
@@ -165,6 +168,9 @@ podSecurityContext:
   runAsUser: 1001
   runAsGroup: 1001
   fsGroup: 1001
+
+# Adds a liveness probe, for platforms that require one. It restarts a node only after a day without a response.
+lenientProbes: false
 
 # As env, envFrom, volumes and volumeMounts in a pod's spec.
 extraEnv: []
@@ -206,6 +212,8 @@ storage:
   # (volumes survive a deleted namespace) and WaitForFirstConsumer (volumes are created where the pod runs).
   # With Retain, you delete the volumes of deleted and moved clusters yourself. Flowplane lists them as orphans.
   className: ""
+  # The smallest volume that the StorageClass accepts, such as 4096 for Google's Hyperdisk. Smaller ones get this size.
+  minimumMiB: 0
   # Number and total size of other claims in the namespace, such as the former engine's. They are added to the quota.
   retained:
     claims: 0
@@ -228,8 +236,12 @@ networkPolicy:
     # NodeLocal DNSCache, and GKE's Cloud DNS.
     - ipBlock: {cidr: 169.254.20.10/32}
     - ipBlock: {cidr: 169.254.169.254/32}
+    # LocalDNS of AKS.
+    - ipBlock: {cidr: 169.254.10.0/24}
   # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
   dnsPorts: [53, 5353]
+  # Also opens port 53 at every address, for a DNS server on the machine that no peer matches.
+  dnsAnyAddress: false
   webhooks:
     # From release 1.4.0 on, nodes with a view may reach public addresses, for webhooks, exports and sources.
     enabled: true

@@ -1,6 +1,7 @@
 # The Flowplane control plane: web, worker, clock, watch and the migration Job. values.schema.json rejects values that
 # are not listed here. Required: image.repository, addresses, mail.from, region and networkPolicy.
 # docs/admin/install-kubernetes.md lists the Secrets that you must create first.
+# The folder platforms has values for EKS, GKE, AKS and OpenShift.
 
 global:
   # Replaces the registry in the name of every image, the first region's engines included.
@@ -269,6 +270,10 @@ podSecurityContext:
   runAsGroup: 1001
   fsGroup: 1001
 
+# Gives each container the liveness or readiness probe that it lacks, for platforms that require both. These probes
+# pass while the container runs. For engines, repeat it in region.values.
+lenientProbes: false
+
 # As env, envFrom, volumes and volumeMounts in a pod's spec, for all processes and the migration.
 extraEnv: []
 extraEnvFrom: []
@@ -326,6 +331,8 @@ httpRoute:
   # Such as [{name: edge, namespace: gateways, sectionName: https}].
   parentRefs: []
   annotations: {}
+  # Adds a HealthCheckPolicy, without which GKE's Gateway considers the web pods unhealthy.
+  gkeHealthCheck: false
 
 monitoring:
   serviceMonitor:
@@ -344,7 +351,8 @@ rbac:
 
 networkPolicy:
   # Deny all traffic that is not allowed here. Requires a network plugin that enforces NetworkPolicy. Peers are lists of
-  # NetworkPolicyPeer. For a Service, use the address and port of the pod or host behind it.
+  # NetworkPolicyPeer. For a Service, use the address and port of the pod or host behind it. On EKS, a list of addresses
+  # also needs the Service's own address.
   enabled: true
   # Peers that may reach web: the ingress controller's pods.
   webFrom: []
@@ -362,16 +370,23 @@ networkPolicy:
     # NodeLocal DNSCache, and GKE's Cloud DNS.
     - ipBlock: {cidr: 169.254.20.10/32}
     - ipBlock: {cidr: 169.254.169.254/32}
+    # LocalDNS of AKS.
+    - ipBlock: {cidr: 169.254.10.0/24}
   # The ports of those peers; OpenShift's DNS pods listen on 5353. A link-local address only ever gets port 53.
   dnsPorts: [53, 5353]
+  # Also opens port 53 at every address, for a DNS server on the machine that no peer matches.
+  dnsAnyAddress: false
   # Extra NetworkPolicy egress rules, for example for Redis Sentinel, a proxy or a service mesh's control plane.
   extraEgress: []
   database: {peers: [], port: 5432}
   broker: {peers: [], port: 6379}
   mail: {peers: [], port: 587}
-  # The API servers of all regions.
-  kubernetesApi: {peers: [], port: 6443}
+  # The API servers of all regions. anyAddress replaces the peers, and opens `port` and 443 at every address.
+  kubernetesApi: {peers: [], port: 6443, anyAddress: false}
   backupStore: {peers: [], port: 443}
+  # The store's token service (STS), if it has another address than the store. Without peers, backupStore.identity and
+  # backupStore.roleArn let web, worker and clock reach port 443 of the public addresses that `outbound` allows.
+  tokenService: {peers: [], port: 443}
   # The provider of signIn.oidc, with its token and UserInfo endpoints.
   oidc: {peers: [], port: 443}
   # api.stripe.com, if stripe.enabled is true.

@@ -13,6 +13,7 @@ from tests.charts import product_cases
 from tests.charts.cases import ALL, NAMESPACE, render, render_case
 from tests.charts.customized import PRODUCT
 from tests.charts.dry_run import assert_stored_unchanged
+from tests.charts.platforms.rendering import PLATFORMS, render_engine, render_flowplane
 from tests.kubernetes import KubectlError, Kubernetes, eventually
 from tools.testbed.definitions import provide
 
@@ -74,3 +75,12 @@ def test_server_stores_the_customized_flowplane_chart_unchanged(kubernetes: Kube
     objects = render(helm, PRODUCT, chart=product_cases.CHART, namespace="default")
     assert {"HTTPRoute", "ServiceMonitor", "PrometheusRule"} <= {obj["kind"] for obj in objects}
     assert_stored_unchanged(kubernetes, objects, "helm")
+
+
+@pytest.mark.usefixtures("definitions", "namespace")
+@pytest.mark.parametrize("platform", PLATFORMS)
+def test_server_stores_the_objects_of_each_platform_unchanged(kubernetes: Kubernetes, helm: str, platform: str) -> None:
+    # Only GKE has the definition of this kind.
+    objects = [obj for obj in render_flowplane(helm, platform) if obj["kind"] != "HealthCheckPolicy"]
+    assert_stored_unchanged(kubernetes, objects, "helm")
+    assert_stored_unchanged(kubernetes, render_engine(helm, platform), "flowplane")

@@ -29,5 +29,5 @@ flowplane.dev/cluster: {{ .Values.cluster.id | quote }}
 {{- end }}
 
 {{- define "engine-cluster.volumeMebibytes" -}}
-{{ add (mul 2 (int64 .Values.size.diskMiB)) 512 }}
+{{ max (add (mul 2 (int64 .Values.size.diskMiB)) 512) .Values.storage.minimumMiB }}
 {{- end }}

@@ -130,7 +130,7 @@ partitions={{ int .Values.size.partitions }},replicationFactor={{ int .Values.si
 {{- end -}}
 {{- end -}}
 {{- if ne (first .spec.volumeClaimTemplates).spec.resources.requests.storage (include "shared.mebibytes" (include "engine-cluster.volumeMebibytes" $)) -}}
-{{- fail "size.diskMiB: a StatefulSet's claim templates are immutable. Nothing was changed. The chart's README.md has the steps, under Growing." -}}
+{{- fail "size.diskMiB: a StatefulSet's claim templates are immutable. Nothing was changed. The chart's README.md has the steps, under Growing. They also apply to storage.minimumMiB." -}}
 {{- end -}}
 {{- $timeline := dig "spec" "template" "metadata" "annotations" "flowplane.dev/data-epoch" "0" . -}}
 {{- if and (include "engine-cluster.isReplicated" $) (ne $timeline $.Values.dataEpoch) (dig "status" "replicas" 0 .) -}}

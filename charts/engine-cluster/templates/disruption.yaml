@@ -8,6 +8,8 @@ metadata:
   {{- include "engine-cluster.metadata" (dict "root" . "component" "engine") | nindent 2 }}
 spec:
   maxUnavailable: 1
+  # By default, two unready pods could not be evicted, and would block the draining of their machines.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "engine-cluster.selector" . | nindent 6 }}

@@ -34,6 +34,8 @@ spec:
 {{- range $name, $value := $ingress.annotations }}
 {{- if kindIs "invalid" $value }}{{ $_ := unset $annotations $name }}{{ else }}{{ $_ := set $annotations $name $value }}{{ end }}
 {{- end }}
+{{- /* OpenShift refuses a passthrough Route with a path, and waits for the Secret of each host under `tls`. */}}
+{{- $isOpenShiftRoute := eq (get $annotations "route.openshift.io/termination") "passthrough" }}
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:
@@ -42,15 +44,21 @@ metadata:
   {{- include "engine-cluster.metadata" (dict "root" . "component" "edge" "annotations" $annotations) | nindent 2 }}
 spec:
   ingressClassName: {{ $ingress.className | default "nginx" | quote }}
+  {{- if not $isOpenShiftRoute }}
   tls:
     - hosts:
         - {{ .Values.cluster.hostName | quote }}
+  {{- end }}
   rules:
     - host: {{ .Values.cluster.hostName | quote }}
       http:
         paths:
+          {{- if $isOpenShiftRoute }}
+          - pathType: ImplementationSpecific
+          {{- else }}
           - path: /
             pathType: Prefix
+          {{- end }}
             backend:
               service:
                 name: gateway

@@ -63,12 +63,6 @@ spec:
     {{- toYaml (list (dict "to" (list $pods) "ports" $ports)) | nindent 4 }}
 {{- end }}
 {{- if and (.Values.networkPolicy.webhooks).enabled (include "engine-cluster.hasView" .) }}
-{{- /* The engine refuses the same ranges. */}}
-{{- $closed := list
-  "0.0.0.0/8" "10.0.0.0/8" "100.64.0.0/10" "127.0.0.0/8" "168.63.129.16/32" "169.254.0.0/16" "172.16.0.0/12"
-  "192.0.0.0/24" "192.0.2.0/24" "192.88.99.0/24" "192.168.0.0/16" "198.18.0.0/15" "198.51.100.0/24" "203.0.113.0/24"
-  "224.0.0.0/3" "2001::/23" "2001:db8::/32" "2002::/16" "3fff::/20"
-}}
 ---
 # The view delivers the alerts. It runs on any node with a log server, or before release 1.7.0 on node 0.
 apiVersion: networking.k8s.io/v1
@@ -92,16 +86,7 @@ spec:
   policyTypes: [Egress]
   egress:
     - to:
-        {{- range $all := list "0.0.0.0/0" "2000::/3" }}
-        - ipBlock:
-            cidr: {{ $all | quote }}
-            except:
-              {{- range concat $closed ($.Values.networkPolicy.webhooks.except | default list) | uniq }}
-              {{- if eq (contains ":" .) (contains ":" $all) }}
-              - {{ . | quote }}
-              {{- end }}
-              {{- end }}
-        {{- end }}
+        {{- include "shared.publicPeers" .Values.networkPolicy.webhooks | trim | nindent 8 }}
       ports:
         {{- /* Release 1.6.0 is the first that reaches Kafka and collectors. Reused values lack their ports. */}}
         {{- $ports := .Values.networkPolicy.webhooks.ports | default (list 443 4318 9092 9093 9094 9096 9194 9196 9198 9411) }}
@@ -166,6 +151,22 @@ spec:
       ports:
         - port: {{ int .Values.backupStore.network.port }}
           protocol: TCP
+{{- end }}
+{{- if and .Values.backupStore.enabled .Values.backupStore.identity }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: cloud-identity
+  namespace: {{ .Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "engine-cluster.selector" . | nindent 6 }}
+  policyTypes: [Egress]
+  egress:
+    {{- include "shared.cloudIdentityRules" (.Values.networkPolicy.webhooks | default dict) | nindent 4 }}
 {{- end }}
 {{- with .Values.networkPolicy.managementFrom }}
 ---

@@ -24,6 +24,9 @@ spec:
   template:
     metadata:
       {{- $annotations := deepCopy (.Values.podAnnotations | default dict) }}
+      {{- if and (.Values.scheduling).keepSingleNodeInPlace (not (include "engine-cluster.isReplicated" .)) }}
+      {{- $annotations = merge $annotations (dict "karpenter.sh/do-not-disrupt" "true" "cluster-autoscaler.kubernetes.io/safe-to-evict" "false") }}
+      {{- end }}
       {{- range $name, $value := dict "digest" .Values.digest "release" .Values.release.version "data-epoch" .Values.dataEpoch "restore-from" .Values.restoreFrom }}
       {{- $_ := set $annotations (print "flowplane.dev/" $name) ($value | default "") }}
       {{- end }}
@@ -58,7 +61,18 @@ spec:
               containerPort: 6222
               protocol: TCP
             {{- end }}
-          # No liveness probe: a node does not respond while it restores or converts its data, and a restart would repeat that.
+          {{- /* A node does not respond while it restores or converts its data, and a restart would repeat that. */}}
+          {{- if .Values.lenientProbes }}
+          livenessProbe:
+            httpGet:
+              path: /healthz
+              port: management
+              scheme: HTTP
+            periodSeconds: 60
+            timeoutSeconds: 10
+            failureThreshold: 1440
+            successThreshold: 1
+          {{- end }}
           readinessProbe:
             httpGet:
               path: /readyz

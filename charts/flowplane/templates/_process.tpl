@@ -323,3 +323,8 @@ livenessProbe:
   timeoutSeconds: 10
   failureThreshold: 3
 {{- end }}
+
+{{/* A probe that passes while its container runs, for platforms that require probes where there is nothing to check. */}}
+{{- define "flowplane.lenientProbe" -}}
+{exec: {command: ["true"]}, periodSeconds: 10, timeoutSeconds: 10, failureThreshold: 360}
+{{- end }}

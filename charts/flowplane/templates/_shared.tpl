@@ -120,6 +120,48 @@ securityContext:
     {{- end }}
 {{- end }}
 {{- end }}
+{{- if .dnsAnyAddress }}
+- ports:
+    - {port: 53, protocol: UDP}
+    - {port: 53, protocol: TCP}
+{{- end }}
+{{- end }}
+
+{{/* Peers for all public addresses but those in `except`. Flowplane and the engine refuse the same closed ranges. */}}
+{{- define "shared.publicPeers" -}}
+{{- $closed := list
+  "0.0.0.0/8" "10.0.0.0/8" "100.64.0.0/10" "127.0.0.0/8" "168.63.129.16/32" "169.254.0.0/16" "172.16.0.0/12"
+  "192.0.0.0/24" "192.0.2.0/24" "192.88.99.0/24" "192.168.0.0/16" "198.18.0.0/15" "198.51.100.0/24" "203.0.113.0/24"
+  "224.0.0.0/3" "2001::/23" "2001:db8::/32" "2002::/16" "3fff::/20"
+}}
+{{- range $all := list "0.0.0.0/0" "2000::/3" }}
+- ipBlock:
+    cidr: {{ $all | quote }}
+    except:
+      {{- range concat $closed ($.except | default list) | uniq }}
+      {{- if eq (contains ":" .) (contains ":" $all) }}
+      - {{ . | quote }}
+      {{- end }}
+      {{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Egress rules for fetching temporary keys. The first is for the agent of EKS Pod Identity. Amazon's token service has no
+fixed address, so the second rule opens all public addresses but those in `except`, if they are `enabled`.
+*/}}
+{{- define "shared.cloudIdentityRules" -}}
+- to:
+    - ipBlock: {cidr: 169.254.170.23/32}
+    - ipBlock: {cidr: "fd00:ec2::23/128"}
+  ports:
+    - {port: 80, protocol: TCP}
+{{- if .enabled }}
+- to:
+    {{- include "shared.publicPeers" . | trim | nindent 4 }}
+  ports:
+    - {port: 443, protocol: TCP}
+{{- end }}
 {{- end }}
 
 {{/* networkPolicy.extraEgress, with the protocol that the API server would add: policies are compared exactly. */}}

@@ -87,8 +87,8 @@
 {{- if not $policy.mail.peers -}}
 {{- fail "networkPolicy.mail.peers: is required. Without it, no mail is sent and users cannot sign up." -}}
 {{- end -}}
-{{- if not $policy.kubernetesApi.peers -}}
-{{- fail "networkPolicy.kubernetesApi.peers: is required so that Flowplane can reach its regions. Use the addresses of the API servers themselves, not of the Service `kubernetes`." -}}
+{{- if not (or $policy.kubernetesApi.peers $policy.kubernetesApi.anyAddress) -}}
+{{- fail "networkPolicy.kubernetesApi.peers: is required so that Flowplane can reach its regions. List the API servers' addresses, and on EKS also the address of the Service `kubernetes`. Or set networkPolicy.kubernetesApi.anyAddress, which works with every network plugin." -}}
 {{- end -}}
 {{- if and (or .Values.backupStore.enabled .Values.backupStore.regionsSecret) (not $policy.backupStore.peers) -}}
 {{- fail "networkPolicy.backupStore.peers: is required so that Flowplane can manage backups." -}}

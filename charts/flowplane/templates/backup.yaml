@@ -55,6 +55,10 @@ spec:
                 - --recipient={{ . }}
                 {{- end }}
               {{- include "flowplane.environment" $this | nindent 14 }}
+              {{- if $.Values.lenientProbes }}
+              livenessProbe: {{ include "flowplane.lenientProbe" . }}
+              readinessProbe: {{ include "flowplane.lenientProbe" . }}
+              {{- end }}
               volumeMounts:
                 - {name: settings, mountPath: /etc/flowplane, readOnly: true}
                 - {name: tmp, mountPath: /tmp}

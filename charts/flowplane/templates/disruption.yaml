@@ -9,6 +9,8 @@ metadata:
   {{- include "flowplane.metadata" (dict "root" $root "component" .) | nindent 2 }}
 spec:
   maxUnavailable: 1
+  # By default, two unready pods could not be evicted, and would block the draining of their machines.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       {{- include "flowplane.selector" (dict "root" $root "component" .) | nindent 6 }}

@@ -29,6 +29,10 @@ containers:
     imagePullPolicy: {{ $.Values.image.pullPolicy }}
     workingDir: /srv/flowplane
     command: {{ .bootstrap | toJson }}
+    {{- if $.Values.lenientProbes }}
+    livenessProbe: {{ include "flowplane.lenientProbe" . }}
+    readinessProbe: {{ include "flowplane.lenientProbe" . }}
+    {{- end }}
     {{- include "flowplane.environment" . | nindent 4 }}
     volumeMounts:
       - {name: settings-system, mountPath: /etc/flowplane, readOnly: true}

@@ -116,12 +116,6 @@ spec:
 {{- end }}
 {{- end }}
 {{- if ($policy.outbound).enabled }}
-{{- /* Flowplane itself refuses the same ranges. */}}
-{{- $closed := list
-  "0.0.0.0/8" "10.0.0.0/8" "100.64.0.0/10" "127.0.0.0/8" "168.63.129.16/32" "169.254.0.0/16" "172.16.0.0/12"
-  "192.0.0.0/24" "192.0.2.0/24" "192.88.99.0/24" "192.168.0.0/16" "198.18.0.0/15" "198.51.100.0/24" "203.0.113.0/24"
-  "224.0.0.0/3" "2001::/23" "2001:db8::/32" "2002::/16" "3fff::/20"
-}}
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
@@ -133,24 +127,33 @@ spec:
   policyTypes: [Egress]
   egress:
     - to:
-        {{- range $all := list "0.0.0.0/0" "2000::/3" }}
-        - ipBlock:
-            cidr: {{ $all | quote }}
-            except:
-              {{- range concat $closed ($policy.outbound.except | default list) | uniq }}
-              {{- if eq (contains ":" .) (contains ":" $all) }}
-              - {{ . | quote }}
-              {{- end }}
-              {{- end }}
-        {{- end }}
+        {{- include "shared.publicPeers" $policy.outbound | trim | nindent 8 }}
       ports:
         {{- range $policy.outbound.ports | default (list 443) }}
         - {port: {{ int . }}, protocol: TCP}
         {{- end }}
 {{- end }}
+{{- if or .Values.backupStore.identity .Values.backupStore.roleArn }}
+{{- $public := $policy.outbound | default dict }}
+{{- if ($policy.tokenService).peers }}{{ $public = dict }}{{ end }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  {{- include "flowplane.metadata" (dict "root" $root "component" "network" "name" "cloud-identity") | nindent 2 }}
+spec:
+  podSelector:
+    {{- include "flowplane.componentPods" (dict "root" $root "components" (list "web" "worker" "clock")) | nindent 4 }}
+  policyTypes: [Egress]
+  egress:
+    {{- include "shared.cloudIdentityRules" $public | nindent 4 }}
+{{- end }}
 {{- $destinations := list (dict "name" "kubernetes-api" "target" $policy.kubernetesApi "from" (list "worker" "clock" "watch")) (dict "name" "mail" "target" $policy.mail "from" (list "worker" "clock")) -}}
 {{- if or .Values.backupStore.enabled .Values.backupStore.regionsSecret }}
 {{- $destinations = append $destinations (dict "name" "backup-store" "target" $policy.backupStore "from" (list "web" "worker" "clock")) }}
+{{- end }}
+{{- if ($policy.tokenService).peers }}
+{{- $destinations = append $destinations (dict "name" "token-service" "target" (merge (dict) $policy.tokenService (dict "port" 443)) "from" (list "web" "worker" "clock")) }}
 {{- end }}
 {{- if ((.Values.signIn).oidc).enabled }}
 {{- $destinations = append $destinations (dict "name" "oidc" "target" (merge (dict) $policy.oidc (dict "port" 443)) "from" (list "web")) }}
@@ -179,9 +182,17 @@ spec:
     {{- include "flowplane.componentPods" (dict "root" $root "components" .from) | nindent 4 }}
   policyTypes: [Egress]
   egress:
+    {{- if .target.anyAddress }}
+    {{- /* Cilium matches no machine with an ipBlock, so this rule has no peers. The Service `kubernetes` has port 443. */}}
+    - ports:
+        {{- range list 443 (int .target.port) | uniq }}
+        - {port: {{ . }}, protocol: TCP}
+        {{- end }}
+    {{- else }}
     - to:
         {{- toYaml .target.peers | nindent 8 }}
       ports:
         - {port: {{ int .target.port }}{{ with .target.endPort }}, endPort: {{ int . }}{{ end }}, protocol: TCP}
+    {{- end }}
 {{- end }}
 {{- end }}

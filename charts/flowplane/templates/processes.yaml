@@ -47,6 +47,9 @@ spec:
           command: {{ .command | toJson }}
           {{- include "flowplane.environment" $this | nindent 10 }}
           {{- include "flowplane.heartbeatProbes" . | nindent 10 }}
+          {{- if $.Values.lenientProbes }}
+          readinessProbe: {{ include "flowplane.lenientProbe" . }}
+          {{- end }}
           {{- include "flowplane.resources" $size | nindent 10 }}
           {{- include "flowplane.containerSecurity" $this | nindent 10 }}
           {{- include "flowplane.mounts" $this | nindent 10 }}

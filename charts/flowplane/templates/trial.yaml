@@ -75,6 +75,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 3
+          {{- if $.Values.lenientProbes }}
+          livenessProbe: {{ include "flowplane.lenientProbe" . }}
+          {{- end }}
           {{- include "flowplane.resources" .Values.trial.postgres | nindent 10 }}
           {{- include "flowplane.containerSecurity" $this | nindent 10 }}
           volumeMounts:
@@ -163,6 +166,9 @@ spec:
             periodSeconds: 5
             timeoutSeconds: 5
             failureThreshold: 3
+          {{- if $.Values.lenientProbes }}
+          livenessProbe: {{ include "flowplane.lenientProbe" . }}
+          {{- end }}
           {{- include "flowplane.resources" .Values.trial.redis | nindent 10 }}
           {{- include "flowplane.containerSecurity" $this | nindent 10 }}
           volumeMounts:

@@ -239,6 +239,9 @@ def _pod_spec(replacement: Replacement, *, is_beside: bool) -> Object:
         "args": ["--version"],
         "resources": {"requests": {"cpu": f"{cpu}m", **limit}, "limits": {**engine["resources"]["limits"], **limit}},
     }
+    if "livenessProbe" in engine:
+        # The region's values ask for probes, so its admission rules may refuse a pod without them.
+        container |= {name: engine[name] for name in ("livenessProbe", "readinessProbe", "ports")}
     spec |= {"containers": [container], "terminationGracePeriodSeconds": 0, "topologySpreadConstraints": []}
     if is_beside:
         term = {"matchFields": [{"key": "metadata.name", "operator": "In", "values": [replacement.current.machine]}]}

@@ -38,6 +38,7 @@ _POD_VALUES = (
     "extraVolumes",
     "global",
     "image",
+    "lenientProbes",
     "outboundProxy",
     "podAnnotations",
     "podLabels",

@@ -64,6 +64,8 @@ spec:
         cidr: 169.254.20.10/32
     - ipBlock:
         cidr: 169.254.169.254/32
+    - ipBlock:
+        cidr: 169.254.10.0/24
     ports:
     - port: 53
       protocol: UDP
@@ -367,6 +369,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: flowplane
@@ -385,6 +388,7 @@ metadata:
     app.kubernetes.io/managed-by: Helm
 spec:
   maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: flowplane

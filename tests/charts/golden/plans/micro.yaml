@@ -120,6 +120,8 @@ spec:
         cidr: 169.254.20.10/32
     - ipBlock:
         cidr: 169.254.169.254/32
+    - ipBlock:
+        cidr: 169.254.10.0/24
     ports:
     - port: 53
       protocol: UDP

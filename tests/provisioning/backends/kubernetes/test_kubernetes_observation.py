@@ -409,3 +409,11 @@ def test_terminating_namespace_reports_what_blocks_it(conditions: list[dict[str,
 def test_messages_are_normalized_and_truncated() -> None:
     assert format_message("a\n  b") == "a b."
     assert len(format_message("x" * 1000)) == 301
+
+
+def test_lenient_probes_need_new_pods_only_when_they_are_turned_on() -> None:
+    def digest_with(**values: object) -> str:
+        return replace(SETTINGS, values=values).start_digest
+
+    assert digest_with(lenientProbes=False, storage={"minimumMiB": 4096}) == digest_with()
+    assert digest_with(lenientProbes=True) != digest_with()

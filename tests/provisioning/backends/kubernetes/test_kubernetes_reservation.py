@@ -5,7 +5,13 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from provisioning.backends.kubernetes.objects.pods import Pod
-from provisioning.backends.kubernetes.reservation import Replacement, find_refusal, judge_scheduling, judge_start
+from provisioning.backends.kubernetes.reservation import (
+    Replacement,
+    _pod_spec,
+    find_refusal,
+    judge_scheduling,
+    judge_start,
+)
 from provisioning.errors import NoCapacity, ReleaseUnavailable, ResizeFailed
 
 NOW = datetime(2026, 1, 1, tzinfo=UTC)
@@ -61,3 +67,20 @@ def test_a_platforms_quota_that_refuses_the_growth_is_named():
     assert judge_refused("exceeded quota: engine, requested: pods=1", 20)
     with pytest.raises(NoCapacity, match="exceeded quota: team"):
         judge_refused("exceeded quota: team, requested: pods=1,requests.memory=128Mi", 300)
+
+
+@pytest.mark.parametrize("has_liveness_probe", [True, False])
+def test_a_placeholder_has_probes_where_the_region_asks_for_them(has_liveness_probe):
+    replacement = resize_to(768)
+    (engine,) = replacement.template.raw["spec"]["containers"]
+    probe = {"httpGet": {"port": "management"}}
+    engine |= {"image": "engine", "imagePullPolicy": "Never", "securityContext": {}}
+    engine |= {"ports": [{"name": "management"}], "readinessProbe": probe}
+    engine["resources"]["limits"] = {}
+    if has_liveness_probe:
+        engine["livenessProbe"] = probe
+
+    (container,) = _pod_spec(replacement, is_beside=True)["containers"]
+
+    for name in ("livenessProbe", "readinessProbe", "ports"):
+        assert container.get(name) == (engine[name] if has_liveness_probe else None)

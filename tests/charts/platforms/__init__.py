@@ -1,0 +1,1 @@
+"""Tests of what the charts do for managed Kubernetes platforms."""
