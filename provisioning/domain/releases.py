@@ -113,7 +113,7 @@ TABLE = (
     ReleaseEntry(
         "1.8.0",
         EngineKind.OWN,
-        data_format=5,
+        data_format=6,
         adds=(
             Feature.CALLER_FILTERS,
             Feature.LOSS_DETECTION,

@@ -54,6 +54,8 @@ def test_a_patch_counts_in_a_comparison():
     assert not is_at_least("1.6.1", "1.6.2")
 
 
-@pytest.mark.parametrize(("version", "targets"), [("1.3.0", []), ("1.5.0", ["1.3.0", "1.4.0"]), ("1.7.0", [])])
+@pytest.mark.parametrize(
+    ("version", "targets"), [("1.3.0", []), ("1.5.0", ["1.3.0", "1.4.0"]), ("1.7.0", []), ("1.8.0", [])]
+)
 def test_a_release_downgrades_within_its_data_format(version, targets):
     assert [release.downgrades_to for release in RELEASES if release.version == version] == [targets]

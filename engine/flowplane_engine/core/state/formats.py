@@ -14,13 +14,15 @@ if TYPE_CHECKING:
 DECISIONS_FORMAT: Final = 3
 CONDITIONS_FORMAT: Final = 4
 CONTROLS_FORMAT: Final = 5
-LATEST_FORMAT: Final = CONTROLS_FORMAT
+FLOW_CONTROL_FORMAT: Final = 6
+LATEST_FORMAT: Final = FLOW_CONTROL_FORMAT
 
 # Each format's first release, and the features that a refusal names by default.
 _RELEASES: Final = {
     DECISIONS_FORMAT: ("1.2.0", "Decisions, forms and cron timers"),
     CONDITIONS_FORMAT: ("1.3.0", "Conditional events, ad hoc subprocesses and changes to user tasks"),
     CONTROLS_FORMAT: ("1.7.0", "Paused processes and changed limits"),
+    FLOW_CONTROL_FORMAT: ("1.8.0", "Job priorities, job limits and cluster variables"),
 }
 
 
