@@ -243,7 +243,7 @@ class Deployments:
             if start.condition is not None:
                 # A conditional start event needs no wait: a client asks for its evaluation, on any partition.
                 continue
-            refusal = f"The start event {start.id!r}"
+            refusal = f"The start event {start.label}"
             try:
                 if start.event.type is not EventType.MESSAGE:
                     waits += self._catcher.plan_waits([start], context)

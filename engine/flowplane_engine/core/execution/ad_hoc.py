@@ -280,7 +280,7 @@ def plan_migrated_variables(targets: Iterable[tuple[ElementInstance, Element]]) 
             writes.append((instance.key, variables))
             size += len(variables)
             if size > MAX_WRITTEN_BYTES:
-                reason = f"The migration changes too many variables of {target.id!r}. Try again when fewer are active."
+                reason = f"The migration changes too many variables of {target.label}. Try again when fewer are active."
                 raise CommandRejected(RejectionCode.INVALID_STATE, reason)
     return writes
 
@@ -315,7 +315,7 @@ def _has_flow(instance: ElementInstance) -> bool:
 
 def _find_problem(instance: ElementInstance, element_ids: Sequence[Any], flows: int) -> str:
     """Return why these elements cannot be activated, or "". `flows` is the number of active flows afterwards."""
-    name = f"The ad hoc subprocess {instance.element.id!r}"
+    name = f"The ad hoc subprocess {instance.element.label}"
     if flows > MAX_TOKENS_IN_A_SCOPE:
         return f"{name} can have at most {MAX_TOKENS_IN_A_SCOPE:,} active elements."
     elements = _settings(instance).elements
@@ -336,4 +336,4 @@ def _check_running(instance: ElementInstance) -> None:
         reason = "has met its completion condition"
     else:
         return
-    raise CommandRejected(RejectionCode.INVALID_STATE, f"The ad hoc subprocess {instance.element.id!r} {reason}.")
+    raise CommandRejected(RejectionCode.INVALID_STATE, f"The ad hoc subprocess {instance.element.label} {reason}.")

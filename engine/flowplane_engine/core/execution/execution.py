@@ -325,7 +325,7 @@ class Execution:
         if self._count_calls(instance) >= MAX_CALL_DEPTH:
             raise CannotContinue(
                 IncidentReason.LIMIT,
-                f"{element.id!r} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
+                f"{element.label} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
             )
         is_copied = partial(is_copied_to, process)
         if call.passes_all_variables:

@@ -72,7 +72,7 @@ class Finisher:
             else:
                 flows = self._choose_flows(instance, results)
             if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
-                reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
+                reason = f"{element.label} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
                 raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")
             if results:
                 variables = encode_json(results)
@@ -152,6 +152,6 @@ class Finisher:
         if chosen:
             return chosen
         if element.default_flow is None:
-            reason = f"No condition of the flows out of {element.id!r} is true, and none is the default."
+            reason = f"No condition of the flows out of {element.label} is true, and none is the default."
             raise CannotContinue(IncidentReason.NO_MATCHING_FLOW, reason)
         return [element.default_flow]

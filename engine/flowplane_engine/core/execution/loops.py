@@ -103,7 +103,7 @@ class Loops:
         if result and progress.size_of_results + len(result) > MAX_VISIBLE_BYTES:
             raise CannotContinue(
                 IncidentReason.LIMIT,
-                f"The results of {loop_instance.element.id!r} take more than {MAX_VISIBLE_BYTES // MEGABYTE} MB.",
+                f"The results of {loop_instance.element.label} take more than {MAX_VISIBLE_BYTES // MEGABYTE} MB.",
             )
         is_last = False
         if loop.completion_condition is not None:

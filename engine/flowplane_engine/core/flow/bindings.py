@@ -58,7 +58,7 @@ def list_targets(resource_name: str, process: Process, included: Mapping[str, ob
         if target is not None and name_target(kind, target) in included:
             targets.add(name_target(kind, target))
         elif target is not None and kind is not ResourceKind.FORM:
-            problem = f"{element.id!r} is bound to the {kind} {target!r} of the same deployment, which lacks it."
+            problem = f"{element.label} is bound to the {kind} {target!r} of the same deployment, which lacks it."
             raise ElementRejected(resource_name, element.id, f"{problem} Deploy both together.")
     return sorted(targets)
 
@@ -74,14 +74,14 @@ def warn_of_forms(state: State, process: Process) -> list[ModelWarning]:
         else:
             tag = binding.tag.text
         if binding is None and not state.catalogue.list_keys(kind, target):
-            message = f"The form {target!r} of {element.id!r} is not deployed. No form is shown until you deploy it."
+            message = f"The form {target!r} of {element.label} is not deployed. No form is shown until you deploy it."
             warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
         elif binding is not None and not _find_key(state, process, kind, target, tag):
             if tag is None:
                 lack = "is not in this deployment"
             else:
                 lack = f"has no version with the tag {tag!r} yet"
-            message = f"The form {target!r} of {element.id!r} {lack}, so its latest version is used."
+            message = f"The form {target!r} of {element.label} {lack}, so its latest version is used."
             warnings.add_message(element.id, WarningCode.IGNORED_SETTING, message)
     return warnings.take()
 
@@ -112,7 +112,7 @@ def warn_of_missing(state: State, process: Process, included: Mapping[str, str])
             if included.get(name) != tag and not _find_key(state, process, kind, target, tag):
                 lack = f"has no version with the tag {tag!r}"
         if lack:
-            message = f"The {kind} {target!r} of {element.id!r} {lack}."
+            message = f"The {kind} {target!r} of {element.label} {lack}."
             warnings.add_message(element.id, WarningCode.MISSING_MODEL, message)
     return warnings.take()
 

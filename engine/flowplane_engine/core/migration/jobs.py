@@ -134,9 +134,9 @@ def _is_renewed(mapping: ElementMapping, job: Job, target: Element) -> bool:
     if not mapping.offer_renewal(Notice(NoticeKind.JOB_TYPE, source.id, message, can_renew)):
         return False
     if not can_renew:
-        raise refuse(f"The job of {source.id!r} cannot be renewed. {advice}")
+        raise refuse(f"The job of {source.label} cannot be renewed. {advice}")
     if job.is_active:
-        raise refuse(f"A worker has the job of {source.id!r}, so a new job would repeat its work. Try again later.")
+        raise refuse(f"A worker has the job of {source.label}, so a new job would repeat its work. Try again later.")
     return True
 
 

@@ -61,10 +61,10 @@ def plan_joins(mapping: ElementMapping, scope: ElementInstance) -> Iterator[Join
             continue
         target = mapping.require(gateway)
         if target in targets:
-            raise refuse(f"Tokens wait at two gateways that would both become {target.id!r}.")
+            raise refuse(f"Tokens wait at two gateways that would both become {target.label}.")
         targets.add(target)
         if target.incoming < gateway.incoming:
-            raise refuse(f"Tokens wait at {gateway.id!r}, which has fewer incoming flows in the target version.")
+            raise refuse(f"Tokens wait at {gateway.label}, which has fewer incoming flows in the target version.")
         taken: set[int] = set()
         for instance in instances:
             taken.update(instance.arrived_flows)
@@ -165,8 +165,8 @@ def _match_flows(mapping: ElementMapping, gateway: Element, target: Element, tak
         new = found[flow.index]
         if new is None or new.index in positions.values():
             raise refuse(
-                f"A token waits at {gateway.id!r} on the sequence flow {flow.id!r}. "
-                f"Map that flow to an incoming flow of {target.id!r} that gets no other waiting token."
+                f"A token waits at {gateway.label} on the sequence flow {flow.id!r}. "
+                f"Map that flow to an incoming flow of {target.label} that gets no other waiting token."
             )
         positions[flow.index] = new.index
     return positions
@@ -198,9 +198,9 @@ def _check_shared_flows(mapping: ElementMapping, gateway: Element, plan: JoinPla
         for flow in guessed:
             if before and flow.index not in before and after == {plan.flows[flow.index]}:
                 raise refuse(
-                    f"A token waits at {gateway.id!r} on the sequence flow {flow.id!r}. In the target version, the "
-                    f"token at {element.id!r} is on the same branch, so the gateway would continue twice. "
-                    f"Map that flow to another incoming flow of {plan.target.id!r}."
+                    f"A token waits at {gateway.label} on the sequence flow {flow.id!r}. In the target version, the "
+                    f"token at {element.label} is on the same branch, so the gateway would continue twice. "
+                    f"Map that flow to another incoming flow of {plan.target.label}."
                 )
 
 
@@ -217,6 +217,6 @@ def _check_missing_tokens(mapping: ElementMapping, gateway: Element, plan: JoinP
         return
     message = describe_missing_token(plan.target, reached)
     if mapping.ids.keys().isdisjoint([gateway.id, *(flow.id for flow in list_incoming(gateway))]):
-        raise refuse(f"{message} To migrate first and add that token afterwards, map the gateway {gateway.id!r}.")
+        raise refuse(f"{message} To migrate first and add that token afterwards, map the gateway {gateway.label}.")
     mapping.notices.add(Notice(NoticeKind.JOIN, gateway.id, f"{message} It gets an incident until you add that token."))
     plan.lacks_token = True

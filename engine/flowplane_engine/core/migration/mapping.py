@@ -72,14 +72,14 @@ class ElementMapping:
         target = self.find(element)
         if target is not None and _describe_work(target) == _describe_work(element):
             if (_job_type_of(element), _job_type_of(target)) == (NATIVE_USER_TASK_TYPE, USER_TASK_TYPE):
-                raise refuse(f"The Camunda user task {element.id!r} cannot become a user task for a job worker.")
+                raise refuse(f"The Camunda user task {element.label} cannot become a user task for a job worker.")
             return target
         reason = (
-            f"The active element {element.id!r} has no counterpart of its kind in the same scope of "
+            f"The active element {element.label} has no counterpart of its kind in the same scope of "
             f"version {self.target.version} of {self.target.id!r}."
         )
         if target is not None:
-            reason += f" It {_describe_work(element)}, but {target.id!r} there {_describe_work(target)}."
+            reason += f" It {_describe_work(element)}, but {target.label} there {_describe_work(target)}."
         raise refuse(reason)
 
 
@@ -106,7 +106,7 @@ def _pair_compensated(source: Process, target: Process, ids: Mapping[str, str]) 
         if event_id in ids:
             pairs[activity.id] = target.compensated[ids[event_id]].id
             if ids.get(activity.id, pairs[activity.id]) != pairs[activity.id]:
-                raise refuse(f"The mapping of {event_id!r} would detach it from its activity {activity.id!r}.")
+                raise refuse(f"The mapping of {event_id!r} would detach it from its activity {activity.label}.")
     return pairs
 
 

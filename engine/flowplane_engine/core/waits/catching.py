@@ -353,7 +353,7 @@ class EventCatcher:
             return True
         reason = (
             f"{subscription.name!r} came with {len(variables):,} bytes of variables, which exceeds the limit: "
-            f"all variables visible to {owner.element.id!r} can take at most {MAX_VISIBLE_BYTES // MEGABYTE} MB. "
+            f"all variables visible to {owner.element.label} can take at most {MAX_VISIBLE_BYTES // MEGABYTE} MB. "
             "Make some variables smaller."
         )
         self._tokens.raise_incident(owner, IncidentReason.LIMIT, reason, Step.CONTINUE, subscription.key)

@@ -121,7 +121,7 @@ class Conditions:
                     starts.append(start)
             effort += context.used_share
             if effort > MAX_START_EFFORT:
-                reason = f"The conditions up to the start event {start.id!r} of {start.process.id!r} take too long."
+                reason = f"The conditions up to the start event {start.label} of {start.process.id!r} take too long."
                 raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{reason} Name one process to evaluate.")
         return starts
 
@@ -133,5 +133,5 @@ def _require_room_for_token(subscription: ConditionSubscription) -> None:
     if element.behavior is Behavior.SCOPE:
         scope = owner
     if not element.is_interrupting and scope is not None and scope.child_count >= MAX_TOKENS_IN_A_SCOPE:
-        reason = f"{element.id!r} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
+        reason = f"{element.label} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
         raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check whether it keeps triggering itself.")

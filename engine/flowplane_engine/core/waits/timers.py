@@ -39,7 +39,7 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule:
     except (ValueError, TypeError, OverflowError):
         timer = element.event.timer
         kind = element.event.timer_kind.value
-        reason = f"{timer.text!r} gave {describe(value)}, but the timer of {element.id!r} needs a {kind}"
+        reason = f"{timer.text!r} gave {describe(value)}, but the timer of {element.label} needs a {kind}"
         if context.notes:
             reason += f": {'; '.join(context.notes)}"
         raise CannotContinue(IncidentReason.EVALUATION, reason) from None
@@ -57,7 +57,7 @@ def format_of_interval(interval: str) -> int:
 def check_interval(tokens: Tokens, element: Element, interval: str) -> None:
     """Raise `CannotContinue` while a node runs a release that cannot read the timer's interval."""
     if is_recent_interval(interval) and not tokens.can_use_format(CONTROLS_FORMAT):
-        reason = f"the cycle of {element.id!r} needs release 1.7.0 on all nodes: try again after the upgrade"
+        reason = f"the cycle of {element.label} needs release 1.7.0 on all nodes: try again after the upgrade"
         raise CannotContinue(IncidentReason.EVALUATION, reason)
 
 

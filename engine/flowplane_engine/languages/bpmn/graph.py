@@ -21,6 +21,8 @@ from dataclasses import dataclass, field
 from enum import Enum, StrEnum
 from typing import TYPE_CHECKING
 
+from flowplane_engine.languages.bpmn.problems import quote_name
+
 if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
     from flowplane_engine.languages.bpmn.warnings import ModelWarning
@@ -273,6 +275,12 @@ class Element:
     mapped_inputs: int = 0
     local_payload_names: frozenset[str] = frozenset()
     script: Expression | None = None
+    name: str = ""
+
+    @property
+    def label(self) -> str:
+        """What a sentence calls it, in quotes."""
+        return quote_name(self.name, self.id)
 
     @property
     def condition(self) -> Condition | None:

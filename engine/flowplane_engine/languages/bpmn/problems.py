@@ -41,7 +41,11 @@ class Problems:
 
     def add_message(self, message: str, element_id: str = "") -> None:
         """Record a problem that is a whole sentence."""
-        self._messages[shorten(message, MAX_PROBLEM_LENGTH)] = element_id
+        message = shorten(message, MAX_PROBLEM_LENGTH)
+        # Elements can share a name, and each needs its own message.
+        if self._messages.get(message, element_id) != element_id:
+            message = f"{message} Its id is {shorten(element_id)!r}."
+        self._messages[message] = element_id
 
     def check(self) -> None:
         """Raise `ModelError` if any problem was recorded."""
@@ -60,10 +64,17 @@ class Problems:
 
 
 def name_element(xml: XmlElement) -> str:
-    """Return a readable name for an element: "service task 'pay'"."""
+    """Return a readable name for an element: "service task 'Charge card'"."""
     element_id = document.attribute(xml, "id")
-    location = repr(element_id) if element_id else f"in line {xml.sourceline}, which has no id,"
-    return f"{name_kind(document.kind(xml))} {location}"
+    kind = name_kind(document.kind(xml))
+    if not element_id:
+        return f"{kind} in line {xml.sourceline}, which has no id,"
+    return f"{kind} {quote_name(document.attribute(xml, 'name'), element_id)}"
+
+
+def quote_name(name: str, element_id: str) -> str:
+    """Return an element's name in one line and in quotes. Editors make ids up, so an id serves only without a name."""
+    return repr(shorten(" ".join(name.split())) or element_id)
 
 
 def name_kind(kind: str) -> str:

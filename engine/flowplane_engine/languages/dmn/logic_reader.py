@@ -54,12 +54,13 @@ class LogicReader:
     problems: Problems
     is_new: bool
     owner: str
+    owner_id: str
     functions: frozenset[str] = frozenset()
     depth: int = 0
 
     def report(self, text: str) -> None:
         """Record a problem of the owner."""
-        self.problems.add_message(f"The {self.owner} {text}.")
+        self.problems.add_message(f"The {self.owner} {text}.", self.owner_id)
 
     def with_functions(self, names: Iterable[str]) -> LogicReader:
         """Return a reader for expressions that may also call these."""

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.missing_values import list_missing_names
-from flowplane_engine.languages.bpmn.problems import Problems, name_kind, shorten
+from flowplane_engine.languages.bpmn.problems import Problems, name_kind, quote_name, shorten
 from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode, Warnings
 from flowplane_engine.languages.dmn.logic_reader import (
     BOXES,
@@ -26,6 +26,7 @@ from flowplane_engine.languages.dmn.model import (
     DecisionFile,
     KnowledgeModel,
 )
+from flowplane_engine.languages.dmn.unquoted import list_known_words, list_unquoted
 from flowplane_engine.languages.feel.plain_cells import PLAIN_RESULT, PLAIN_TEST
 
 if TYPE_CHECKING:
@@ -127,7 +128,9 @@ class _Reader:
         return file
 
     def _reader_for(self, element_id: str, kind: str = "decision") -> LogicReader:
-        return LogicReader(self._file, self._problems, self._is_new, f"{kind} {shorten(element_id)!r}")
+        elements = self._decision_elements if kind == "decision" else self._model_elements
+        label = quote_name(name_of(elements[element_id]), shorten(element_id))
+        return LogicReader(self._file, self._problems, self._is_new, f"{kind} {label}", element_id)
 
     def _connect(self, elements: list[XmlElement]) -> None:
         decisions = self._file.decisions
@@ -191,10 +194,13 @@ def _list_required(decision: XmlElement) -> list[str]:
 
 def _find_ignored(root: XmlElement) -> list[ModelWarning]:
     warnings = Warnings()
+    known_words = list_known_words(root)
 
     def warn(element: XmlElement, text: str, code: WarningCode = WarningCode.IGNORED_SETTING) -> None:
         element_id, kind = document.attribute(element, "id"), name_kind(element.tag.rpartition("}")[2])
-        warnings.add_message(element_id, code, f"The {kind} {shorten(element_id or name_of(element))!r} {text}.")
+        warnings.add_message(
+            element_id, code, f"The {kind} {quote_name(name_of(element), shorten(element_id))} {text}."
+        )
 
     for element in children_of(root, "decisionService", "import"):
         warn(element, "is ignored: only this file's decisions can be evaluated")
@@ -204,6 +210,8 @@ def _find_ignored(root: XmlElement) -> list[ModelWarning]:
                 for text in list_missing_names(document.text(expression)):
                     warn(owner, text, WarningCode.MISSING_VALUE)
         for table in owner.iter("{*}decisionTable"):
+            for text in list_unquoted(table, known_words):
+                warn(owner, text, WarningCode.MISSING_VALUE)
             has_values = any(map(document.text, table.iterfind("{*}output/{*}outputValues")))
             if document.attribute(table, "hitPolicy") in RANKING_POLICIES and not has_values:
                 warn(owner, "lists no output values to rank by, so the order of its rules decides")

@@ -112,7 +112,7 @@ def test_earlier_versions_of_the_standard_and_other_encodings_are_read():
     ("parts", "problem"),
     [
         ([], "The file has no decision."),
-        ([decision("a", "")], "The decision 'a' has no table and no expression."),
+        ([decision("a", "")], "The decision 'A' has no table and no expression."),
         ([decision("a", "<for/>")], "has a boxed for that lacks one of its parts"),
         ([decision("a", literal("1"))] * 2, "2 have 'a'"),
         ([decision("a", literal("1"), ["b"])], "requires '#b', which is not a decision of this file"),

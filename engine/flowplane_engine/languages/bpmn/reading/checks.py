@@ -78,7 +78,7 @@ def check_graph(draft: Draft) -> None:
         if kind == "exclusiveGateway" and len(element.outgoing) > 1:
             for flow in element.outgoing:
                 if flow.condition is None and flow is not element.default_flow:
-                    reason = f"has a flow to {flow.target.id!r} that has no condition and is not the default flow"
+                    reason = f"has a flow to {flow.target.label} that has no condition and is not the default flow"
                     draft.problems.add(xml, reason)
         if kind == "eventBasedGateway":
             _check_event_gateway(draft, xml, element)
@@ -87,7 +87,7 @@ def check_graph(draft: Draft) -> None:
             if activity_id and activity_id not in draft.process.by_id:
                 draft.problems.add(xml, f"compensates {shorten(activity_id)!r}, which does not exist in this process")
             elif (activity := draft.process.by_id.get(activity_id)) and not _can_compensate(element, activity):
-                text = f"does nothing: {activity.id!r} needs a compensation handler, and must be in the event's scope"
+                text = f"does nothing: {activity.label} needs a compensation handler, and must be in the event's scope"
                 draft.source.warnings.add(xml, WarningCode.IGNORED_SETTING, text)
 
 
@@ -97,7 +97,7 @@ def _check_start_conditions(draft: Draft) -> None:
         if start.condition is not None:
             first = first_with.setdefault(start.condition.expression.text[1:].strip(), start)
             if first is not start:
-                draft.problems.add(draft.origins[start], f"has the same condition as {first.id!r}")
+                draft.problems.add(draft.origins[start], f"has the same condition as {first.label}")
 
 
 def _check_event_gateway(draft: Draft, xml: XmlElement, gateway: Element) -> None:

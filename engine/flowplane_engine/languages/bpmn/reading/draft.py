@@ -41,13 +41,16 @@ class Draft:
         """Create an element and register it under its id."""
         element_id = document.attribute(xml, "id")
         element = self._make(element_id, element_id, behavior, scope)
+        element.name = document.attribute(xml, "name")
         self.process.by_id[element_id] = element
         self.origins[element] = xml
         return element
 
     def add_body(self, loop: Element, behavior: Behavior) -> Element:
         """Create the activity that a LOOP repeats."""
-        return self._make(loop.id, loop.id + BODY_SUFFIX, behavior, loop)
+        body = self._make(loop.id, loop.id + BODY_SUFFIX, behavior, loop)
+        body.name = loop.name
+        return body
 
     def add_flow_scope(self, ad_hoc: Element) -> Element:
         """Create the AD_HOC_FLOW of an ad hoc subprocess."""

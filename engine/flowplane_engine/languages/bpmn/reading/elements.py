@@ -178,7 +178,7 @@ def _read_start_event(draft: Draft, xml: XmlElement, element: Element, scope: El
     elif is_triggered and not has_event:
         draft.problems.add(xml, "does not specify which event starts its event subprocess")
     if scope.start is not None:
-        draft.problems.add(xml, f"is a second start event of {scope.id!r}, after {scope.start.id!r}")
+        draft.problems.add(xml, f"is a second start event of {scope.label}, after {scope.start.label}")
     else:
         scope.start = element
 

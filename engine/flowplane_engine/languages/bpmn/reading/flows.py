@@ -49,7 +49,7 @@ def _add_sequence_flow(draft: Draft, xml: XmlElement) -> None:
         return
     source_xml, target_xml = draft.origins[source], draft.origins[target]
     if source.scope is not target.scope:
-        draft.problems.add(xml, f"crosses the boundary of a subprocess, from {source.id!r} to {target.id!r}")
+        draft.problems.add(xml, f"crosses the boundary of a subprocess, from {source.label} to {target.label}")
     if _is_outside_flows(source_xml) or document.kind(source_xml) == "endEvent" or _throws_link(source_xml):
         draft.problems.add(xml, f"cannot start at the {name_element(source_xml)}")
     if _is_outside_flows(target_xml) or document.kind(target_xml) in ("startEvent", "boundaryEvent"):
@@ -109,7 +109,9 @@ def _add_links(draft: Draft) -> None:
         if not name:
             draft.problems.add(xml, "has a link without a name")
         elif not _throws_link(xml) and catchers.setdefault((element.scope, name), element) is not element:
-            draft.problems.add(xml, f"catches the link {shorten(name)!r}, as {catchers[element.scope, name].id!r} does")
+            draft.problems.add(
+                xml, f"catches the link {shorten(name)!r}, as {catchers[element.scope, name].label} does"
+            )
     for element, name in links.items():
         if name and _throws_link(draft.origins[element]):
             catcher = catchers.get((element.scope, name))
@@ -135,7 +137,7 @@ def _find_activity(draft: Draft, xml: XmlElement) -> Element | None:
         draft.problems.add(xml, f"cannot be attached to the {name_element(activity_xml)}")
         return None
     if activity_xml.getparent() is not xml.getparent():
-        draft.problems.add(xml, f"is attached to {activity.id!r}, which is in another subprocess")
+        draft.problems.add(xml, f"is attached to {activity.label}, which is in another subprocess")
         return None
     return activity
 
@@ -151,8 +153,8 @@ def _set_compensation_handler(draft: Draft, xml: XmlElement, activity: Element, 
         if handler_id not in draft.left_out or not handler_id:
             draft.problems.add(xml, "needs an association that leads to a compensation handler")
     elif not document.flag(draft.origins[handler], "isForCompensation"):
-        draft.problems.add(xml, f"leads to {handler.id!r}, which is not marked as a compensation handler")
+        draft.problems.add(xml, f"leads to {handler.label}, which is not marked as a compensation handler")
     if (earlier := activity.compensation_handler) is not None and earlier is not handler:
-        text = f"has several compensation handlers, and {earlier.id!r} is ignored: put their work into one subprocess"
+        text = f"has several compensation handlers, and {earlier.label} is ignored: put their work into one subprocess"
         draft.source.warnings.add(draft.origins[activity], WarningCode.IGNORED_SETTING, text)
     activity.compensation_handler = handler

@@ -54,7 +54,7 @@ def _describe_flows(draft: Draft, element: Element) -> Iterator[str]:
         for flow in element.outgoing:
             if flow.condition is None and flow is not marked:
                 yield (
-                    f"has a flow to {flow.target.id!r} without a condition, which {effect}: "
+                    f"has a flow to {flow.target.label} without a condition, which {effect}: "
                     "give it a condition, or mark it as the default flow"
                 )
 
@@ -80,7 +80,7 @@ def _describe_duplicates(element: Element) -> Iterator[str]:
             first = first_with.setdefault((is_inside, event.type, event.name.text), catcher)
             if first is not catcher:
                 effect = _EFFECTS_OF_DUPLICATES[event.type]
-                yield f"catches the same {event.type.value} with {first.id!r} and {catcher.id!r}, but {effect}"
+                yield f"catches the same {event.type.value} with {first.label} and {catcher.label}, but {effect}"
 
 
 def _describe_mapped_keys(activity: Element, variables_by_key: dict[str, frozenset[str]]) -> Iterator[str]:
@@ -94,6 +94,6 @@ def _describe_mapped_keys(activity: Element, variables_by_key: dict[str, frozens
                 variables_by_key[key.text] = find_variables(key)
             for name in sorted(changed & variables_by_key[key.text]):
                 yield (
-                    f"has an input mapping for {name!r}, which the correlation key of {catcher.id!r} reads. "
+                    f"has an input mapping for {name!r}, which the correlation key of {catcher.label} reads. "
                     "Camunda 8 would read the variable outside the activity"
                 )
