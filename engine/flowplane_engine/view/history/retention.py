@@ -89,9 +89,7 @@ def free_space(
             _delete_evaluations(database, _find_oldest(database, outcome) or now + 1, losses, at_once)
             or _delete_instances(database, outcome, now + 1, losses, at_once)
         ):
-            # Messages are kept as far back as the instances that they belong to.
-            (oldest,) = database.execute("SELECT min(started_at) FROM instances WHERE state = 'completed'").fetchone()
-            _delete_messages(database, min(oldest or now, now - HOUR), losses)
+            _delete_messages_before_instances(database, now, losses)
             left = measure_excess()
             still_needed = at_once * left // max(excess - left, 1)
             at_once = max(min(still_needed, 2 * at_once, _AT_ONCE), 1)
@@ -144,8 +142,25 @@ def _delete_evaluations(
     return bool(count)
 
 
-def _delete_messages(database: sqlite3.Connection, before: int, losses: LossCounter | None = None) -> bool:
-    ended = "SELECT key FROM messages WHERE state IN ('received', 'late', 'unmatched') AND published_at < ? LIMIT ?"
+def _delete_messages_before_instances(database: sqlite3.Connection, now: int, losses: LossCounter) -> None:
+    """Keep messages as far back as the instances that they belong to.
+
+    The messages that have reached no instance stay for at least an hour, because they show a problem. If all messages
+    stayed that long, a busy hour of them would displace every ended instance.
+    """
+    (oldest,) = database.execute("SELECT min(started_at) FROM instances WHERE state = 'completed'").fetchone()
+    _delete_messages(database, min(oldest or now, now - HOUR), losses)
+    if oldest is not None and oldest > now - HOUR:
+        _delete_messages(database, oldest, losses, states="'received', 'late'")
+
+
+def _delete_messages(
+    database: sqlite3.Connection,
+    before: int,
+    losses: LossCounter | None = None,
+    states: str = "'received', 'late', 'unmatched'",
+) -> bool:
+    ended = f"SELECT key FROM messages WHERE state IN ({states}) AND published_at < ? LIMIT ?"
     unused = "SELECT name, correlation_key FROM topics WHERE seen_at < ? LIMIT ?"
     values = (before, 4 * _AT_ONCE)
     changes = database.total_changes

@@ -2,7 +2,7 @@
 
 from flowplane_engine.view.history import retention
 from flowplane_engine.view.history.tables.database import measure_bytes
-from tests.languages.bpmn.build import end, process, service_task, start
+from tests.languages.bpmn.build import catch, end, message, process, service_task, start
 from tests.view.scenario import ViewScenario
 
 DAY_SECONDS = 86_400
@@ -40,3 +40,18 @@ def test_a_full_file_loses_the_oldest_completed_instances_first():
     assert set(keys.values()) < set(scenario.keys(limit=1000))
     list(retention.free_space(scenario.database, 0, scenario.now, scenario.losses))
     assert scenario.keys() == [keys["running"]]
+
+
+def test_a_busy_hour_of_messages_leaves_room_for_the_newest_instances():
+    scenario = ViewScenario(process(start(), catch("paid", message("paid", "=id")), end()))
+    max_bytes = measure_bytes(scenario.database)[0] + 200_000
+    for _ in range(3):
+        scenario.publish("paid", "mistyped")
+    for number in range(600):
+        scenario.wait(1)
+        newest = scenario.start({"id": f"{number:0200}"})
+        scenario.publish("paid", f"{number:0200}")
+    list(retention.free_space(scenario.database, max_bytes, scenario.now, scenario.losses))
+    assert measure_bytes(scenario.database)[0] <= max_bytes
+    assert newest in scenario.keys()
+    assert ("unmatched_message", "paid", 3) in scenario.stalls()
