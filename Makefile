@@ -271,6 +271,9 @@ ifneq ($(CHOSEN),)
 	$(call run_chosen,bench)
 endif
 
+endurance: setup-development #: Hold three nodes under load and faults, and check that nothing is lost or grows (an hour; ARGS=--help)
+	@exec $(BIN)/python -m tools.bench.endurance $(ARGS)
+
 bench-tests: setup #: Compare the CPU time of `make test` with that of release 0.3.0 (git history; 25 minutes a pair; PAIRS=1)
 	@$(BIN)/python -m tools.bench.quick_tests $(PAIRS)
 

@@ -32,13 +32,15 @@ class Figure:
         if self.goal is None:
             return f"| {self.what} | {_show(self.value)} {self.unit} | | | {self.method} |"
         bound = "at most" if self.is_at_most else "at least"
-        share = abs(self.value - self.goal) / self.goal
+        distance = abs(self.value - self.goal)
         if self.is_met:
             result = "met"
-        elif share < 0.01:
+        elif self.goal == 0:
+            result = f"missed by {_show(distance)} {self.unit}"
+        elif distance / self.goal < 0.01:
             result = "missed by less than 1%"
         else:
-            result = f"missed by {share:.0%}"
+            result = f"missed by {distance / self.goal:.0%}"
         return (
             f"| {self.what} | {_show(self.value)} {self.unit} | {bound} {_show(self.goal)} {self.unit} | {result} "
             f"| {self.method} |"

@@ -13,16 +13,26 @@ _MESSAGE = (
     f'<message id="message" name="{MESSAGE}"><extensionElements><zeebe:subscription correlationKey="=orderId"/>'
     "</extensionElements></message>"
 )
+_TIMER = (
+    '<intermediateCatchEvent id="pause"><timerEventDefinition><timeDuration>PT1S</timeDuration></timerEventDefinition>'
+    "</intermediateCatchEvent>"
+)
 
 
-def model(process_id: str, job_types: tuple[str, ...], *, has_message: bool = False) -> bytes:
-    """Return a process with a service task for each job type, one after the other. It may first await a message."""
+def model(process_id: str, job_types: tuple[str, ...], *, has_message: bool = False, has_timer: bool = False) -> bytes:
+    """Return a process with a service task for each job type, one after the other.
+
+    It may first await a message, and then a timer of one second.
+    """
     steps = ["start", *job_types, "end"]
     tasks = "".join(
         f'<serviceTask id="{job_type}"><extensionElements><zeebe:taskDefinition type="{job_type}"/>'
         "</extensionElements></serviceTask>"
         for job_type in job_types
     )
+    if has_timer:
+        steps.insert(1, "pause")
+        tasks += _TIMER
     if has_message:
         steps.insert(1, "receive")
         tasks += '<receiveTask id="receive" messageRef="message"/>'

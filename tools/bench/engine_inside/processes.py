@@ -66,6 +66,15 @@ def proportional_memory_mb(pids: list[int]) -> float:
     return kibibytes * 1024 / 1e6
 
 
+def count_open_files(pids: list[int]) -> int:
+    """Return how many files and sockets processes have open."""
+    count = 0
+    for pid in pids:
+        with suppress(FileNotFoundError, ProcessLookupError):
+            count += len(list(Path(f"/proc/{pid}/fd").iterdir()))
+    return count
+
+
 def free_port() -> int:
     """Return a free loopback port that the system will not assign to another process for a minute."""
     # The side that closes a connection first keeps its port in TIME_WAIT.

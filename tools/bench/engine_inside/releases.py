@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import json
 import os
 import time
 from contextlib import closing
@@ -12,7 +11,6 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from tests.node.backup.store import ACCESS_KEY, SECRET_KEY, Prefix, serving
-from tests.node.process import UnixConnection
 
 from tools.bench.engine_inside.events.client import ViewClient
 from tools.bench.engine_inside.events.intake import BATCH_SIZE, SENDERS, add_monitor, time_intake
@@ -107,16 +105,7 @@ def _back_up(node: RunningNode, number: int) -> None:
     with closing(ViewClient(node)) as client:
         while client.ask("instances")["view"]["age_ms"] != 0:
             time.sleep(0.2)
-
-    def ask(method: str) -> str:
-        with closing(UnixConnection(node.folder / "data" / "management.sock")) as connection:
-            connection.request(method, f"/backup?number={number}")
-            progress = json.load(connection.getresponse())
-        return str(progress["reason"] or progress["state"])
-
-    ask("POST")
-    while (state := ask("GET")) == "running":
-        time.sleep(0.2)
+    state = node.finish_task(f"/backup?number={number}")
     if state != "done":
         raise RuntimeError(f"The backup has failed: {state}")
 

@@ -35,6 +35,16 @@ STOP_SECONDS = 60
 NODE, LOG_SERVER, VIEW = "node", "log server", "view"
 
 
+def measure_folder_mb(folder: Path) -> float:
+    """Return the size of the files in a folder, while they come and go."""
+    size = 0
+    for parent, _, names in os.walk(folder.absolute()):
+        for name in names:
+            with suppress(FileNotFoundError):
+                size += (folder / parent / name).stat().st_size
+    return size / 1e6
+
+
 class RunningNode:
     """Runs until the block ends; then `folder` still holds its data."""
 
@@ -97,8 +107,19 @@ class RunningNode:
         """Return the value of a metric without labels."""
         return float(self._get("/metrics").partition(f"\nflowplane_engine_{name} ")[2].split()[0])
 
+    def finish_task(self, path: str) -> str:
+        """Start a backup or a download, and wait for it. Return "done", or else why it has failed."""
+        progress = json.loads(self._read_response(f"POST {path}"))
+        while progress.get("state") == "running":
+            time.sleep(0.2)
+            progress = json.loads(self._get(path))
+        return str(progress.get("error") or progress["reason"] or progress["state"])
+
     def _get(self, path: str) -> str:
-        with self._ask(f"GET {path}") as management, management.makefile() as response:
+        return self._read_response(f"GET {path}")
+
+    def _read_response(self, request: str) -> str:
+        with self._ask(request) as management, management.makefile() as response:
             return response.read().partition("\n\n")[2]
 
     def _ask(self, request: str) -> socket.socket:
@@ -166,11 +187,7 @@ class RunningNode:
 
     def disk_mb(self) -> float:
         """Return the size of the node's data."""
-        size = 0
-        for file in (self.folder / "data").rglob("*"):
-            with suppress(FileNotFoundError):
-                size += file.stat().st_size
-        return size / 1e6
+        return measure_folder_mb(self.folder / "data")
 
     def _is_ready(self) -> bool:
         try:

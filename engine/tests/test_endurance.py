@@ -1,0 +1,64 @@
+"""`make endurance` notices a loss and a growth, and its clients carry their orders through a real fault."""
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+from tempfile import TemporaryDirectory
+
+import pytest
+
+from tools.bench.engine_inside.endurance.ledger import Ledger
+from tools.bench.engine_inside.endurance.samples import Sample, compare_quarters
+from tools.bench.engine_inside.figures import Figure
+
+
+def test_only_an_acknowledged_order_that_never_finishes_is_lost():
+    ledger = Ledger()
+    lost, refused, fast = (ledger.open_order() for _ in range(3))
+    # An order can finish before its start is answered, and its last job can come twice.
+    ledger.record_last_job(fast)
+    ledger.record_start(fast, is_acknowledged=True)
+    ledger.record_last_job(fast)
+    ledger.record_start(refused, is_acknowledged=False)
+    ledger.record_start(lost, is_acknowledged=True)
+    assert (ledger.acknowledged, ledger.finished, ledger.count_losses()) == (2, 1, 1)
+
+
+def test_a_job_that_is_activated_after_its_completion_is_a_loss():
+    ledger = Ledger()
+    ledger.record_completion(7, acknowledged_at=100)
+    ledger.record_activation(7, activated_at=99)
+    assert ledger.count_losses() == 0
+    ledger.record_activation(7, activated_at=130)
+    assert "missed by 1 commands" in Figure("lost", ledger.count_losses(), 0, "commands", "").row()
+
+
+def test_restarted_nodes_do_not_hide_the_growth_of_the_node_that_kept_running():
+    memory_by_quarter = [(10, 10, 10), (100, 100, 100), (500, 500, 500), (120, 90, 90)]
+    samples = [Sample(10 + 25 * it, memory, [50] * 3, [60] * 3) for it, memory in enumerate(memory_by_quarter)]
+    missed = [(it.what, it.value) for it in compare_quarters(samples, 100) if not it.is_met]
+    assert missed == [("memory of node 0, which never restarts", pytest.approx(1.2))]
+    assert not any(it.is_met for it in compare_quarters(samples[:3], 100))
+
+
+@pytest.mark.faults
+def test_a_minute_with_a_killed_node_loses_nothing_and_admits_that_it_reached_no_limit(tmp_path):
+    program = tmp_path / "flowplane-engine"
+    program.write_text(f'#!/bin/sh\nexec "{sys.executable}" -m flowplane_engine "$@"\n')
+    program.chmod(0o755)
+    command = [sys.executable, "-m", "benchmark.endurance", program, "--minutes=1", "--fault-minutes=1", "--rate=5"]
+    with TemporaryDirectory() as folder:
+        run = subprocess.run(
+            command,
+            cwd=Path(__file__).parents[1],
+            env={**os.environ, "TMPDIR": folder},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+    assert "Node 1 is killed" in run.stdout, run.stderr
+    assert "| acknowledged and lost | 0 commands |" in run.stdout, run.stderr
+    assert "| backups that failed | 0 backups |" in run.stdout
+    assert "| the log was trimmed | 0 times |" in run.stdout
+    assert run.returncode == 1
