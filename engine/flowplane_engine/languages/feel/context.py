@@ -25,7 +25,7 @@ class Context:
         pattern_seconds: How long regular expressions may take, all together.
     """
 
-    __slots__ = ("depth", "notes", "now_ms", "pattern_seconds", "size", "steps", "variables")
+    __slots__ = ("depth", "host", "notes", "now_ms", "pattern_seconds", "size", "steps", "variables")
 
     outer = None
 
@@ -46,6 +46,8 @@ class Context:
         self.depth = depth
         self.pattern_seconds = pattern_seconds
         self.notes: list[str] = []
+        # The `Host` of JUEL, through which its expressions reach the running instance.
+        self.host: Any = None
 
     @property
     def context(self) -> Context:

@@ -1,0 +1,131 @@
+"""Converts a value to the type that an operator or a method needs, by the rules of Java's expression language."""
+
+from __future__ import annotations
+
+import math
+import re
+from datetime import datetime
+from decimal import Decimal
+from typing import Any, Final
+
+import msgspec
+
+from flowplane_engine.languages.feel import Context, EvaluationError
+from flowplane_engine.languages.juel.moments import format_moment, write_iso
+from flowplane_engine.languages.juel.values import Date, Json, fits, is_number, is_whole, name_type, wrap
+
+# Java's `trim` removes every character up to the space.
+BLANKS: Final = "".join(map(chr, range(33)))
+_CHARACTERS_PER_STEP: Final = 50
+_WHOLE: Final = re.compile(r"[-+]?\d{1,100}")
+_DOUBLE: Final = re.compile(r"[-+]?(?:NaN|Infinity|(?:\d++\.?\d*+|\.\d++)(?:[eE][-+]?\d++)?[dDfF]?)", re.ASCII)
+_BEYOND_16_BITS: Final = re.compile("[\U00010000-\U0010ffff]")
+
+
+def spend_on_texts(context: Context, *values: Any) -> None:
+    """Charge one pass over each of the values that is a text."""
+    for value in values:
+        if isinstance(value, str | bytes):
+            context.spend(len(value) // _CHARACTERS_PER_STEP)
+
+
+def refuse_conversion(value: Any, target: str) -> EvaluationError:
+    """Return the error for a value that cannot become the target type."""
+    if type(value) is str:
+        return EvaluationError(f"the String {value[:40]!r} cannot be converted to {target}")
+    return EvaluationError(f"a value of type {name_type(value)} cannot be converted to {target}")
+
+
+def to_boolean(value: Any) -> bool:
+    """Convert to a Boolean. Every string other than "true" is false."""
+    if value is None or type(value) is bool:
+        return bool(value)
+    if type(value) is str:
+        return len(value) == len("true") and value.lower() == "true"
+    raise refuse_conversion(value, "Boolean")
+
+
+def to_whole(value: Any, bits: int = 64) -> int:
+    """Convert to a Long, or with 32 bits to an Integer."""
+    if is_whole(value) and fits(value, 64):
+        return wrap(value, bits)
+    if value is None or value == "":
+        return 0
+    if type(value) is float:
+        if math.isnan(value):
+            return 0
+        half = 1 << bits - 1
+        return int(max(-half, min(half - 1, value)))
+    if type(value) is str and _WHOLE.fullmatch(value) and fits(int(value), bits):
+        return int(value)
+    raise refuse_conversion(value, "Long" if bits == 64 else "Integer")
+
+
+def to_double(value: Any) -> float:
+    """Convert to a Double."""
+    if is_number(value):
+        return float(value)
+    if value is None or value == "":
+        return 0.0
+    if type(value) is str and (found := _DOUBLE.fullmatch(value.strip(BLANKS))):
+        return float(found[0].rstrip("dDfF"))
+    raise refuse_conversion(value, "Double")
+
+
+def to_text(value: Any, context: Context) -> str:
+    """Convert to a String. Null becomes the empty string."""
+    if type(value) is str:
+        return value
+    return "" if value is None else _write(value, context)
+
+
+def _write(value: Any, context: Context) -> str:
+    match value:
+        case None | bool():
+            text = msgspec.json.encode(value).decode()
+        case str() | int():
+            text = str(value)
+        case float():
+            text = write_double(value)
+        case list():
+            text = "[" + ", ".join([_write(item, context) for item in value]) + "]"
+        case dict():
+            text = "{" + ", ".join([f"{key}={_write(item, context)}" for key, item in value.items()]) + "}"
+        case Date():
+            text = format_moment(value.moment, "EEE MMM dd HH:mm:ss 'UTC' y")
+        case datetime():
+            text = write_iso(value)
+        case Json():
+            text = msgspec.json.encode(value.value).decode()
+        case _:
+            raise refuse_conversion(value, "String")
+    context.spend(1, len(text))
+    return text
+
+
+def write_double(number: float) -> str:
+    """Write a Double as Java does, such as 1.0E7."""
+    if not math.isfinite(number):
+        return str(Decimal(number))
+    if number == 0 or 1e-3 <= abs(number) < 1e7:
+        return repr(number)
+    exact = Decimal(repr(number))
+    digits = "".join(map(str, exact.as_tuple().digits)).rstrip("0")
+    sign = "-" if number < 0 else ""
+    return f"{sign}{digits[0]}.{digits[1:] or '0'}E{exact.adjusted()}"
+
+
+def to_units(text: str, context: Context) -> str:
+    """Return a text with one character for each UTF-16 unit, by which Java counts and compares."""
+
+    def split(found: re.Match[str]) -> str:
+        context.spend(1)
+        offset = ord(found[0]) - 0x10000
+        return chr(0xD800 + offset // 0x400) + chr(0xDC00 + offset % 0x400)
+
+    return text if text.isascii() else _BEYOND_16_BITS.sub(split, text)
+
+
+def from_units(units: str) -> str:
+    """Undo `to_units`. Half a character becomes the replacement character, since JSON cannot hold it."""
+    return units.encode("utf-16-le", "surrogatepass").decode("utf-16-le", "replace")

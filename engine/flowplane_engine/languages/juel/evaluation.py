@@ -1,0 +1,76 @@
+"""Computes the value of a tree that has passed its inspection."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.juel.coercion import refuse_conversion, to_boolean, to_text, to_whole
+from flowplane_engine.languages.juel.host import MISSING, Run
+from flowplane_engine.languages.juel.methods import FUNCTIONS, call, find_getter
+from flowplane_engine.languages.juel.operators import apply_binary, apply_unary
+from flowplane_engine.languages.juel.syntax import Kind, Node
+from flowplane_engine.languages.juel.values import Owner, name_type
+
+
+def evaluate(node: Node, run: Run) -> Any:
+    """Return the value of a part of an expression."""
+    run.context.spend(1)
+    parts = node.parts
+    match node.kind:
+        case Kind.LITERAL:
+            return node.value
+        case Kind.NAME:
+            return _read_name(node.value, run)
+        case Kind.BINARY if node.value == "&&":
+            return to_boolean(evaluate(parts[0], run)) and to_boolean(evaluate(parts[1], run))
+        case Kind.BINARY if node.value == "||":
+            return to_boolean(evaluate(parts[0], run)) or to_boolean(evaluate(parts[1], run))
+        case Kind.BINARY:
+            return apply_binary(node.value, evaluate(parts[0], run), evaluate(parts[1], run), run.context)
+        case Kind.UNARY:
+            return apply_unary(node.value, evaluate(parts[0], run), run.context)
+        case Kind.CHOICE:
+            chosen = parts[1] if to_boolean(evaluate(parts[0], run)) else parts[2]
+            return evaluate(chosen, run)
+        case Kind.TEMPLATE:
+            texts = [to_text(evaluate(part, run), run.context) for part in parts]
+            run.context.spend(0, sum(map(len, texts)))
+            return "".join(texts)
+        case Kind.FUNCTION:
+            return call(run, FUNCTIONS, node.value, None, [evaluate(part, run) for part in parts])
+    receiver = evaluate(parts[0], run)
+    if receiver is None:
+        return None
+    if node.kind is Kind.PROPERTY:
+        return _read_property(receiver, evaluate(parts[1], run), run)
+    return call(run, name_type(receiver), node.value, receiver, [evaluate(part, run) for part in parts[1:]])
+
+
+def _read_name(name: str, run: Run) -> Any:
+    if name in run.owners:
+        return Owner(name)
+    value = run.read(name)
+    if value is MISSING:
+        raise EvaluationError(f"there is no variable {name[:100]!r}")
+    return value
+
+
+def _read_property(receiver: Any, key: Any, run: Run) -> Any:
+    if key is None:
+        return None
+    if isinstance(receiver, dict):
+        return receiver.get(key) if type(key) is str else None
+    if isinstance(receiver, list):
+        if key == "":
+            raise refuse_conversion(key, "Integer")
+        position = int(key) if type(key) is bool else to_whole(key, 32)
+        return receiver[position] if 0 <= position < len(receiver) else None
+    owner = name_type(receiver)
+    name = to_text(key, run.context)[:100]
+    if owner == "Json":
+        raise EvaluationError(f"the type Json has no property {name!r}. Write .prop({name!r})")
+    getter = find_getter(owner, name)
+    if getter is None:
+        raise EvaluationError(f"the type {owner} has no property {name!r}")
+    return call(run, owner, getter, receiver, [])

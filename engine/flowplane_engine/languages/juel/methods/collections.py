@@ -1,0 +1,60 @@
+"""The methods that read lists and maps."""
+
+from __future__ import annotations
+
+from collections.abc import Collection
+from typing import Any
+
+from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.juel.host import Run
+from flowplane_engine.languages.juel.methods.table import define
+from flowplane_engine.languages.juel.operators import java_equals
+
+
+def _index_of(run: Run, items: Collection[Any], wanted: Any) -> int:
+    for position, item in enumerate(items):
+        if java_equals(item, wanted, run.context):
+            return position
+    return -1
+
+
+def _contains(run: Run, items: Collection[Any], wanted: Any) -> bool:
+    return _index_of(run, items, wanted) >= 0
+
+
+def _get_item(run: Run, items: list[Any], position: int) -> Any:
+    if not 0 <= position < len(items):
+        raise EvaluationError(f"a List of size {len(items)} has no item {position}")
+    return items[position]
+
+
+def _get_entry(run: Run, entries: dict[str, Any], key: Any, default: Any = None) -> Any:
+    return entries.get(key, default) if type(key) is str else default
+
+
+def _copy(run: Run, items: Collection[Any]) -> list[Any]:
+    run.context.spend(len(items))
+    return list(items)
+
+
+define("List Map", {"size()": lambda _, items: len(items), "isEmpty()": lambda _, items: not items})
+define(
+    "List",
+    {
+        "get(int)": _get_item,
+        "contains(Object)": _contains,
+        "containsAll(List)": lambda run, items, wanted: all(_contains(run, items, item) for item in wanted),
+        "indexOf(Object)": _index_of,
+    },
+)
+define(
+    "Map",
+    {
+        "get(Object)": _get_entry,
+        "getOrDefault(Object, Object)": _get_entry,
+        "containsKey(Object)": lambda _, entries, key: type(key) is str and key in entries,
+        "containsValue(Object)": lambda run, entries, value: _contains(run, entries.values(), value),
+        "keySet()": _copy,
+        "values()": lambda run, entries: _copy(run, entries.values()),
+    },
+)

@@ -1,0 +1,111 @@
+"""Java's values in Python.
+
+`None`, `bool`, `str`, `float`, `list` and `dict` stand for their Java counterparts, and `datetime` for Joda's DateTime.
+A plain `int` has the type that Java's JSON readers give it: Integer if it fits, and otherwise Long. Decoded JSON
+therefore needs no conversion.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Final
+
+SPIN_LIST: Final = "Object:org.camunda.spin.impl.SpinListImpl"
+
+
+class Long(int):
+    __slots__ = ()
+
+
+class Short(int):
+    __slots__ = ()
+
+
+class TypedList(list[Any]):
+    """A list that keeps its Java class when it is stored again."""
+
+    def __init__(self, items: list[Any], stored_type: str) -> None:
+        super().__init__(items)
+        self.stored_type = stored_type
+
+
+class TypedMap(dict[str, Any]):
+    """A map or an object that keeps its Java class when it is stored again."""
+
+    def __init__(self, entries: dict[str, Any], stored_type: str) -> None:
+        super().__init__(entries)
+        self.stored_type = stored_type
+
+
+@dataclass(frozen=True, slots=True)
+class Date:
+    """A java.util.Date."""
+
+    moment: datetime
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class Json:
+    """A node of Spin. As in Java, it equals only itself."""
+
+    value: Any
+
+
+@dataclass(frozen=True, slots=True, eq=False)
+class JsonQuery:
+    """What Spin's `jsonPath` has found."""
+
+    value: Any
+
+
+@dataclass(frozen=True, slots=True)
+class Owner:
+    """The object `execution` or `task`."""
+
+    name: str
+
+
+_NAMES: Final[dict[type, str]] = {
+    type(None): "Null",
+    bool: "Boolean",
+    str: "String",
+    float: "Double",
+    list: "List",
+    TypedList: "List",
+    dict: "Map",
+    TypedMap: "Map",
+    datetime: "DateTime",
+}
+
+
+def name_type(value: Any) -> str:
+    """Return the name of a value's type, which selects its methods."""
+    if type(value) is int:
+        if fits(value, 32):
+            return "Integer"
+        return "Long" if fits(value, 64) else "BigInteger"
+    if isinstance(value, Owner):
+        return value.name
+    return _NAMES.get(type(value)) or type(value).__name__
+
+
+def is_whole(value: Any) -> bool:
+    """Return whether a value has one of the types of whole numbers."""
+    return type(value) in (int, Long, Short)
+
+
+def is_number(value: Any) -> bool:
+    """Return whether a value is a number. Python's `bool` is not."""
+    return type(value) in (int, Long, Short, float)
+
+
+def fits(number: int, bits: int) -> bool:
+    """Return whether a signed number of this width can hold the number."""
+    return -(1 << bits - 1) <= number < 1 << bits - 1
+
+
+def wrap(number: int, bits: int) -> int:
+    """Let a number overflow as it does in Java."""
+    half = 1 << bits - 1
+    return (number + half) % (2 * half) - half
