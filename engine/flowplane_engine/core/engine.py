@@ -49,6 +49,7 @@ from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.dmn.evaluation import evaluate
 from flowplane_engine.languages.feel import Context, decode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
+from flowplane_engine.languages.variable_types import detach_types
 
 if TYPE_CHECKING:
     from collections.abc import Collection, Mapping, MutableSequence, Sequence
@@ -289,7 +290,8 @@ class Engine(EngineBase):
             visible = values.visible_json(job.owner, fits_in_job)
         if job.listener_event and (listening := job.owner.listening) and listening.variables != NO_VARIABLES:
             # A task listener must see the variables that it is asked to accept or deny.
-            return merge(visible, values.select(listening.variables, names))
+            proposed, _ = detach_types(listening.variables)
+            return merge(visible, values.select(proposed, names))
         return visible
 
     def complete_job(

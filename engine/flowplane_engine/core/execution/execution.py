@@ -38,6 +38,7 @@ from flowplane_engine.core.tasks.user_tasks import evaluate_attributes, prepare_
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.output_collections import is_copied_to, name_collection
 from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.core.variables.types import visible_types, with_types
 from flowplane_engine.core.waits.backlogs import Portion
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
@@ -339,7 +340,7 @@ class Execution:
 
         def start() -> None:
             if call.passes_all_variables:
-                variables = values.visible_json(instance, is_copied)
+                variables = with_types(values.visible_json(instance, is_copied), visible_types(instance))
             else:
                 variables = instance.variables
             traceparent = instance.process_instance.traceparent

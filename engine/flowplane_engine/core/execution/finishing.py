@@ -23,6 +23,7 @@ from flowplane_engine.core.records.events import (
 from flowplane_engine.core.tasks.listeners import begin_end_listeners
 from flowplane_engine.core.variables.output_collections import list_results
 from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
+from flowplane_engine.core.variables.types import with_types
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
 from flowplane_engine.languages.feel import decode_json, encode_json
@@ -131,7 +132,7 @@ class Finisher:
     def _return_from_call(self, caller: ElementInstance, called: ElementInstance) -> None:
         call = caller.element.call
         if call is not None and (call.returns_all_variables or caller.element.outputs):
-            self._tokens.complete(caller, called.variables)
+            self._tokens.complete(caller, with_types(called.variables, called.types))
         else:
             self._tokens.complete(caller, NO_VARIABLES)
 

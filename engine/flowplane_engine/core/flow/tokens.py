@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections import deque
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import islice
 from typing import TYPE_CHECKING
 from weakref import WeakValueDictionary
@@ -34,15 +34,18 @@ from flowplane_engine.core.records.events import (
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.records.requests import Unsubscribe
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
 from flowplane_engine.core.tables.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
 from flowplane_engine.core.variables import values
 from flowplane_engine.core.variables.output_collections import list_results, name_collection, plan_replacement
 from flowplane_engine.core.variables.propagation import distribute
+from flowplane_engine.core.variables.types import find_type_changes
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 from flowplane_engine.languages.feel import Context
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
+from flowplane_engine.languages.variable_types import TYPES_PREFIX, detach_types
 
 if TYPE_CHECKING:
     from flowplane_engine.core.flow.job_results import PendingChange
@@ -73,6 +76,7 @@ class FinishedInstance:
     key: int
     variables: bytes
     is_completed: bool
+    types: dict[str, str] = field(default_factory=dict)
 
 
 class Tokens:
@@ -124,16 +128,26 @@ class Tokens:
         if isinstance(wait, MessageSubscription) and (home := self.state.find_remote_home(wait.correlation_key)):
             self.send(home, Unsubscribe(wait.key, wait.name, wait.correlation_key))
 
-    def write(self, scope_key: int, variables: bytes, source: int = FROM_INPUT) -> None:
-        """Set variables of one scope. For `source`, see `VariablesSet`."""
+    def write(
+        self, scope_key: int, variables: bytes, source: int = FROM_INPUT, types: dict[str, str] | None = None
+    ) -> None:
+        """Set variables of one scope. Their types may be attached or given. For `source`, see `VariablesSet`."""
         self.written_bytes += len(variables)
-        if source == FROM_CLIENT and name_collection(self.state.instances[scope_key]):
-            variables = self._correct_collection(self.state.instances[scope_key], variables)
+        scope = self.state.instances[scope_key]
+        if variables.startswith(TYPES_PREFIX):
+            variables, types = detach_types(variables)
+        if source == FROM_CLIENT and name_collection(scope):
+            variables = self._correct_collection(scope, variables)
             if variables == NO_VARIABLES:
                 return
         if scope_key in self.state.condition_subscriptions:
-            self.changes.note_write(self.state.instances[scope_key], variables)
-        self.emit(VariablesSet(scope_key, variables, source))
+            self.changes.note_write(scope, variables)
+        if types or (scope.rare_fields and scope.types):
+            types = find_type_changes(self.state.open_scopes, scope, variables, types)
+            if types:
+                # Only a request that needed this format on all nodes can have brought a type.
+                require_format(self, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+        self.emit(VariablesSet(scope_key, variables, source, types or None))
 
     def _correct_collection(self, scope: ElementInstance, variables: bytes) -> bytes:
         """Apply a client's value of a scope's output collection, and return the variables that are left to write."""
@@ -247,7 +261,7 @@ class Tokens:
             if parent is None:
                 self.budgets.forget(instance)
                 is_completed = how is not Exit.TERMINATED
-                self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed))
+                self.finished.append(FinishedInstance(instance.key, instance.variables, is_completed, instance.types))
             if instance.correlation_key:
                 self.released_keys.append((instance.element.process.id, instance.correlation_key))
         elif parent is not None and parent.element.has_inclusive_join and not ends_scope:
@@ -348,16 +362,18 @@ class Tokens:
     def take_results(self, instance: ElementInstance, results: bytes) -> None:
         """Write variables from outside. With output mappings they stay here, and only what is mapped leaves."""
         if not instance.element.outputs:
+            results, types = detach_types(results)
             writes = list(distribute(self.state.open_scopes, instance, results, instance.key, self.changes.differs))
             for scope, patch in writes:
-                self.write(scope.key, patch, instance.key)
+                self.write(scope.key, patch, instance.key, types)
         elif results != NO_VARIABLES:
             self.write(instance.key, results, instance.key)
 
     def distribute(self, instance: ElementInstance, variables: bytes, source: int) -> None:
         """Write each variable to the nearest scope that has one of its name, else to the process instance."""
+        variables, types = detach_types(variables)
         for scope, patch in list(distribute(self.state.open_scopes, instance, variables, source)):
-            self.write(scope.key, patch, source)
+            self.write(scope.key, patch, source, types)
 
     def raise_incident(
         self, owner: ElementInstance, reason: IncidentReason, message: str, step: Step, wait_key: int = 0

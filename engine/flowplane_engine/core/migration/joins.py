@@ -141,7 +141,7 @@ def _replace(tokens: Tokens, old: ElementInstance, plan: JoinPlan) -> ElementIns
     for index in old.arrived_flows:
         tokens.emit(TokenArrived(new.key, plan.flows[index]))
     if variables != NO_VARIABLES:
-        tokens.write(new.key, variables)
+        tokens.write(new.key, variables, types=old.types)
     incidents = [wait for wait in waits if isinstance(wait, Incident)]
     for incident in incidents:
         tokens.raise_incident(new, incident.reason, incident.message, incident.step)

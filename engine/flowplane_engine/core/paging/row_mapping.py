@@ -49,6 +49,7 @@ def list_instance_rows(instance: ElementInstance, kept_in: int = 0) -> list[rows
     row.tags = instance.tags
     row.ends_after = instance.ends_after
     row.listening = instance.listening
+    row.types = instance.types or None
     if (loop := instance.loop) is not None:
         row.items = loop.items
         row.results = loop.results
@@ -140,6 +141,8 @@ def build_instances(
             instance.loop.terminated_count = row.terminated_count
         if row.listening is not None:
             instance.listening = row.listening
+        if row.types:
+            instance.types = row.types
         instance.root.tree_size += instance.size
         if row.kept_in and parent is not None:
             kept[row.key] = instance

@@ -65,6 +65,7 @@ class ProcessDeployed(Event, tag=1):
     element_ids: list[str]
     start_messages: dict[str, int] = {}
     bound: dict[str, int] = {}
+    is_camunda7: bool = False
 
 
 class InstanceStarted(Event, tag=2):
@@ -116,11 +117,13 @@ class VariablesSet(Event, tag=6):
     """Variables of this one scope; those that are not named keep their values.
 
     Only the history reads `source`: the element instance whose output they are, or a constant of `core.records.causes`.
+    `types` has the types that change (`core.variables.types`), and "" for a variable that no longer needs one.
     """
 
     key: int
     variables: bytes
     source: int = 0
+    types: dict[str, str] | None = None
 
 
 class LoopStarted(Event, tag=7):

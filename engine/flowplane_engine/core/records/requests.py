@@ -25,6 +25,7 @@ class AddProcess(_Request, tag=1):
     element_ids: list[str]
     start_messages: dict[str, int]
     bound: dict[str, int] = {}
+    is_camunda7: bool = False
 
 
 class Subscribe(_Request, tag=2):
@@ -84,6 +85,7 @@ class AddDecisions(_Request, tag=7):
     content: bytes
     decisions: dict[str, tuple[int, int]]
     resource_name: str = ""
+    is_camunda7: bool = False
 
 
 class AddForm(_Request, tag=8):

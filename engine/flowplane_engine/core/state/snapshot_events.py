@@ -29,6 +29,7 @@ def list_events(tables: rows.Tables) -> Iterator[e.Event]:
             process.xml,
             process.element_ids,
             process.start_messages,
+            is_camunda7=process.is_camunda7,
         )
     yield from map(e.ResourceDeleted, tables.deleted)
     for instance in rows.unpack(tables.instances, rows.INSTANCES):
@@ -65,7 +66,7 @@ def _list_instance_events(row: rows.InstanceRow, now: int) -> Iterator[e.Event]:
     yield e.ElementMigrated(row.key, row.process_key, row.element)
     yield from (e.TokenArrived(row.key, flow) for flow in row.arrived_flows)
     if row.variables != NO_VARIABLES:
-        yield e.VariablesSet(row.key, row.variables)
+        yield e.VariablesSet(row.key, row.variables, types=row.types)
     if row.items:
         yield e.LoopStarted(row.key, b"[%b]" % b",".join(row.items))
         yield from (

@@ -36,6 +36,7 @@ from flowplane_engine.core.tables.snapshot_rows import ProcessRow
 from flowplane_engine.core.tables.start_keys import FirstStart, StartKeys
 from flowplane_engine.core.tables.topics import FEW_ENTRIES, Subscriptions, Topic
 from flowplane_engine.core.variables.open_variables import OpenScopes
+from flowplane_engine.core.variables.types import change_types
 from flowplane_engine.languages.bpmn.graph import Behavior, ResourceKind
 from flowplane_engine.languages.variable_json import NO_VARIABLES, split_list
 
@@ -351,6 +352,8 @@ class State(WaitTables):
         before = len(instance.stored_variables)
         self.open_scopes.write(instance, event.variables)
         instance.root.tree_size += len(instance.stored_variables) - before
+        if event.types:
+            change_types(instance, event.types)
 
     def _start_loop(self, event: e.LoopStarted) -> None:
         instance = self.instances[event.key]

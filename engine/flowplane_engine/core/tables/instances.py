@@ -100,6 +100,7 @@ class ElementInstance:
     business_id = _RareField("")
     ends_after = _RareField[tuple[str, ...]](())
     tags = _RareField[tuple[str, ...]](())
+    types = _RareField[dict[str, str]]({})
     open_joins: _RareField[dict[tuple[Element, int], list[int]] | None] = _RareField(None)
     child_index: _RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = _RareField(None)
 
@@ -163,6 +164,8 @@ class ElementInstance:
                 size += loop.size
             if (listening := self.listening) is not None:
                 size += listening.size
+            if types := self.types:
+                size += sum(ITEM_BYTES + len(name) + len(type_name) for name, type_name in types.items())
         return size
 
     @property

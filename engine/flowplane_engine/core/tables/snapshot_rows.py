@@ -50,6 +50,7 @@ class ProcessRow(_Row):
     resource_name: str = ""
     start_messages: dict[str, int] = {}
     bound: dict[str, int] = {}
+    is_camunda7: bool = False
 
 
 class InstanceRow(_Row):
@@ -75,6 +76,7 @@ class InstanceRow(_Row):
     ends_after: tuple[str, ...] = ()
     listening: Listening | None = None
     terminated_count: int = 0
+    types: dict[str, str] | None = None
 
 
 class JobRow(_Row, tag_field="kind", tag=1):

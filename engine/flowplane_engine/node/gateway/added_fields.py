@@ -58,6 +58,7 @@ ADDED_FIELDS: Final = {
         AddedField("batchOperation", 2, "CreatedBatchOperation"),
     ],
     "DeployProcessResponse": [AddedField("warnings", 2047, "string", is_repeated=True)],
+    "DeployResourceRequest": [AddedField("dialect", 1000, "bytes")],
     "DeployResourceResponse": [AddedField("warnings", 2047, "string", is_repeated=True)],
     "ModifyProcessInstanceRequest": [AddedField("moveInstructions", 5, "bytes", is_repeated=True)],
     "ModifyProcessInstanceRequest.TerminateInstruction": [AddedField("elementId", 2, "bytes")],

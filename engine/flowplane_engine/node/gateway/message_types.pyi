@@ -50,6 +50,10 @@ class DeployProcessResponse(gateway_pb2.DeployProcessResponse):  # type: ignore[
     warnings: MutableSequence[str]
     def __init__(self, **fields: Any) -> None: ...
 
+class DeployResourceRequest(gateway_pb2.DeployResourceRequest):  # type: ignore[misc]
+    dialect: bytes
+    def __init__(self, **fields: Any) -> None: ...
+
 class DeployResourceResponse(gateway_pb2.DeployResourceResponse):  # type: ignore[misc]
     warnings: MutableSequence[str]
     def __init__(self, **fields: Any) -> None: ...

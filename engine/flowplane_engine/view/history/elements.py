@@ -140,7 +140,7 @@ class Elements:
         self.buffer.instances[event.key] = InstanceRow(
             event.key, event.process_key, process_id, self.now, event.parent_key or None, root, int(self.is_restoring)
         )
-        if root is not None:
+        if root is not None and not event.business_id:
             query = "REPLACE INTO business_ids SELECT ?, id FROM business_ids WHERE instance = ?"
             self._execute(query, (event.key, root))
         elif business_id := event.business_id.strip()[:MAX_BUSINESS_ID_LENGTH]:
@@ -254,6 +254,7 @@ class Elements:
         variables = split(event.variables)
         if self.is_restoring:
             noted_bytes = 0
+            self._execute("DELETE FROM variable_types WHERE instance = ? AND scope = ?", (instance, event.key))
         else:
             noted_bytes = self.writes.add(event, variables, instance, self.now)
         for name, value in variables.items():
@@ -261,6 +262,16 @@ class Elements:
             if len(value) > MAX_VALUE_BYTES:
                 self.buffer.defer(_KEEP_WHOLE, (str(value, "utf-8", "ignore"), instance, event.key, name, len(value)))
         self._sampler.count(instance, noted_bytes + len(event.variables) + ROW_BYTES * len(variables))
+        if event.types:
+            self._change_types(instance, event.key, event.types)
+
+    def _change_types(self, instance: int | None, scope: int, types: dict[str, str]) -> None:
+        for name, type_name in types.items():
+            if type_name:
+                self._execute("REPLACE INTO variable_types VALUES (?, ?, ?, ?)", (instance, scope, name, type_name))
+            else:
+                query = "DELETE FROM variable_types WHERE instance = ? AND scope = ? AND name = ?"
+                self._execute(query, (instance, scope, name))
 
     def _start_compensation(self, event: e.CompensationStarted) -> None:
         if event.is_migration:

@@ -175,6 +175,7 @@ class LargeTrees:
                     ("earlier_values", "scope"),
                     ("attempts", "element"),
                     ("variables", "scope"),
+                    ("variable_types", "scope"),
                     ("jobs", "owner"),
                     ("subscriptions", "owner"),
                     ("correlations", "element"),

@@ -118,6 +118,18 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM collection_parts WHERE instance = old.key; END""",
         ),
     ),
+    # The keys of the processes and DMN files that are read as Camunda 7, and the types of `core.variables.types`.
+    30: Migration(
+        tables={
+            "camunda7_models": "(key INTEGER PRIMARY KEY)",
+            "variable_types": """(instance INT, scope INT, name TEXT, type TEXT,
+                PRIMARY KEY (instance, scope, name)) WITHOUT ROWID""",
+        },
+        statements=(
+            """CREATE TRIGGER IF NOT EXISTS delete_variable_types AFTER DELETE ON instances
+                BEGIN DELETE FROM variable_types WHERE instance = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.
