@@ -53,5 +53,5 @@ def test_a_busy_hour_of_messages_leaves_room_for_the_newest_instances():
         scenario.publish("paid", f"{number:0200}")
     list(retention.free_space(scenario.database, max_bytes, scenario.now, scenario.losses))
     assert measure_bytes(scenario.database)[0] <= max_bytes
-    assert newest in scenario.keys()
+    assert newest in scenario.keys(limit=1000)
     assert ("unmatched_message", "paid", 3) in scenario.stalls()
