@@ -1,0 +1,40 @@
+"""A real Camunda 7.24.0 on loopback, from Maven coordinates: its REST API, with Spin's JSON."""
+
+from contextlib import contextmanager
+from pathlib import Path
+
+import httpx
+from tests.servers.maven import java, provide_program
+from tests.servers.processes import reserve_port, serving
+
+FILES = Path(__file__).parent / "camunda7_files"
+SHA256 = "67f77d46dd3eb031c47a9717fe1e371538d268151103b5a6d32ed1284e8ae0cf"
+SETTINGS = {
+    "server.address": "127.0.0.1",
+    "spring.main.banner-mode": "off",
+    "logging.level.root": "error",
+    "spring.datasource.url": "jdbc:h2:mem:camunda;DB_CLOSE_DELAY=-1",
+    "camunda.bpm.auto-deployment-enabled": "false",
+    "camunda.bpm.default-serialization-format": "application/json",
+    "camunda.bpm.job-execution.max-wait": "500",
+    "camunda.bpm.generic-properties.properties.enforceHistoryTimeToLive": "false",
+}
+
+
+def build_command(port, settings=None, megabytes=512):
+    """Return the command that runs the server. `settings` adds or replaces properties of Spring Boot."""
+    program = provide_program("camunda7", FILES / "pom.xml", SHA256, FILES / "Server.java")
+    properties = SETTINGS | {"server.port": port} | (settings or {})
+    options = [f"--{name}={value}" for name, value in properties.items()]
+    return [*java(program, megabytes), "-Duser.timezone=UTC", "-Duser.language=en", "camunda7.Server", *options]
+
+
+@contextmanager
+def running_camunda7(settings=None):
+    """Yield an HTTP client for /engine-rest of a Camunda 7 that keeps its data in memory."""
+    with reserve_port() as port, serving(build_command(port, settings), port):
+        url = f"http://127.0.0.1:{port}/engine-rest"
+        with httpx.Client(base_url=url, timeout=300, trust_env=False, verify=False) as client:
+            # This release has no telemetry reporter, and so no setting for one. Another release must not bring it back.
+            assert not client.get("/telemetry/configuration").json()["enableTelemetry"]
+            yield client
