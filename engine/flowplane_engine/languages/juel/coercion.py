@@ -96,11 +96,21 @@ def _write(value: Any, context: Context) -> str:
         case datetime():
             text = write_iso(value)
         case Json():
-            text = msgspec.json.encode(value.value).decode()
+            text = _write_json(value.value, context)
         case _:
             raise refuse_conversion(value, "String")
     context.spend(1, len(text))
     return text
+
+
+def _write_json(value: Any, context: Context) -> str:
+    def rewrite(number: str) -> msgspec.Raw:
+        context.spend(1)
+        return msgspec.Raw(write_double(float(number)))
+
+    # The encoder has no hook for the format of its numbers, but the decoder has one.
+    rewritten = msgspec.json.Decoder(float_hook=rewrite).decode(msgspec.json.encode(value))
+    return msgspec.json.encode(rewritten).decode()
 
 
 def write_double(number: float) -> str:

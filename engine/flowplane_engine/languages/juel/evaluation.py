@@ -40,10 +40,10 @@ def evaluate(node: Node, run: Run) -> Any:
         case Kind.FUNCTION:
             return call(run, FUNCTIONS, node.value, None, [evaluate(part, run) for part in parts])
     receiver = evaluate(parts[0], run)
-    if receiver is None:
-        return None
     if node.kind is Kind.PROPERTY:
-        return _read_property(receiver, evaluate(parts[1], run), run)
+        return None if receiver is None else _read_property(receiver, evaluate(parts[1], run), run)
+    if receiver is None:
+        raise EvaluationError(f"{node.value}() cannot be called on null")
     return call(run, name_type(receiver), node.value, receiver, [evaluate(part, run) for part in parts[1:]])
 
 
@@ -64,13 +64,13 @@ def _read_property(receiver: Any, key: Any, run: Run) -> Any:
     if isinstance(receiver, list):
         if key == "":
             raise refuse_conversion(key, "Integer")
-        position = int(key) if type(key) is bool else to_whole(key, 32)
+        position = to_whole(key, 32)
         return receiver[position] if 0 <= position < len(receiver) else None
     owner = name_type(receiver)
     name = to_text(key, run.context)[:100]
-    if owner == "Json":
-        raise EvaluationError(f"the type Json has no property {name!r}. Write .prop({name!r})")
     getter = find_getter(owner, name)
+    if getter is None and owner == "Json":
+        raise EvaluationError(f"the type Json has no property {name!r}. Write .prop({name!r})")
     if getter is None:
         raise EvaluationError(f"the type {owner} has no property {name!r}")
     return call(run, owner, getter, receiver, [])

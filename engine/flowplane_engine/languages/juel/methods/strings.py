@@ -10,13 +10,17 @@ from typing import Any, Final
 
 from flowplane_engine.languages.feel import EvaluationError
 from flowplane_engine.languages.feel.functions.patterns import search
-from flowplane_engine.languages.juel.coercion import BLANKS, from_units, to_text, to_units
+from flowplane_engine.languages.juel.coercion import BLANKS, from_units, to_units
 from flowplane_engine.languages.juel.host import Run
 from flowplane_engine.languages.juel.methods.table import define
 from flowplane_engine.languages.juel.values import TypedList
 
 # Python also counts these as white space.
 _NOT_BLANK: Final = re.compile("[\\S\x85\xa0\u2007\u202f]")
+_ASCII_CLASS: Final = re.compile(
+    r"\\([wdsWDS]|[pP]\{(?:Alpha|Alnum|Blank|Cntrl|Digit|Graph|Lower|Print|Punct|Space|Upper|XDigit)\})"
+    r"|\\Q.*?(?:\\E|$)|\\."
+)
 _REFERENCE: Final = re.compile(r"\\(?P<escaped>.)|\$(?P<number>[0-9]{1,2})|\$\{(?P<name>\w+)\}|[$\\]", re.DOTALL)
 
 
@@ -41,10 +45,7 @@ def _last_index_of(run: Run, text: str, part: str) -> int:
     return len(to_units(text[: len(text) - from_end - len(part)], run.context))
 
 
-def _equals_ignoring_case(run: Run, text: str, other: Any) -> bool:
-    if other is None:
-        return False
-    other = to_text(other, run.context)
+def _equals_ignoring_case(run: Run, text: str, other: str) -> bool:
     if len(text) != len(other):
         return False
     run.context.spend(len(text))
@@ -61,7 +62,22 @@ def _search(run: Run, text: str, pattern: str) -> Iterator[Any]:
     # In Java, classes such as \w match only ASCII. The flag would also restrict classes such as \p{L}.
     if "\\p" not in pattern.lower():
         pattern = f"(?a){pattern}"
-    return search(run.context, text, pattern)
+    else:
+        pattern = _ASCII_CLASS.sub(_restrict_to_ascii, pattern)
+    last_start = -1
+    for match in search(run.context, text, pattern):
+        # After an empty match, Java moves on, while Python tries the same position again.
+        if match.start() > last_start:
+            yield match
+        last_start = match.start()
+
+
+def _restrict_to_ascii(found: re.Match[str]) -> str:
+    if found[1] is None:
+        return found[0]
+    if found[1][0].isupper():
+        return rf"[{found[0]}\P{{ASCII}}]"
+    return rf"[{found[0]}&&\p{{ASCII}}]"
 
 
 def _matches(run: Run, text: str, pattern: str) -> bool:
@@ -121,7 +137,7 @@ define(
         "contains(CharSequence)": lambda _, text, part: part in text,
         "startsWith(String)": lambda _, text, part: text.startswith(part),
         "endsWith(String)": lambda _, text, part: text.endswith(part),
-        "equalsIgnoreCase(Object)": _equals_ignoring_case,
+        "equalsIgnoreCase(String)": _equals_ignoring_case,
         "indexOf(CharSequence)": _index_of,
         "lastIndexOf(CharSequence)": _last_index_of,
         "substring(int)": _substring,

@@ -64,7 +64,7 @@ def _convert(run: Run, value: Any, target: str) -> Any:
         return to_whole(value, 32)
     if target == "long":
         return to_whole(value)
-    if target == "String" and value is not None:
+    if target == "String":
         return to_text(value, run.context)
     if target == "CharSequence" and type(value) is str:
         return value
