@@ -113,6 +113,11 @@ tokenKeys:
   existingConfigMap: ""
   key: certs
 
+auth:
+  # The token endpoint at which the engine checks a user and password (HTTP Basic) below /engine-rest. Flowplane sets
+  # its own, unless the region's values name another. See also networkPolicy.tokenEndpoint. Needs release 1.8.
+  tokenUrl: ""
+
 backupStore:
   # An S3 store for the engine's backups.
   enabled: false
@@ -249,6 +254,11 @@ networkPolicy:
     ports: [443, 4318, 9092, 9093, 9094, 9096, 9194, 9196, 9198, 9411]
     # Public networks that stay closed. List those of your API server, machines, pods and edge, if they have any.
     except: []
+  tokenEndpoint:
+    # Where auth.tokenUrl leads: a list of NetworkPolicyPeer. Empty means the public addresses that `webhooks` opens.
+    peers: []
+    # The port of those peers. 0 means the URL's port. Behind a Service, give the port of its pods.
+    port: 0
   # Extra NetworkPolicy egress rules, for example for a service mesh's control plane or more store addresses.
   extraEgress: []
   # Peers that may reach the management port: a list of NetworkPolicyPeer. Leave it empty if you can: the port has no

@@ -46,6 +46,7 @@ class Feature(Enum):
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
     SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
+    HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
 
@@ -119,6 +120,7 @@ TABLE = (
             Feature.LOSS_DETECTION,
             Feature.SETTING_SECRETS,
             Feature.IDEMPOTENCY_KEYS,
+            Feature.HTTP_BASIC,
             Feature.FORM_RULES,
             Feature.CHECKED_VARIABLES,
         ),

@@ -157,6 +157,7 @@ class DesiredCluster:
         message_partitions: the partitions with which the data was first created, if there are more now; otherwise 0.
         keeps_connector_jobs: the engine must be told that its connectors are off until a person chooses.
         console_url: the cluster's page, for the links in its alerts. A change restarts nothing.
+        token_url: where the engine gets tokens for clients that use HTTP Basic. A change restarts nothing.
         loss_accepted_at: when an operator decided to continue without lost data, until that is carried out.
     """
 
@@ -178,6 +179,7 @@ class DesiredCluster:
     placement: DesiredPlacement = DesiredPlacement()
     keeps_connector_jobs: bool = False
     console_url: str = ""
+    token_url: str = ""
     loss_accepted_at: datetime | None = None
 
     @property

@@ -78,6 +78,7 @@ def desired_of(
         message_partitions=row.message_partitions if _has_grown(row) else 0,
         placement=_placement_of(row),
         keeps_connector_jobs=row.keeps_connector_jobs and supports(release.version, Feature.CONNECTORS),
+        token_url=settings.TOKEN_URL,
         console_url=f"{settings.PUBLIC_URL}/clusters/{row.pk}",
     )
 

@@ -295,7 +295,8 @@ def _json_fields(body: bytes) -> Mapping[str, str]:
 def _parse_basic_auth(header: str) -> tuple[str, str]:
     """Return the HTTP Basic id and secret, URL-decoded per RFC 6749 2.3.1, or empty strings without the header."""
     scheme, _, encoded = header.partition(" ")
-    if scheme.lower() != "basic":
+    # The Keycloak interceptor of Camunda 7's JavaScript client writes a colon after the scheme.
+    if scheme.lower() not in ("basic", "basic:"):
         return "", ""
     try:
         client_id, separator, client_secret = base64.b64decode(encoded.strip(), validate=True).decode().partition(":")

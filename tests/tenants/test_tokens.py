@@ -92,6 +92,11 @@ def test_json_and_basic_auth_are_accepted(client: WebClient, worker: NewSecret) 
     assert response.status_code == 200
 
 
+def test_basic_auth_may_have_a_colon_after_its_scheme(client: WebClient, worker: NewSecret) -> None:
+    header = basic(worker.credential.client_id, worker.secret).replace("Basic", "Basic:", 1)
+    assert request_token(client, {"grant_type": "client_credentials"}, Authorization=header).status_code == 200
+
+
 def test_every_token_differs(client: WebClient, worker: NewSecret) -> None:
     assert len({request_token(client, grant(worker)).json()["access_token"] for _ in range(3)}) == 3
 

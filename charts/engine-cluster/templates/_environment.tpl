@@ -21,6 +21,7 @@
 {{- if gt (int .Values.size.partitions) 1 }}{{ $_ := set $settings "PARTITIONS" (int .Values.size.partitions) }}{{ end -}}
 {{- with include "engine-cluster.messagePartitions" . }}{{ $_ := set $settings "MESSAGE_PARTITIONS" . }}{{ end -}}
 {{- with .Values.consoleUrl }}{{ $_ := set $settings "CONSOLE_URL" . }}{{ end -}}
+{{- with include "engine-cluster.tokenUrl" . }}{{ $_ := set $settings "TOKEN_URL" . }}{{ end -}}
 {{- if .Values.keepConnectorJobs }}{{ $_ := set $settings "CONNECTORS" "no" }}{{ end -}}
 {{- if .Values.fromSingleNode }}{{ $_ := set $settings "FROM_SINGLE_NODE" "yes" }}{{ end -}}
 {{- with and (not (kindIs "invalid" (.Values.placement).number)) .Values.placement -}}
@@ -93,6 +94,11 @@
       key: {{ $key | quote }}
 {{- end }}
 {{- end }}
+{{- end }}
+
+{{/* The token endpoint, if the release can use it. The pods of an earlier one stay as they are. */}}
+{{- define "engine-cluster.tokenUrl" -}}
+{{- if not (regexMatch "^v?1\\.[0-7]\\.[0-9]" .Values.release.version) }}{{ (.Values.auth).tokenUrl | default "" }}{{ end -}}
 {{- end }}
 
 {{/* "true" if there is a proxy, and the release can use it. The pods of an earlier one stay as they are. */}}

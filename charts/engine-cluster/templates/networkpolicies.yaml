@@ -95,6 +95,34 @@ spec:
           protocol: TCP
         {{- end }}
 {{- end }}
+{{- $endpoint := .Values.networkPolicy.tokenEndpoint | default dict }}
+{{- if and (include "engine-cluster.tokenUrl" .) (or $endpoint.peers (.Values.networkPolicy.webhooks).enabled) }}
+{{- $url := urlParse .Values.auth.tokenUrl }}
+{{- $urlPort := regexFind ":[0-9]+$" $url.host | trimPrefix ":" | atoi | default (eq $url.scheme "https" | ternary 443 80) }}
+---
+# Any node may have to fetch a token for a client that uses HTTP Basic.
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: token-endpoint
+  namespace: {{ .Release.Namespace }}
+  {{- include "engine-cluster.metadata" (dict "root" . "component" "network") | nindent 2 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "engine-cluster.selector" . | nindent 6 }}
+  policyTypes: [Egress]
+  egress:
+    - to:
+        {{- if $endpoint.peers }}
+        {{- toYaml $endpoint.peers | nindent 8 }}
+        {{- else }}
+        {{- include "shared.publicPeers" .Values.networkPolicy.webhooks | trim | nindent 8 }}
+        {{- end }}
+      ports:
+        - port: {{ int $endpoint.port | default $urlPort }}
+          protocol: TCP
+{{- end }}
 {{- if include "engine-cluster.usesProxy" . }}
 ---
 apiVersion: networking.k8s.io/v1

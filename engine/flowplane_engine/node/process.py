@@ -16,7 +16,10 @@ from flowplane_engine.node.backup.routes import BackupRoutes
 from flowplane_engine.node.backup.view_data import ViewData
 from flowplane_engine.node.backup.writer import BackupWriter
 from flowplane_engine.node.gateway import methods, node_handlers
+from flowplane_engine.node.gateway.access.basic import BasicAccess
+from flowplane_engine.node.gateway.access.kept_tokens import KeptTokens
 from flowplane_engine.node.gateway.access.revocations import Revocations
+from flowplane_engine.node.gateway.access.token_exchange import TokenExchange
 from flowplane_engine.node.management_server import ManagementServer
 from flowplane_engine.node.monitoring.status import NodeStatus
 from flowplane_engine.node.moves.client_port import GRACE_SECONDS, ClientPort
@@ -148,12 +151,16 @@ def connect_parts(
     )
     service: HttpService = http.route
     calls = methods(handlers, node, authorize)
+    tokens = KeptTokens(folder.path)
+    basic = None
     if verifier:
         service = journal.watch(service, verifier.read_scopes, list_client_routes())
         calls = journal.watch_calls(calls, verifier.read_scopes)
+        basic = BasicAccess(service, verifier, TokenExchange(settings.token_url, settings.audience, verifier, tokens))
+        service = basic.route
     server = server_class(calls, service)
-    access = AccessRoutes(revocations, verifier, server, journal)
-    sharing = AccessSharing(node, revocations, journal, access)
+    access = AccessRoutes(revocations, verifier, basic, server, journal)
+    sharing = AccessSharing(node, revocations, tokens, journal, access)
     fence = Fence(node, settings)
     writer.on_replaced = fence.ask_now
     freeze = FreezeKeeper(node, ClientPort(server, node, settings), keeper, settings)

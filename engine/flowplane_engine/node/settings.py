@@ -74,6 +74,7 @@ class Settings:
     tls_certificate: Path | None
     tls_key: Path | None
     token_keys: Path | None
+    token_url: str
     audience: str
     earlier_audiences: tuple[str, ...]
     disk_reserve_bytes: int
@@ -151,6 +152,7 @@ def _make_parser(environment: Mapping[str, str]) -> _Parser:
     add("tls-certificate", "FILE", "the certificate, with its chain; read again when it is replaced", type=Path)
     add("tls-key", "FILE", "the certificate's private key", type=Path)
     add("token-keys", "FILE", "public keys of access tokens; with it, clients need a token", type=Path)
+    add("token-url", "URL", "the token endpoint that checks HTTP Basic below /engine-rest (none)", type=parse_url)
     add("audience", "TEXT", "the required audience of access tokens")
     add("earlier-audiences", "TEXT,...", "further audiences that are accepted", type=parse_texts)
     add(
@@ -237,6 +239,8 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         parser.error("--tls-certificate and --tls-key must be used together")
     if (args.token_keys is None) != (not args.audience):
         parser.error("--token-keys and --audience must be used together")
+    if args.token_url and args.token_keys is None:
+        parser.error("--token-url needs --token-keys")
     if args.memory_size and not 0 < (args.memory_limit or 0) <= args.memory_size:
         parser.error("--memory-size needs a --memory-limit that is not larger")
     message_partitions = args.message_partitions or 0
@@ -266,6 +270,7 @@ def read_settings(arguments: Sequence[str] | None = None, environment: Mapping[s
         tls_certificate=args.tls_certificate,
         tls_key=args.tls_key,
         token_keys=args.token_keys,
+        token_url=args.token_url or "",
         audience=args.audience or "",
         earlier_audiences=args.earlier_audiences or (),
         disk_reserve_bytes=args.disk_reserve,

@@ -169,6 +169,9 @@ class Charts:
             fixed["fromSingleNode"] = True
         if desired.console_url and supports(desired.release.version, Feature.ALERT_CHANNELS):
             fixed["consoleUrl"] = desired.console_url.replace(str(desired.cluster_id), CLUSTER_ID)
+        if desired.token_url and supports(desired.release.version, Feature.HTTP_BASIC):
+            # A region whose pods cannot reach the public URL names another one.
+            fixed["auth"] = {"tokenUrl": value_at(self._settings.values, "auth.tokenUrl") or desired.token_url}
         if desired.keeps_connector_jobs:
             fixed["keepConnectorJobs"] = True
         if derive_encryption_keys(desired, self._settings.store):

@@ -49,6 +49,8 @@ def build_environment(
         values |= _placement_values(desired.placement)
     if desired.console_url and supports(desired.release.version, Feature.ALERT_CHANNELS):
         values["CONSOLE_URL"] = desired.console_url
+    if desired.token_url and supports(desired.release.version, Feature.HTTP_BASIC):
+        values["TOKEN_URL"] = desired.token_url
     if desired.keeps_connector_jobs:
         values["CONNECTORS"] = "no"
     if settings.log_server_program:

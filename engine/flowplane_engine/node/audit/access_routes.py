@@ -14,6 +14,7 @@ if TYPE_CHECKING:
 
     from flowplane_engine.node.audit.change_journal import ChangeJournal
     from flowplane_engine.node.gateway.access.authentication import TokenVerifier
+    from flowplane_engine.node.gateway.access.basic import BasicAccess
     from flowplane_engine.node.gateway.access.revocations import Revocations
     from flowplane_engine.node.management_server import Query, Routes
     from flowplane_engine.node.server import RpcServer
@@ -28,10 +29,16 @@ class AccessRoutes:
     """Serves these routes even while the node reads its log, or is frozen for a move."""
 
     def __init__(
-        self, revocations: Revocations, verifier: TokenVerifier | None, server: RpcServer, journal: ChangeJournal
+        self,
+        revocations: Revocations,
+        verifier: TokenVerifier | None,
+        basic: BasicAccess | None,
+        server: RpcServer,
+        journal: ChangeJournal,
     ) -> None:
         self._revocations = revocations
         self._verifier = verifier
+        self._basic = basic
         self._server = server
         self._journal = journal
 
@@ -67,7 +74,8 @@ class AccessRoutes:
             logger.error("revocations_not_stored reason=%s", error.strerror)
         if self._verifier is not None:
             self._verifier.forget_tokens()
-            self._server.recheck_calls(self._verifier.explain_revocation)
+        if self._basic is not None:
+            self._server.recheck_calls(self._basic.explain_revocation)
 
     async def _list_changes(self, _: Query) -> HttpResponse:
         return json_response({"items": self._journal.list_ended()})

@@ -1,4 +1,4 @@
-"""Tells a cluster's other nodes of revocations, and gives the next one a copy of the journal's entries (ADR 38)."""
+"""Tells the other nodes of revocations and kept tokens, and gives the next one a copy of the journal (ADR 38)."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ import msgspec
 
 from flowplane_engine.node.audit.change_journal import ChangeJournal, Entry
 from flowplane_engine.node.errors import NotLeader, Unavailable
+from flowplane_engine.node.gateway.access.kept_tokens import KeptToken, KeptTokens
 
 if TYPE_CHECKING:
     from flowplane_engine.node.audit.access_routes import AccessRoutes
@@ -26,20 +27,25 @@ _KEPT: Final = b"kept"
 class _News(msgspec.Struct):
     revocations: bytes = b""
     entries: list[Entry] = []
+    tokens: list[KeptToken] = []
 
 
 @dataclass(slots=True)
 class _Told:
     revision: int = -1
     entry_ids: set[str] = field(default_factory=set)
+    tokens: set[KeptToken] = field(default_factory=set)
 
 
 class AccessSharing:
     """Sends other nodes only what they lack. A restarted node gets everything again, as its disk may be new."""
 
-    def __init__(self, node: Node, revocations: Revocations, journal: ChangeJournal, access: AccessRoutes) -> None:
+    def __init__(
+        self, node: Node, revocations: Revocations, tokens: KeptTokens, journal: ChangeJournal, access: AccessRoutes
+    ) -> None:
         self._node = node
         self._revocations = revocations
+        self._tokens = tokens
         self._journal = journal
         self._access = access
         node.serve_access = self._hear
@@ -58,17 +64,22 @@ class AccessSharing:
         revision = self._revocations.revision
         told.entry_ids &= {entry.id for entry in entries}
         missing = [entry for entry in entries if entry.id not in told.entry_ids][:_ENTRIES_PER_CALL]
-        news = _News(b"" if told.revision == revision else self._revocations.encode(), missing)
-        if news.revocations or missing:
+        kept = set(self._tokens.by_digest.values())
+        told.tokens &= kept
+        tokens = list(kept - told.tokens)[:_ENTRIES_PER_CALL]
+        news = _News(b"" if told.revision == revision else self._revocations.encode(), missing, tokens)
+        if news.revocations or missing or tokens:
             if await self._node.call_access(peer, msgspec.msgpack.encode(news), _CALL_SECONDS) == _KEPT:
                 told.entry_ids.update(entry.id for entry in missing)
             told.revision = revision
+            told.tokens.update(tokens)
 
     async def _hear(self, content: bytes) -> bytes:
         news = msgspec.msgpack.decode(content, type=_News)
         if news.revocations:
             with self._access.revoking():
                 self._revocations.merge(news.revocations)
+        await self._tokens.merge(news.tokens)
         with suppress(OSError):
             if await self._journal.keep_copies(news.entries):
                 return _KEPT

@@ -8,16 +8,13 @@ from __future__ import annotations
 
 import asyncio
 import configparser
-import io
 import os
-import socket
 from contextlib import suppress
-from functools import cache, partial
+from functools import partial
 from http import HTTPStatus
-from http.client import HTTPException, HTTPResponse
+from http.client import HTTPException
 from itertools import count
-from types import SimpleNamespace
-from typing import TYPE_CHECKING, Annotated, Final, cast
+from typing import TYPE_CHECKING, Annotated, Final
 from urllib.parse import SplitResult, urlsplit
 
 import msgspec
@@ -25,14 +22,13 @@ import msgspec
 from flowplane_engine.node.backup.contents import TransferFailed
 from flowplane_engine.node.backup.retries import LOOKUP_RETRIES
 from flowplane_engine.storage.backup_location import Keys, StoreSettings, parse_owner
+from flowplane_engine.support.short_requests import send_request
 from flowplane_engine.support.sigv4 import Signer
-from flowplane_engine.support.trust import make_client_context
 
 if TYPE_CHECKING:
     from flowplane_engine.node.backup.identity import StoreIdentity
 
 _TIMEOUT_SECONDS: Final = 3.0
-_MAX_RESPONSE_BYTES: Final = 64 * 1024
 _ERRORS: Final = (
     OSError,
     HTTPException,
@@ -43,7 +39,6 @@ _ERRORS: Final = (
     configparser.Error,
     TransferFailed,
 )
-_find_context = cache(make_client_context)
 
 
 class _Answer(msgspec.Struct):
@@ -70,7 +65,7 @@ class OwnerLookup:
         with suppress(*_ERRORS):
             if self._url:
                 url = urlsplit(self._url)
-                status, _, body = await _get(url, {"host": url.netloc})
+                status, _, body = await send_request("GET", url, {"host": url.netloc}, _TIMEOUT_SECONDS)
                 if status == HTTPStatus.OK:
                     return msgspec.json.decode(body, type=_Answer).placement
         return None
@@ -79,7 +74,8 @@ class OwnerLookup:
         url = _locate(store)
         signer = Signer("s3", store.region, *await self._find_key(store))
         for attempt in count(1):
-            status, retry_after, body = await _get(url, signer.sign("GET", url.netloc, url.path))
+            headers = signer.sign("GET", url.netloc, url.path)
+            status, retry_after, body = await send_request("GET", url, headers, _TIMEOUT_SECONDS)
             pause = LOOKUP_RETRIES.find_pause(attempt, status, retry_after, body)
             if pause is None:
                 break
@@ -117,27 +113,3 @@ def _locate(store: StoreSettings) -> SplitResult:
     if store.is_path_style:
         return url._replace(netloc=host, path=f"/{store.bucket}/{key}")
     return url._replace(netloc=f"{store.bucket}.{host}", path=f"/{key}")
-
-
-async def _get(url: SplitResult, headers: dict[str, str]) -> tuple[int, str, bytes]:
-    """Return a response's status, Retry-After and body. A thread could not be stopped while a server answers slowly."""
-    if url.scheme == "https":
-        tls = _find_context()
-    else:
-        tls = None
-    target = url.path or "/"
-    if url.query:
-        target += f"?{url.query}"
-    lines = [f"GET {target} HTTP/1.1", *map(": ".join, headers.items()), "connection: close", "", ""]
-    content = b""
-    async with asyncio.timeout(_TIMEOUT_SECONDS):
-        reader, writer = await asyncio.open_connection(url.hostname, url.port or (443 if tls else 80), ssl=tls)
-        try:
-            writer.write("\r\n".join(lines).encode())
-            while piece := await reader.read(_MAX_RESPONSE_BYTES - len(content)):
-                content += piece
-        finally:
-            writer.transport.abort()
-    with HTTPResponse(cast(socket.socket, SimpleNamespace(makefile=lambda _: io.BytesIO(content)))) as response:
-        response.begin()
-        return response.status, response.headers.get("retry-after", ""), response.read(_MAX_RESPONSE_BYTES)

@@ -63,6 +63,14 @@ def test_alerts_link_to_the_clusters_page() -> None:
     assert values["consoleUrl"] == f"https://ui.test/clusters/{values['cluster']['id']}"
 
 
+def test_an_engine_that_takes_passwords_gets_the_token_endpoint_of_flowplane_or_of_its_region() -> None:
+    desired = replace(DESIRED, release=DesiredRelease("1.8.0"), token_url="https://api.test/oauth/token")
+    for own in ("", "http://web.test/oauth/token"):
+        values = charts(auth={"tokenUrl": own}).values(RenderInput(desired))
+        assert values["auth"] == {"tokenUrl": own or desired.token_url}
+    assert "auth" not in charts().values(RenderInput(replace(desired, release=DesiredRelease("1.7.0"))))
+
+
 def test_a_region_cannot_let_kubernetes_restart_engines() -> None:
     assert charts(updateStrategy="RollingUpdate").values(RenderInput(DESIRED))["updateStrategy"] == "OnDelete"
 

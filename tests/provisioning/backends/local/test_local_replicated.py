@@ -129,6 +129,14 @@ def test_alerts_link_to_the_clusters_page(harness, running, version, expected):
     assert values.get("FLOWPLANE_ENGINE_CONSOLE_URL") == expected
 
 
+@pytest.mark.parametrize(("version", "expected"), [("1.7.0", None), ("1.8.0", "https://api.test/token")])
+def test_an_engine_that_takes_passwords_gets_the_token_endpoint(harness, running, version, expected):
+    desired = replace(running, release=DesiredRelease(version), token_url="https://api.test/token")
+    folder = harness.folder(running)
+    values = build_environment(desired, folder, 0, read_ports(folder.ports), harness.settings)
+    assert values.get("FLOWPLANE_ENGINE_TOKEN_URL") == expected
+
+
 def test_nodes_get_the_operators_log_server(harness, running):
     folder, region = harness.folder(running), replace(harness.settings, log_server_program="/opt/nats-server")
     values = build_environment(running, folder, 0, read_ports(folder.ports), region)

@@ -1,0 +1,147 @@
+"""Exchanges a client's id and secret for an access token, as the client would do itself if it knew OAuth."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import re
+from http import HTTPStatus
+from http.client import HTTPException
+from time import monotonic
+from typing import TYPE_CHECKING, Annotated, Final, NamedTuple
+from urllib.parse import urlencode, urlsplit
+
+import msgspec
+
+from flowplane_engine.node.gateway.access.kept_tokens import KeptTokens, hash_credentials
+from flowplane_engine.protocol.refusals import Refused, RpcStatus
+from flowplane_engine.support.clock import read_wall_ms
+from flowplane_engine.support.short_requests import send_request
+
+if TYPE_CHECKING:
+    from flowplane_engine.node.gateway.access.authentication import TokenVerifier
+
+logger = logging.getLogger(__name__)
+
+# The same credentials get the same refusal for this long, without another request.
+FAILURE_SECONDS: Final = 10
+# With this many exchanges that have just failed or are in progress, only secrets that were valid before get another.
+MAX_ATTEMPTS: Final = 20
+_TIMEOUT_SECONDS: Final = 10.0
+_RETRY_LATER: Final = (("retry-after", str(FAILURE_SECONDS)),)
+_WRONG: Final = "The user and password are not the client id and secret of an active credential of this cluster."
+_TOO_MANY: Final = "Too many passwords were tried just now. Check the client id and secret, and try again later."
+_UNAVAILABLE: Final = "The password cannot be checked now, because the engine gets no token from its token endpoint."
+
+
+class _Answer(msgspec.Struct):
+    access_token: str
+    expires_in: Annotated[float, msgspec.Meta(ge=0, le=10**10)] = 600
+
+
+class _Failure(NamedTuple):
+    until: float
+    detail: str
+    status: HTTPStatus
+    headers: tuple[tuple[str, str], ...]
+
+    def refuse(self) -> Refused:
+        return Refused(self.detail, self.status, headers=self.headers)
+
+
+class TokenExchange:
+    """Turns credentials, which are `ID:SECRET`, into the authorization header of a verified token."""
+
+    def __init__(self, url: str, audience: str, verifier: TokenVerifier, tokens: KeptTokens) -> None:
+        self._url = urlsplit(url)
+        # Clients ask for the cluster's id, and the endpoint adds the current version.
+        self._audience = re.sub("/[0-9]+$", "", audience)
+        self._verifier = verifier
+        self._tokens = tokens
+        self._running: dict[str, asyncio.Task[str | _Failure]] = {}
+        self._failures: dict[str, _Failure] = {}
+
+    def find(self, credentials: str) -> str | None:
+        """Return the header of a kept token that is still valid, and renew it in the background if that is due."""
+        kept = self._tokens.by_digest.get(hash_credentials(credentials))
+        if kept is None:
+            return None
+        header = f"Bearer {self._tokens.decrypt(kept, credentials)}"
+        try:
+            self._verifier.authorize(header)
+        except Refused:
+            return None
+        if kept.renew_ms <= read_wall_ms() and self._find_failure(kept.digest) is None:
+            self._start(kept.digest, credentials)
+        return header
+
+    async def fetch(self, credentials: str) -> str:
+        """Return the header of a new token, or raise `Refused`. Concurrent callers share one request."""
+        if not self._url.netloc:
+            raise refuse_password("This engine takes no passwords, because it runs without --token-url. Send a token.")
+        digest = hash_credentials(credentials)
+        if failure := self._find_failure(digest):
+            raise failure.refuse()
+        is_new = digest not in self._tokens.by_digest and digest not in self._running
+        if is_new and len(self._failures) + len(self._running) >= MAX_ATTEMPTS:
+            raise Refused(_TOO_MANY, HTTPStatus.TOO_MANY_REQUESTS, headers=_RETRY_LATER)
+        result = await asyncio.shield(self._start(digest, credentials))
+        if isinstance(result, _Failure):
+            raise result.refuse()
+        return result
+
+    def _find_failure(self, digest: str) -> _Failure | None:
+        now = monotonic()
+        self._failures = {key: failure for key, failure in self._failures.items() if failure.until > now}
+        return self._failures.get(digest)
+
+    def _start(self, digest: str, credentials: str) -> asyncio.Task[str | _Failure]:
+        if digest not in self._running:
+            self._running[digest] = asyncio.create_task(self._exchange(digest, credentials))
+        return self._running[digest]
+
+    async def _exchange(self, digest: str, credentials: str) -> str | _Failure:
+        try:
+            answer = await self._request(credentials)
+            header = f"Bearer {answer.access_token}"
+            self._verifier.authorize(header)
+            await self._tokens.keep(credentials, answer.access_token, answer.expires_in)
+            return header
+        except Refused as refusal:
+            failure = _Failure(monotonic() + FAILURE_SECONDS, refusal.detail, refusal.status, refusal.headers)
+            self._failures[digest] = failure
+            return failure
+        finally:
+            del self._running[digest]
+
+    async def _request(self, credentials: str) -> _Answer:
+        client_id, _, secret = credentials.partition(":")
+        form = {
+            "grant_type": "client_credentials",
+            "client_id": client_id,
+            "client_secret": secret,
+            "audience": self._audience,
+        }
+        headers = {"host": self._url.netloc, "content-type": "application/x-www-form-urlencoded"}
+        try:
+            status, _, body = await send_request("POST", self._url, headers, _TIMEOUT_SECONDS, urlencode(form).encode())
+            if status == HTTPStatus.OK:
+                return msgspec.json.decode(body, type=_Answer, strict=False)
+        except (OSError, HTTPException, ValueError, OverflowError, RecursionError, msgspec.MsgspecError) as error:
+            raise _report_outage(type(error).__name__) from None
+        # A 400 without OAuth's member comes from elsewhere, such as from a server that does not know the URL's host.
+        if status == HTTPStatus.UNAUTHORIZED or (status == HTTPStatus.BAD_REQUEST and b'"error"' in body):
+            raise refuse_password(_WRONG)
+        if status == HTTPStatus.TOO_MANY_REQUESTS:
+            raise Refused(_TOO_MANY, HTTPStatus.TOO_MANY_REQUESTS, headers=_RETRY_LATER)
+        raise _report_outage(f"status_{status}")
+
+
+def refuse_password(detail: str) -> Refused:
+    """Return a 401 that asks for a user and a password."""
+    return Refused(detail, RpcStatus.UNAUTHENTICATED, headers=(("www-authenticate", 'Basic realm="engine-rest"'),))
+
+
+def _report_outage(reason: str) -> Refused:
+    logger.warning("token_endpoint_failed reason=%s", reason)
+    return Refused(_UNAVAILABLE, RpcStatus.UNAVAILABLE, headers=_RETRY_LATER)

@@ -1,0 +1,47 @@
+"""The node's own HTTP requests, to servers that the operator has named. A library would take too much memory."""
+
+from __future__ import annotations
+
+import asyncio
+import io
+import socket
+from functools import cache
+from http.client import HTTPResponse
+from types import SimpleNamespace
+from typing import TYPE_CHECKING, Final, cast
+
+from flowplane_engine.support.trust import make_client_context
+
+if TYPE_CHECKING:
+    from urllib.parse import SplitResult
+
+_MAX_RESPONSE_BYTES: Final = 64 * 1024
+_find_context = cache(make_client_context)
+
+
+async def send_request(
+    method: str, url: SplitResult, headers: dict[str, str], seconds: float, body: bytes = b""
+) -> tuple[int, str, bytes]:
+    """Return a response's status, Retry-After and body. A thread could not be stopped while a server answers slowly."""
+    if url.scheme == "https":
+        tls = _find_context()
+    else:
+        tls = None
+    target = url.path or "/"
+    if url.query:
+        target += f"?{url.query}"
+    if body:
+        headers = headers | {"content-length": str(len(body))}
+    lines = [f"{method} {target} HTTP/1.1", *map(": ".join, headers.items()), "connection: close", "", ""]
+    content = b""
+    async with asyncio.timeout(seconds):
+        reader, writer = await asyncio.open_connection(url.hostname, url.port or (443 if tls else 80), ssl=tls)
+        try:
+            writer.write("\r\n".join(lines).encode() + body)
+            while piece := await reader.read(_MAX_RESPONSE_BYTES - len(content)):
+                content += piece
+        finally:
+            writer.transport.abort()
+    with HTTPResponse(cast(socket.socket, SimpleNamespace(makefile=lambda _: io.BytesIO(content)))) as response:
+        response.begin()
+        return response.status, response.headers.get("retry-after", ""), response.read(_MAX_RESPONSE_BYTES)
