@@ -45,7 +45,10 @@ from flowplane_engine.core.variables.output_collections import fits_in_job
 from flowplane_engine.core.variables.propagation import check_collections
 from flowplane_engine.core.waits.messages import Correlation
 from flowplane_engine.core.waits.timers import find_waiting_timer
+from flowplane_engine.languages.bpmn.camunda7.forms import type_submission
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process
+from flowplane_engine.languages.dmn.camunda7 import read_dates
 from flowplane_engine.languages.dmn.evaluation import evaluate
 from flowplane_engine.languages.feel import Context, decode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, merge
@@ -82,9 +85,10 @@ class Engine(EngineBase):
         max_format: int = LATEST_FORMAT,
         checked: CheckedFiles | None = None,
         preview_id: str = "",
+        choice: DialectChoice = DialectChoice.IF_REFUSED,
     ) -> list[Deployed]:
         """Deploy files atomically. What has not changed keeps its version."""
-        deployed = self._deployments.deploy(resources, max_format, checked or {}, preview_id)
+        deployed = self._deployments.deploy(resources, max_format, checked or {}, preview_id, choice)
         self._execution.run()
         return deployed
 
@@ -124,7 +128,8 @@ class Engine(EngineBase):
     ) -> tuple[Decision, Evaluation, int]:
         """Evaluate a decision by its key, or else its latest version. The last result is the evaluation's key."""
         decision = self._deployments.find_decision(decision_id, decision_key)
-        evaluation = evaluate(decision, Context(decode_json(variables), self.state.now))
+        variables, types = detach_types(variables)
+        evaluation = evaluate(decision, Context(read_dates(decode_json(variables), types or {}), self.state.now))
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 
     # Process instances ----------------------------------------------------------------------------------------------
@@ -163,6 +168,8 @@ class Engine(EngineBase):
             for element_id in ends_after:
                 find_element(process, element_id)
             require_format(self._tokens, CONTROLS_FORMAT, memory_limits.find_common_format(), "Runtime instructions")
+        if process.root.start and (settings := process.root.start.camunda7):
+            variables = type_submission(settings.fields, variables, {})
         traceparent = self._tokens.choose_traceparent(variables, traceparent)
         instance = self._tokens.start(
             process,

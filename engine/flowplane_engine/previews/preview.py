@@ -6,12 +6,13 @@ from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.core.commands.deployments import identify_preview, kind_of
+from flowplane_engine.core.commands.deployments import identify_preview, is_camunda7, kind_of
 from flowplane_engine.core.flow.bindings import name_target, warn_of_missing
 from flowplane_engine.core.flow.command_limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.rejections import CommandRejected, ElementRejected
 from flowplane_engine.core.tables.files import Form, read_form_tag, read_models
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
 from flowplane_engine.languages.bpmn.reader import ModelError
 from flowplane_engine.languages.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS, ModelWarning, WarningCode
@@ -35,17 +36,22 @@ _MAX_CHANGED_LINES: Final = 2000
 _MAX_DIAGRAMS: Final = 30
 _MAX_SHAPES: Final = 5000
 _MAX_PROBLEMS: Final = 1000
+# A request that names a dialect may be for a migration report, which is to be complete.
+_MAX_REPORTED_PROBLEMS: Final = 10_000
 
 
 class Previewer:
     """Fills `result` in three steps: `read`, `plan` and `compare`. `targets` is for a `MigrationCheck`."""
 
-    def __init__(self, files: dict[str, bytes]) -> None:
+    def __init__(self, files: dict[str, bytes], choice: DialectChoice = DialectChoice.IF_REFUSED) -> None:
+        self._choice = choice
         self._contents = files
         self._files: dict[str, FilePreview] = {
             name: {"name": name, "errors": [], "warnings": [], "models": []} for name in files
         }
         self._max_problems = min(_MAX_PROBLEMS // len(files), MAX_WARNINGS)
+        if choice is not DialectChoice.IF_REFUSED:
+            self._max_problems = min(_MAX_REPORTED_PROBLEMS // len(files), _MAX_PROBLEMS)
         self._models: list[tuple[str, Model]] = []
         self._tags: dict[str, str] = {}
         self._pairs: list[tuple[ModelPreview, Model, bytes, bytes]] = []
@@ -61,7 +67,7 @@ class Previewer:
         """Check each file by itself."""
         for name, content in self._contents.items():
             try:
-                self._models += [(name, it) for it in read_models(name, content, deployed_forms)]
+                self._models += [(name, it) for it in read_models(name, content, deployed_forms, self._choice)]
             except ModelError as error:
                 self._add_errors(name, error.element_ids)
                 self._files[name]["models"] += islice(_list_invalid_processes(content), _MAX_DIAGRAMS)
@@ -131,6 +137,8 @@ class Previewer:
         """Describe a model beside the latest version of its id."""
         kind, catalogue = kind_of(model), state.catalogue
         shown = _describe(kind, model.id, "" if isinstance(model, Form) else model.name)
+        if is_camunda7(model):
+            shown["is_camunda7"] = True
         shown["version"] = version = catalogue.next_version(kind, model.id)
         if not (key := catalogue.find_latest(kind, model.id)):
             return shown

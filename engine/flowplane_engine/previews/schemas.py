@@ -1,6 +1,6 @@
 """The requests and responses of deployments."""
 
-from typing import Annotated, Final, TypeAlias, TypedDict
+from typing import Annotated, Final, Literal, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 
@@ -33,6 +33,14 @@ class NewDeployment(Input, kw_only=True):
     preview_id: Annotated[
         str, msgspec.Meta(max_length=100), about("From a dry run. Returns 409 if a latest version has changed since.")
     ] = ""
+    dialect: Annotated[
+        Literal["detect", "camunda7"] | msgspec.UnsetType,
+        about(
+            "Which files are read as Camunda 7: with `detect` those made for it, and with `camunda7` all that "
+            "are not for Camunda 8. By default, only those made for it that would be refused otherwise.",
+            since="1.8.0",
+        ),
+    ] = msgspec.UNSET
     dry_run: Annotated[bool, about("Only show what would change.", in_query=True)] = False
 
 
@@ -65,6 +73,7 @@ class ResourceFile(TypedDict):
     latest_other_version: Annotated[int | None, about("The latest version if this one were deleted.")]
     file_name: str
     content_base64: str
+    is_camunda7: NotRequired[bool]
 
 
 class DeletedResource(TypedDict):
@@ -111,6 +120,7 @@ class ModelPreview(TypedDict):
     has_more_changes: bool
     diagram: Diagram | None
     migration: MigrationPreview | None
+    is_camunda7: NotRequired[bool]
 
 
 class FilePreview(TypedDict):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import zlib
+from collections.abc import Sequence
 from dataclasses import dataclass
 from itertools import compress
 from typing import TYPE_CHECKING, TypeAlias
@@ -22,20 +23,21 @@ from flowplane_engine.core.state.formats import (
     CONDITIONS_FORMAT,
     CONTROLS_FORMAT,
     DECISIONS_FORMAT,
+    FLOW_CONTROL_FORMAT,
     check_format,
     require_format,
 )
 from flowplane_engine.core.tables.files import Form, read_models
 from flowplane_engine.languages.bpmn.cron import is_cron
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Element, EventType, Process, ResourceKind
+from flowplane_engine.languages.bpmn.problems import MAX_REPORT_CHARACTERS, shorten
 from flowplane_engine.languages.bpmn.reader import ModelError
 from flowplane_engine.languages.dmn.model import DecisionFile
 from flowplane_engine.languages.dmn.reader import prepare_file
 from flowplane_engine.languages.feel import Context, EvaluationError
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
-
     from flowplane_engine.core.flow.tokens import Tokens
     from flowplane_engine.core.records.requests import AddResource
     from flowplane_engine.core.state.state import State
@@ -45,7 +47,7 @@ if TYPE_CHECKING:
 
 
 Model: TypeAlias = Process | DecisionFile | Form
-CheckedFiles: TypeAlias = dict[bytes, list[DecisionFile]]
+CheckedFiles: TypeAlias = dict[bytes, Sequence[Model] | ModelError]
 # If an expression gives the called id, a process is bound to every model of that kind in its deployment.
 _MAX_BOUND_VERSIONS = 100_000
 _KINDS = {Process: "processes", DecisionFile: "DMN files", Form: "forms"}
@@ -83,18 +85,21 @@ class Deployments:
         self._catcher = catcher
 
     def deploy(
-        self, resources: Sequence[tuple[str, bytes]], max_format: int, checked: CheckedFiles, preview_id: str
+        self,
+        resources: Sequence[tuple[str, bytes]],
+        max_format: int,
+        checked: CheckedFiles,
+        preview_id: str,
+        choice: DialectChoice,
     ) -> list[Deployed]:
         """Deploy files atomically. `max_format` is the highest data format that all nodes read.
 
         Raises:
             CommandRejected: one of them cannot be deployed, or a `preview_id` is out of date.
         """
-        read: list[tuple[str, Model]] = []
-        checked = list_checked(self._state) | checked
+        checked = list_checked(self._state, choice) | checked
         forms = [form.content for form in self._state.resources.forms.values()]
-        for name, content in resources:
-            read += [(name, model) for model in checked.get(content) or _read_new(name, content, forms)]
+        read = _read_all(resources, checked, forms, choice)
         plan = self.plan(read, max_format)
         # A repeat of the same request finds nothing to change, and succeeds.
         if preview_id and plan.changed and preview_id != identify_preview(self._state, [model for _, model in read]):
@@ -125,6 +130,9 @@ class Deployments:
             needed = CONTROLS_FORMAT
         else:
             needed = max(map(_format_of, models), default=1)
+        if any(map(is_camunda7, models)):
+            feature = "Models of Camunda 7"
+            needed = FLOW_CONTROL_FORMAT
         check_format(self._state, needed, max_format, feature)
         return DeploymentPlan(changed, waits, needed)
 
@@ -192,7 +200,7 @@ class Deployments:
             decisions = self._state.resources.latest_decisions
             if any(decisions[decision.id].key != decision.key for decision in latest.decisions):
                 return False
-        return _content_of(latest) == _content_of(model)
+        return _content_of(latest) == _content_of(model) and is_camunda7(latest) == is_camunda7(model)
 
     def _install_resource(self, name: str, model: DecisionFile | Form) -> None:
         next_version = self._state.catalogue.next_version
@@ -206,13 +214,17 @@ class Deployments:
                 for index, decision in enumerate(model.decisions)
             }
             version = next_version(ResourceKind.DMN_FILE, model.id)
-            resource = AddDecisions(key + len(decisions), version, model.xml, decisions, name)
+            resource = AddDecisions(
+                key + len(decisions), version, model.xml, decisions, name, is_camunda7=model.is_camunda7
+            )
         self.add_resource(resource)
         self._tokens.send(ALL_OTHERS, resource)
 
     def add_resource(self, resource: AddResource) -> None:
         """Add a version of a DMN file or a form."""
         if not self._state.catalogue.has_had(resource.key):
+            if isinstance(resource, AddDecisions) and resource.is_camunda7:
+                require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
             self._tokens.emit(ResourceDeployed(resource))
 
     def find_decision(self, decision_id: str, decision_key: int) -> Decision:
@@ -274,6 +286,7 @@ class Deployments:
             process.element_ids,
             process.start_messages,
             process.bound,
+            is_camunda7=process.is_camunda7,
         )
         self._add(request)
         self._tokens.send(ALL_OTHERS, request)
@@ -288,6 +301,8 @@ class Deployments:
 
     def _add(self, process: AddProcess) -> None:
         if not self._state.catalogue.has_had(process.key):
+            if process.is_camunda7:
+                require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
             self._tokens.emit(ProcessDeployed(*astuple(process)))
 
     def find_process(self, process_id: str, version: int, process_key: int) -> Process:
@@ -323,6 +338,11 @@ def kind_of(model: Model | AddForm) -> ResourceKind:
     return ResourceKind.FORM
 
 
+def is_camunda7(model: Model | AddForm) -> bool:
+    """Return whether a model is read as Camunda 7. Forms are the same in both dialects."""
+    return isinstance(model, Process | DecisionFile) and model.is_camunda7
+
+
 def identify_preview(state: State, models: Sequence[Model]) -> str:
     """Return a text that changes with the models' files, and with the versions that they would replace."""
     names = set()
@@ -331,29 +351,54 @@ def identify_preview(state: State, models: Sequence[Model]) -> str:
         names.update(_list_callable(model))
     keys = sorted(state.catalogue.find_latest(*name) for name in names)
     files = sorted(hashlib.sha256(content).hexdigest() for content in set(map(_content_of, models)))
+    files += sorted(model.id for model in models if is_camunda7(model))
     return hashlib.sha256(repr((keys, files)).encode()).hexdigest()[:32]
 
 
-def list_checked(state: State) -> CheckedFiles:
+def list_checked(state: State, choice: DialectChoice) -> CheckedFiles:
     """Return the DMN files that need no check. Programs deploy at every start, and a large table takes a while."""
-    return {file.xml: [file] for file in state.resources.latest_files.values()}
+    if choice is not DialectChoice.IF_REFUSED:
+        return {}
+    return {file.xml: [file] for file in state.resources.latest_files.values() if not file.is_camunda7}
 
 
-def check_decisions(resources: Sequence[tuple[str, bytes]]) -> CheckedFiles:
-    """Check DMN files ahead of their deployment, in any thread. Raises `CommandRejected`."""
+def check_decisions(
+    resources: Sequence[tuple[str, bytes]], choice: DialectChoice = DialectChoice.IF_REFUSED
+) -> CheckedFiles:
+    """Check DMN files ahead of their deployment, in any thread."""
     checked: CheckedFiles = {}
     for name, xml in resources:
-        checked[xml] = [model for model in _read_new(name, xml) if isinstance(model, DecisionFile)]
-    for xml in filter(checked.get, checked):
-        prepare_file(xml)
+        found = _read_new(name, xml, (), choice)
+        if isinstance(found, ModelError):
+            checked[xml] = found
+        elif isinstance(found[0], DecisionFile):
+            checked[xml] = found
+            prepare_file(xml, is_camunda7=found[0].is_camunda7)
     return checked
 
 
-def _read_new(name: str, content: bytes, deployed_forms: Sequence[bytes] = ()) -> Sequence[Model]:
+def _read_new(name: str, content: bytes, forms: Sequence[bytes], choice: DialectChoice) -> Sequence[Model] | ModelError:
     try:
-        return read_models(name, content, deployed_forms)
+        return read_models(name, content, forms, choice)
     except ModelError as error:
-        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, f"{name} cannot be deployed:\n{error}") from None
+        return error
+
+
+def _read_all(
+    resources: Sequence[tuple[str, bytes]], checked: CheckedFiles, forms: Sequence[bytes], choice: DialectChoice
+) -> list[tuple[str, Model]]:
+    """Return each model with its file's name. Raises `CommandRejected`, with the problems of all files."""
+    read: list[tuple[str, Model]] = []
+    refusals = []
+    for name, content in resources:
+        found = checked.get(content) or _read_new(name, content, forms, choice)
+        if isinstance(found, ModelError):
+            refusals.append(f"{name} cannot be deployed:\n{found}")
+        else:
+            read += [(name, model) for model in found]
+    if refusals:
+        raise CommandRejected(RejectionCode.INVALID_ARGUMENT, shorten("\n".join(refusals), 2 * MAX_REPORT_CHARACTERS))
+    return read
 
 
 def _list_callable(model: Model) -> list[tuple[ResourceKind, str]]:

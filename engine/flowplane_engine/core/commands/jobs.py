@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from flowplane_engine.core.commands import camunda7_jobs
 from flowplane_engine.core.flow.command_limits import check_room
 from flowplane_engine.core.records.causes import MAX_CAUSE_LENGTH, ThrownError
 from flowplane_engine.core.records.events import (
@@ -59,7 +60,9 @@ class Jobs:
         """Complete a job with its result. A user task may have to wait for its listeners."""
         job = self._find_workable(key)
         check_room(self._tokens, job.owner, variables)
-        if not job.kind:
+        if (settings := job.owner.element.camunda7) and key in self._state.user_tasks:
+            camunda7_jobs.complete_user_task(self._tokens, job, settings, variables)
+        elif not job.kind:
             listeners = job.owner.element.listeners
             if listeners and ListenerEvent.COMPLETING in listeners and key in self._state.user_tasks:
                 listening = Listening(ListenerEvent.COMPLETING, action=action or "complete", variables=variables)
@@ -84,7 +87,9 @@ class Jobs:
         if not is_manual:
             self._check_active(job)
         check_room(self._tokens, job.owner, variables)
-        if variables != NO_VARIABLES:
+        if job.owner.element.camunda7 is not None:
+            self._tokens.distribute(job.owner, variables, job.owner.key)
+        elif variables != NO_VARIABLES:
             self._tokens.write(job.owner.key, variables, job.owner.key)
         retries = max(retries, 0)
         if retries and retry_back_off_ms > 0:
@@ -104,7 +109,13 @@ class Jobs:
             raise CommandRejected(RejectionCode.INVALID_STATE, reason)
         check_room(self._tokens, job.owner, variables)
         cause = ThrownError(code[:MAX_CAUSE_LENGTH], message[:MAX_CAUSE_LENGTH])
-        if catcher := self._catcher.find_catcher(job.owner, EventType.ERROR, code):
+        catcher = self._catcher.find_catcher(job.owner, EventType.ERROR, code)
+        if job.owner.element.camunda7 or (catcher and catcher[1].camunda7):
+            camunda7_jobs.throw_error(
+                self._tokens, self._catcher, job, catcher, cause=cause, message=message, variables=variables
+            )
+            return
+        if catcher:
             # A user task is cancelled along with its element.
             if key not in self._state.user_tasks:
                 self._tokens.emit(WaitEnded(key, cause))

@@ -6,21 +6,22 @@ incident and is retried once that is resolved.
 
 from __future__ import annotations
 
-from functools import partial
 from typing import TYPE_CHECKING, TypeAlias
 
+from flowplane_engine.core.execution import camunda7
+from flowplane_engine.core.execution.calls import Calls
+from flowplane_engine.core.execution.decisions import Decisions
 from flowplane_engine.core.execution.finishing import Finisher
 from flowplane_engine.core.execution.loops import Loops
-from flowplane_engine.core.flow.bindings import choose_decision, choose_form, choose_process
+from flowplane_engine.core.flow.bindings import choose_form
 from flowplane_engine.core.flow.command_limits import (
-    MAX_CALL_DEPTH,
     MAX_EFFORT,
     MAX_STEPS,
     MAX_WRITTEN_BYTES,
     require_room,
 )
-from flowplane_engine.core.flow.evaluations import record_evaluation
 from flowplane_engine.core.flow.joins import finish_complete_join
+from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
 from flowplane_engine.core.flow.mappings import apply_mappings, read_job_type, read_retries
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.budgets import StepHeld
@@ -36,13 +37,9 @@ from flowplane_engine.core.tasks.listeners import end_start_listeners, is_entere
 from flowplane_engine.core.tasks.task_listeners import plan_creation
 from flowplane_engine.core.tasks.user_tasks import evaluate_attributes, prepare_headers
 from flowplane_engine.core.variables import values
-from flowplane_engine.core.variables.output_collections import is_copied_to, name_collection
-from flowplane_engine.core.variables.scopes import scopes_of
-from flowplane_engine.core.variables.types import visible_types, with_types
 from flowplane_engine.core.waits.backlogs import Portion
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
-from flowplane_engine.languages.dmn.evaluation import evaluate
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, decode_json, encode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES, merge
 
@@ -55,6 +52,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.waits.catching import EventCatcher, PlannedWait
     from flowplane_engine.core.waits.conditions import Conditions
     from flowplane_engine.core.waits.messages import MessageBroker
+    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
     from flowplane_engine.languages.bpmn.graph import Element
 
     # The state changes of a step, run after everything is evaluated.
@@ -83,7 +81,8 @@ class Execution:
         self._constants = Context({}, 0)
         self._bytes_of_earlier_commands = 0
         self._effort = 0.0
-        self._last_call = (0, 0)
+        self._calls = Calls(tokens)
+        self._decisions = Decisions(tokens)
         self._planners: dict[Behavior, Callable[[ElementInstance, Element, Context], Action | None]] = {
             Behavior.PASS: self._plan_pass,
             Behavior.CATCH: lambda *_: None,
@@ -94,8 +93,8 @@ class Execution:
             Behavior.LOOP: self._loops.plan,
             Behavior.AD_HOC: ad_hoc.plan,
             Behavior.AD_HOC_FLOW: ad_hoc.plan_flow,
-            Behavior.CALL: self._plan_call,
-            Behavior.DECIDE: self._plan_decision_task,
+            Behavior.CALL: self._calls.plan,
+            Behavior.DECIDE: self._decisions.plan_task,
             Behavior.THROW: self._plan_throw,
         }
 
@@ -190,6 +189,9 @@ class Execution:
         if instance.is_compensating:
             self._compensate(instance)
             return
+        if element.camunda7 is not None:
+            self._begin_camunda7(instance, element.camunda7)
+            return
         context = self._constants
         variables = NO_VARIABLES
         has_listened = instance.rare_fields and instance.listening
@@ -219,6 +221,27 @@ class Execution:
             action()
         if has_listened:
             end_start_listeners(self._tokens, instance)
+        if waits and instance.key in self._state.instances:
+            self._catcher.open_waits(instance, waits)
+
+    def _begin_camunda7(self, instance: ElementInstance, settings: Settings) -> None:
+        element = instance.element
+        step = JuelStep(self._tokens, instance)
+        if not settings.starts_late and not is_entered_from_within(instance):
+            step.start(settings)
+        waits = self._catcher.plan_waits(element.catches, step.context)
+        action: Action | None
+        if element.call is not None:
+            action = camunda7.plan_call(self._tokens, step, settings, self._calls.choose(instance, step.context))
+        elif element.behavior is Behavior.THROW and element.event and element.event.type in camunda7.THROWN_TYPES:
+            action = camunda7.plan_throw(self._tokens, self._catcher, step, settings)
+        else:
+            action = self._planners[element.behavior](instance, element, step.context)
+        write = step.plan_writes()
+        # Evaluation is complete. State changes start here.
+        write()
+        if action is not None:
+            action()
         if waits and instance.key in self._state.instances:
             self._catcher.open_waits(instance, waits)
 
@@ -252,6 +275,8 @@ class Execution:
             headers = merge(headers or job.headers, encode_json({FORM_KEY_HEADER: str(form.key)}))
         if type_ == NATIVE_USER_TASK_TYPE:
             headers = prepare_headers(headers or job.headers, self._state.now)
+            if element.camunda7 is not None:
+                headers = camunda7.notify_creation(self._tokens, element.camunda7, context, headers)
             if element.listeners:
                 headers, listening = plan_creation(element, headers)
 
@@ -262,33 +287,6 @@ class Execution:
                 self._tokens.listen(instance, listening, Step.CONTINUE)
 
         return create
-
-    def _plan_decision_task(self, instance: ElementInstance, element: Element, context: Context) -> Action:
-        if element.has_conditions:
-            # Its boundary events must be checked before there is a result, so the decision is a step of its own.
-            return lambda: self._tokens.steps.append((instance, Step.CONTINUE))
-        return self._plan_decision(instance, element, context)
-
-    def _plan_decision(self, instance: ElementInstance, element: Element, context: Context) -> Action:
-        call = element.decision
-        assert call is not None
-        decision_id: str = call.decision_id.evaluate(context, "string")
-        decision = choose_decision(self._state, element, decision_id, context)
-        if decision is None:
-            reason = f"No decision with the id {decision_id!r} is deployed."
-            raise CannotContinue(IncidentReason.DECISION_NOT_FOUND, reason)
-        evaluation = evaluate(decision, context)
-        if evaluation.failure:
-            record_evaluation(self._tokens, instance.key, decision, evaluation)
-            raise CannotContinue(IncidentReason.EVALUATION, evaluation.failure)
-        result = encode_json({call.result_name: evaluation.result})
-        require_room(self._tokens, instance, result)
-
-        def complete() -> None:
-            record_evaluation(self._tokens, instance.key, decision, evaluation)
-            self._tokens.complete(instance, result)
-
-        return complete
 
     def _plan_scope(self, instance: ElementInstance, element: Element, context: Context) -> Action | None:
         start = element.start
@@ -309,58 +307,6 @@ class Execution:
     def _enter_quietly(self, parent: ElementInstance, element: Element) -> None:
         self._tokens.enter(parent, element)
 
-    def _plan_call(self, instance: ElementInstance, element: Element, context: Context) -> Action:
-        call = element.call
-        assert call is not None
-        process_id: str = call.process_id.evaluate(context, "string")
-        process = choose_process(self._state, element, process_id, context)
-        if process is None:
-            raise CannotContinue(
-                IncidentReason.PROCESS_NOT_FOUND, f"No process with the id {process_id!r} is deployed."
-            )
-        if process.root.start is None:
-            raise CannotContinue(
-                IncidentReason.PROCESS_NOT_FOUND,
-                f"The process {process_id!r} cannot be called: it has no start event without a trigger.",
-            )
-        if self._count_calls(instance) >= MAX_CALL_DEPTH:
-            raise CannotContinue(
-                IncidentReason.LIMIT,
-                f"{element.label} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
-            )
-        is_copied = partial(is_copied_to, process)
-        if call.passes_all_variables:
-            bodies = [
-                scope
-                for scope in scopes_of(instance)
-                if scope.element.loop and name_collection(scope) and is_copied(scope)
-            ]
-            collected_bytes = sum(body.loop.size_of_list for body in bodies if body.loop)
-            self._tokens.budgets.require_growth(instance, values.visible_size(instance) + collected_bytes)
-
-        def start() -> None:
-            if call.passes_all_variables:
-                variables = with_types(values.visible_json(instance, is_copied), visible_types(instance))
-            else:
-                variables = instance.variables
-            traceparent = instance.process_instance.traceparent
-            self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
-
-        return start
-
-    def _count_calls(self, instance: ElementInstance) -> int:
-        """Return how many calls lead to a call activity. The last count is cached, so deep recursion stays cheap."""
-        last_key, last_depth = self._last_call
-        depth = 0
-        caller = instance.process_instance.parent
-        while caller is not None and caller.key != last_key:
-            depth += 1
-            caller = caller.process_instance.parent
-        if caller is not None:
-            depth += 1 + last_depth
-        self._last_call = instance.key, depth
-        return depth
-
     def _plan_throw(self, instance: ElementInstance, element: Element, context: Context) -> Action:
         event = element.event
         assert event is not None
@@ -376,11 +322,12 @@ class Execution:
     def _throw(self, instance: ElementInstance, type_: EventType, name: str) -> None:
         if type_ is EventType.TERMINATE:
             assert instance.parent is not None
-            for sibling in instance.parent.children:
-                if sibling is not instance:
-                    self._tokens.terminate(sibling, ends_scope=True)
+            siblings = [sibling for sibling in instance.parent.children if sibling is not instance]
+            end_interrupted(self._tokens, siblings)
+            for sibling in siblings:
+                self._tokens.terminate(sibling, ends_scope=True)
         elif type_ is EventType.SIGNAL:
-            self._catcher.throw_signal(instance, name)
+            self._catcher.throw_signal(instance, name, instance.variables)
         else:
             self._catcher.propagate(instance, type_, name, instance.variables)
         if instance.key in self._state.instances:
@@ -394,7 +341,7 @@ class Execution:
         if element.behavior is Behavior.JOIN:
             finish_complete_join(self._tokens, instance)
         elif element.decision is not None and not instance.is_compensating:
-            self._plan_decision(instance, element, self._tokens.context_of(instance))()
+            self._decisions.plan(instance, element, self._tokens.context_of(instance))()
         elif element.ad_hoc is not None and element.body is not None and not instance.is_compensating:
             self._ad_hoc.advance(instance)
         elif instance.is_compensating or element.behavior is not Behavior.LOOP:

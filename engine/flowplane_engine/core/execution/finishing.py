@@ -7,11 +7,13 @@ from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.core.execution import camunda7
 from flowplane_engine.core.execution.loops import Loops
 from flowplane_engine.core.flow.command_limits import (
     require_room,
 )
 from flowplane_engine.core.flow.joins import take_flow
+from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
 from flowplane_engine.core.flow.mappings import apply_mappings
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import (
@@ -26,7 +28,7 @@ from flowplane_engine.core.variables.scopes import MAX_TOKENS_IN_A_SCOPE
 from flowplane_engine.core.variables.types import with_types
 from flowplane_engine.languages.bpmn.graph import Behavior
 from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
-from flowplane_engine.languages.feel import decode_json, encode_json
+from flowplane_engine.languages.feel import Context, decode_json, encode_json
 from flowplane_engine.languages.variable_json import NO_VARIABLES
 
 if TYPE_CHECKING:
@@ -61,7 +63,9 @@ class Finisher:
             return
         flows: Sequence[SequenceFlow] = ()
         ends_loop = False
-        if parent is not None and not instance.is_compensating:
+        if (element.camunda7 or (parent and parent.element.camunda7)) and not instance.is_compensating:
+            flows, ends_loop = self._end_camunda7(instance)
+        elif parent is not None and not instance.is_compensating:
             if is_mapped:
                 results = {}
             else:
@@ -71,10 +75,9 @@ class Finisher:
             if element.is_unconditional:
                 flows = element.outgoing
             else:
-                flows = self._choose_flows(instance, results)
-            if len(flows) > 1 and parent.child_count - 1 + len(flows) > MAX_TOKENS_IN_A_SCOPE:
-                reason = f"{element.label} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
-                raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")
+                flows = self._choose_flows(element, self._tokens.context_of(instance), results)
+            if len(flows) > 1:
+                _require_room_for_tokens(parent, element, len(flows))
             if results:
                 variables = encode_json(results)
                 require_room(self._tokens, parent, variables)
@@ -96,6 +99,7 @@ class Finisher:
             self._return_from_call(parent, instance)
         elif ends_loop:
             tokens.emit(LoopEnded(parent.key))
+            end_interrupted(tokens, parent.children)
             for sibling in parent.children:
                 tokens.terminate(sibling)
             tokens.steps.append((parent, Step.FINISH))
@@ -103,6 +107,37 @@ class Finisher:
             self._ad_hoc.continue_after(parent, element)
         elif not parent.child_count or instance.is_compensating:
             tokens.steps.append((parent, Step.CONTINUE))
+
+    def _end_camunda7(self, instance: ElementInstance) -> tuple[Sequence[SequenceFlow], bool]:
+        """Evaluate the end of a Camunda 7 element, or of a process that one has called, and write its variables.
+
+        Return the flows to take, and whether the loop around it ends.
+        """
+        element = instance.element
+        settings = element.camunda7
+        parent = instance.parent or instance
+        step = JuelStep(self._tokens, instance)
+        flows: Sequence[SequenceFlow] = element.outgoing
+        ends_loop = False
+        if settings is not None:
+            if settings.starts_late:
+                step.start(settings)
+            # Camunda 7 chooses the flows before the element's end listeners and output parameters.
+            if not element.is_unconditional:
+                flows = self._choose_flows(element, step.context, {})
+            _require_room_for_tokens(parent, element, len(flows))
+            step.end(instance, settings)
+            if parent.element.body is element:
+                ends_loop = camunda7.complete_item(step, parent)
+            step.host.instance = parent
+            for flow in flows:
+                step.host.flow_id = flow.id
+                step.notify("take", settings.flow_listeners.get(flow.id, ()))
+        if instance.is_process_instance:
+            step.return_variables(instance)
+        write = step.plan_writes()
+        write()
+        return flows, ends_loop
 
     def _evaluate_outputs(self, instance: ElementInstance, element: Element) -> dict[str, Any]:
         results: dict[str, Any] = {}
@@ -136,10 +171,8 @@ class Finisher:
         else:
             self._tokens.complete(caller, NO_VARIABLES)
 
-    def _choose_flows(self, instance: ElementInstance, results: dict[str, Any]) -> Sequence[SequenceFlow]:
+    def _choose_flows(self, element: Element, context: Context, results: dict[str, Any]) -> Sequence[SequenceFlow]:
         """Return the flows whose condition holds, else the default flow."""
-        element = instance.element
-        context = self._tokens.context_of(instance)
         if results:
             context.variables = {**context.variables, **decode_json(encode_json(results))}
         chosen = []
@@ -156,3 +189,9 @@ class Finisher:
             reason = f"No condition of the flows out of {element.label} is true, and none is the default."
             raise CannotContinue(IncidentReason.NO_MATCHING_FLOW, reason)
         return [element.default_flow]
+
+
+def _require_room_for_tokens(parent: ElementInstance, element: Element, count: int) -> None:
+    if count > 1 and parent.child_count - 1 + count > MAX_TOKENS_IN_A_SCOPE:
+        reason = f"{element.label} would create more than {MAX_TOKENS_IN_A_SCOPE:,} parallel tokens."
+        raise CannotContinue(IncidentReason.LIMIT, f"{reason} Check for a loop that keeps splitting.")

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
+from flowplane_engine.core.execution import camunda7
 from flowplane_engine.core.flow.command_limits import MAX_VISIBLE_BYTES
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import MEGABYTE
@@ -34,8 +35,12 @@ class Loops:
     def plan(self, instance: ElementInstance, element: Element, context: Context) -> Callable[[], None]:
         """Evaluate the items and return an action that starts the first ones."""
         assert element.loop is not None
-        values = element.loop.items.evaluate(context, "list")
-        items = encode_json(values)
+        if element.camunda7 is None:
+            values = element.loop.items.evaluate(context, "list")
+            items = encode_json(values)
+        else:
+            values = camunda7.read_items(element.loop, element.camunda7, context)
+            items = camunda7.encode_items(values)
         self._tokens.budgets.require_growth(instance, len(items) + ITEM_BYTES * len(values))
 
         def start() -> None:
@@ -71,6 +76,9 @@ class Loops:
         self._tokens.chains.note_items(count)
         for index in range(first, last):
             child = self._tokens.enter(instance, body, index)
+            if body.camunda7 is not None:
+                self._tokens.write(child.key, camunda7.describe_item(loop, index, progress.items[index]))
+                continue
             local: dict[str, Any] = {"loopCounter": index + 1}
             if loop.own_result_name:
                 local.setdefault(loop.own_result_name, None)

@@ -37,6 +37,7 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
 from flowplane_engine.core.tables.instances import ConditionSubscription, Incident, Job, MessageSubscription, find_task
 from flowplane_engine.core.variables import values
+from flowplane_engine.core.variables.juel_host import JuelHost
 from flowplane_engine.core.variables.output_collections import list_results, name_collection, plan_replacement
 from flowplane_engine.core.variables.propagation import distribute
 from flowplane_engine.core.variables.types import find_type_changes
@@ -165,11 +166,13 @@ class Tokens:
             fields[name] = list_results(scope)
         return join(fields)
 
-    def context_of(self, instance: ElementInstance) -> Context:
-        """Return the evaluation context for an instance's expressions."""
+    def context_of(self, instance: ElementInstance, target: Process | None = None) -> Context:
+        """Return the evaluation context for an instance's expressions, or for those of a migration's target."""
         context = Context({}, self.state.now)
         self.contexts.append(context)
         context.variables = self._reader.read(instance)
+        if (target or instance.element.process).is_camunda7:
+            context.host = JuelHost(self.state.open_scopes, instance)
         return context
 
     def count_effort(self) -> float:

@@ -152,7 +152,7 @@ class Chains:
 
     # Signals ----------------------------------------------------------------------------------------------------------
 
-    def throw(self, instance: ElementInstance, name: str, starts: int) -> DeliverSignal:
+    def throw(self, instance: ElementInstance, name: str, variables: bytes, starts: int) -> DeliverSignal:
         """Count a signal that starts this many instances, and return it. Raises `StepHeld`."""
         count = self._count()
         signals = count.signals = count.signals or _Signals(instance.key)
@@ -175,9 +175,9 @@ class Chains:
             )
             self._budgets.stop(instance, excess, "Look for a loop around it, or give it fewer variables.")
             raise StepHeld
-        signals.started_bytes += starts * (_BYTES_OF_A_START + len(instance.stored_variables))
+        signals.started_bytes += starts * (_BYTES_OF_A_START + len(variables))
         self._has_thrown = True
-        return DeliverSignal(name, instance.variables, signals.chain, count.steps, causes)
+        return DeliverSignal(name, variables, signals.chain, count.steps, causes)
 
     def receive(self, signal: DeliverSignal) -> None:
         """Begin a run with a signal from another partition."""

@@ -16,6 +16,7 @@ from flowplane_engine.core.state.formats import CONTROLS_FORMAT, check_format, r
 from flowplane_engine.core.tables.instances import Job
 from flowplane_engine.core.tasks.task_listeners import decode_headers
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX
+from flowplane_engine.languages.bpmn.camunda7.settings import write_value
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
 from flowplane_engine.languages.bpmn.job_kinds import JobKind
 from flowplane_engine.languages.bpmn.reading.activities import FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE, USER_TASK_TYPE
@@ -68,7 +69,7 @@ class JobMigrator:
 
     def _plan_creation(self, job: Job, target: Element) -> Action:
         tokens = self._tokens
-        context = tokens.context_of(job.owner)
+        context = tokens.context_of(job.owner, target.process)
         if job.kind is JobKind.BPMN_ELEMENT:
             return self._execution.plan_job(job.owner, target, context)
         worker = _find_definition(target)
@@ -141,6 +142,8 @@ def _is_renewed(mapping: ElementMapping, job: Job, target: Element) -> bool:
 
 
 def _list_inputs(element: Element) -> list[tuple[tuple[str, ...], str]]:
+    if element.camunda7 is not None:
+        return [((name,), write_value(value)) for name, value in element.camunda7.inputs]
     return [(mapping.target, mapping.source.text) for mapping in element.inputs]
 
 

@@ -123,9 +123,9 @@ def _describe_work(element: Element) -> str:
     if is_event_subprocess(element):
         return "is started by an event"
     if element.loop is not None:
-        if element.loop.is_sequential:
-            return "repeats in sequence"
-        return "repeats in parallel"
+        order = "in sequence" if element.loop.is_sequential else "in parallel"
+        counters = " with the counters of Camunda 7" if element.camunda7 else ""
+        return f"repeats {order}{counters}"
     if element.behavior is Behavior.AD_HOC and element.ad_hoc is not None and element.ad_hoc.worker is not None:
         return "runs the elements that a worker chooses"
     if element.behavior is Behavior.CATCH and element.event is None:

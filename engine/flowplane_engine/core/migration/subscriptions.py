@@ -68,7 +68,7 @@ def plan_subscriptions(
         # Its own event has occurred already, or its first step will subscribe to it.
         added = [element for element in added if element is not target]
     if added and _has_started(instance):
-        plan.waits += catcher.plan_waits(added, tokens.context_of(instance))
+        plan.waits += catcher.plan_waits(added, tokens.context_of(instance, mapping.target))
     return plan
 
 

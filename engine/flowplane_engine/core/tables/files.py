@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import DialectChoice, is_made_for_camunda7
 from flowplane_engine.languages.bpmn.reader import ModelError, parse_new_file, read_processes
 from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode
 from flowplane_engine.languages.dmn.reader import read_file
@@ -28,7 +29,7 @@ class Form:
 
 
 def read_models(
-    name: str, content: bytes, deployed_forms: Container[bytes] = ()
+    name: str, content: bytes, deployed_forms: Container[bytes] = (), choice: DialectChoice = DialectChoice.IF_REFUSED
 ) -> Sequence[Process | DecisionFile | Form]:
     """Return what a new file holds. A form is known by its name. Raises `ModelError`.
 
@@ -37,9 +38,20 @@ def read_models(
     if name.strip().lower().endswith(".form"):
         return [_read_form(content, content in deployed_forms)]
     root = parse_new_file(content)
+    if choice.selects(root):
+        return _read_xml(root, content, is_camunda7=True)
+    try:
+        return _read_xml(root, content, is_camunda7=False)
+    except ModelError:
+        if not is_made_for_camunda7(root):
+            raise
+        return _read_xml(root, content, is_camunda7=True)
+
+
+def _read_xml(root: document.XmlElement, content: bytes, *, is_camunda7: bool) -> Sequence[Process | DecisionFile]:
     if document.has_decisions(root):
-        return [read_file(root, content)]
-    return read_processes(root, content)
+        return [read_file(root, content, is_camunda7=is_camunda7)]
+    return read_processes(root, content, is_camunda7=is_camunda7)
 
 
 def _read_form(content: bytes, is_deployed: bool) -> Form:

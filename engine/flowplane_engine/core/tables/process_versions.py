@@ -12,6 +12,7 @@ from msgspec.structs import asdict, replace
 
 from flowplane_engine.core.records.requests import AddPackedProcess
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
 from flowplane_engine.languages.bpmn.reader import restore_process
 
@@ -74,7 +75,7 @@ class ProcessVersions(Mapping[int, Process]):
             row = self.read_row(key)
             processes = document.children(document.parse_xml(row.xml), "process")
             own = next(process for process in processes if document.attribute(process, "id") == row.process_id)
-            self._tags[key] = document.read_version_tag(own)
+            self._tags[key] = read_setting(own, "versionTag") if row.is_camunda7 else document.read_version_tag(own)
         return self._tags[key]
 
     def read_row(self, key: int) -> ProcessRow:
@@ -90,7 +91,9 @@ class ProcessVersions(Mapping[int, Process]):
             self._compiled_bytes = 0
             gc.collect()
         self._compiled_bytes += len(row.xml)
-        process = restore_process(row.xml, row.process_id, row.element_ids, row.key, row.version)
+        process = restore_process(
+            row.xml, row.process_id, row.element_ids, row.key, row.version, is_camunda7=row.is_camunda7
+        )
         process.resource_name = row.resource_name
         process.start_messages = row.start_messages
         process.bound = row.bound

@@ -95,7 +95,7 @@ class Resources:
     def _read_file(self, key: int) -> DecisionFile:
         resource = self.by_key[key]
         assert isinstance(resource, AddDecisions)
-        file = restore_file(resource.content)
+        file = restore_file(resource.content, is_camunda7=resource.is_camunda7)
         file.key = resource.key
         file.version = resource.version
         for decision in file.decisions:

@@ -13,6 +13,7 @@ from flowplane_engine.core.flow.command_limits import (
     find_excess,
     has_room,
 )
+from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.memory_limits import BYTES_OF_NEW_WORK, MEGABYTE, PAUSE_MS
 from flowplane_engine.core.partitioning import ALL_OTHERS
@@ -42,10 +43,9 @@ from flowplane_engine.core.tables.instances import (
     Subscription,
     Timer,
 )
-from flowplane_engine.core.waits.timers import check_interval, first_schedule, format_of_interval
+from flowplane_engine.core.waits.timers import check_interval, find_repetition, first_schedule, format_of_interval
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
-from flowplane_engine.languages.bpmn.times import next_due
 from flowplane_engine.languages.feel import as_text
 from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split
 
@@ -93,6 +93,8 @@ class EventCatcher:
         match event.type:
             case EventType.TIMER:
                 schedule = first_schedule(element, context, self._state.now)
+                if schedule is None:
+                    return None
                 check_interval(self._tokens, element, schedule.interval)
                 return lambda key, owner_key: TimerStarted(key, owner_key, index, *schedule)
             case EventType.MESSAGE:
@@ -174,6 +176,7 @@ class EventCatcher:
 
     def _interrupt(self, owner: ElementInstance) -> None:
         is_event_based_gateway = owner.element.behavior is Behavior.CATCH and owner.element.event is None
+        end_interrupted(self._tokens, [owner])
         if is_event_based_gateway:
             self._tokens.leave(owner, Exit.COMPLETED)
         else:
@@ -182,6 +185,7 @@ class EventCatcher:
     def _enter_event_subprocess(self, owner: ElementInstance, element: Element) -> ElementInstance:
         tokens = self._tokens
         if element.is_interrupting:
+            end_interrupted(tokens, owner.children)
             for child in owner.children:
                 tokens.terminate(child, ends_scope=True)
             for wait in owner.waits:
@@ -205,13 +209,12 @@ class EventCatcher:
 
     def fire_timer(self, timer: Timer) -> None:
         """Fire a due timer and schedule its next repetition."""
-        now = self._state.now
-        if timer.repetitions:
+        if due := find_repetition(timer, self._state.now):
             if timer.repetitions > 0:
                 left = timer.repetitions - 1
             else:
                 left = timer.repetitions
-            self._tokens.emit(TimerRepeated(timer.key, next_due(timer.interval, timer.due or now, now), left))
+            self._tokens.emit(TimerRepeated(timer.key, due, left))
         else:
             self._tokens.emit(WaitEnded(timer.key))
         self.trigger(timer.owner, timer.element, NO_VARIABLES)
@@ -232,7 +235,7 @@ class EventCatcher:
             memory_limits.check_growth(size + adds_tokens * BYTES_OF_NEW_WORK)
         self._send_signal(subscriptions, DeliverSignal(name, variables))
 
-    def throw_signal(self, instance: ElementInstance, name: str) -> None:
+    def throw_signal(self, instance: ElementInstance, name: str, variables: bytes) -> None:
         """Deliver an element's signal on all partitions.
 
         Raises:
@@ -240,7 +243,7 @@ class EventCatcher:
             StepHeld: the signal has led to itself too often.
         """
         subscriptions = self._list_subscriptions(name)
-        if excess := find_excess(instance.variables, len(subscriptions or ())):
+        if excess := find_excess(variables, len(subscriptions or ())):
             raise CannotContinue(IncidentReason.LIMIT, f"The signal {name!r} {excess}")
         receivers = self._list_everywhere(name)
         if self._tokens.budgets.memory_limits.is_tight and self._only_starts(name, receivers):
@@ -249,7 +252,9 @@ class EventCatcher:
             except CommandRejected as rejection:
                 raise CannotContinue(IncidentReason.LIMIT, rejection.message) from None
         starts = sum(map(_is_start, receivers))
-        self._send_signal(subscriptions, self._tokens.chains.throw(instance, name, starts), instance.root.key)
+        self._send_signal(
+            subscriptions, self._tokens.chains.throw(instance, name, variables, starts), instance.root.key
+        )
 
     def _only_starts(self, name: str, receivers: list[SignalSubscription]) -> bool:
         """Return whether no running instance waits for a signal, in memory or on disk."""
@@ -373,6 +378,10 @@ class EventCatcher:
         found = self.find_catcher(instance, type, code)
         if found is None:
             return False
+        if found[1].camunda7 is not None:
+            step = JuelStep(self._tokens, instance)
+            step.prepare_catch(*found, code, "")
+            step.plan_writes()()
         self.trigger(*found, variables)
         return True
 

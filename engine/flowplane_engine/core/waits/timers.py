@@ -10,9 +10,9 @@ from flowplane_engine.core.records.events import IncidentReason
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, DECISIONS_FORMAT
 from flowplane_engine.core.tables.instances import Timer
-from flowplane_engine.languages.bpmn.cron import is_cron
+from flowplane_engine.languages.bpmn.cron import CycleEnded, is_cron
 from flowplane_engine.languages.bpmn.graph import TimerKind
-from flowplane_engine.languages.bpmn.times import Schedule, is_recent_interval, read_cycle, respell
+from flowplane_engine.languages.bpmn.times import Schedule, is_recent_interval, next_due, read_cycle, respell
 from flowplane_engine.languages.feel import due_time
 
 if TYPE_CHECKING:
@@ -21,8 +21,8 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.feel import Context
 
 
-def first_schedule(element: Element, context: Context, now: int) -> Schedule:
-    """Evaluate a timer.
+def first_schedule(element: Element, context: Context, now: int) -> Schedule | None:
+    """Evaluate a timer. Return None if it is never due, because the years of its cron expression are over.
 
     Raises:
         CannotContinue: the expression gives no time.
@@ -31,7 +31,7 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule:
     value = element.event.timer.evaluate(context)
     try:
         if element.event.timer_kind is TimerKind.CYCLE:
-            return read_cycle(str(value).strip(), now)
+            return _read_cycle(element, str(value).strip(), now)
         time = value
         if isinstance(value, str):
             time = respell(value)
@@ -43,6 +43,31 @@ def first_schedule(element: Element, context: Context, now: int) -> Schedule:
         if context.notes:
             reason += f": {'; '.join(context.notes)}"
         raise CannotContinue(IncidentReason.EVALUATION, reason) from None
+
+
+def _read_cycle(element: Element, text: str, now: int) -> Schedule | None:
+    if element.camunda7 is None:
+        return read_cycle(text, now)
+    try:
+        schedule = read_cycle(text, now, is_camunda7=True)
+    except CycleEnded:
+        if element in element.catches:
+            # Its token would wait forever.
+            raise
+        return None
+    if element.is_interrupting and element not in element.process.start_events:
+        return Schedule(schedule.due, "", 0)
+    return schedule
+
+
+def find_repetition(timer: Timer, now: int) -> int:
+    """Return when a timer that fires now is due again, or 0."""
+    if not timer.repetitions:
+        return 0
+    try:
+        return next_due(timer.interval, timer.due or now, now)
+    except CycleEnded:
+        return 0
 
 
 def format_of_interval(interval: str) -> int:

@@ -1,4 +1,7 @@
-"""Cron expressions of timer cycles, in UTC. They have six fields, from the second to the day of the week."""
+"""Cron expressions of timer cycles, in UTC. They have six fields, from the second to the day of the week.
+
+Those of Camunda 7 may have the years as a seventh field.
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,14 @@ _LAST_WEEKDAY: Final = re.compile(rf"\b([0-7]|{'|'.join(_WEEKDAYS)})l\b")
 _FROM_END: Final = re.compile(r"lw|l-(\d\d?)")
 _EXTENDED_DAY: Final = re.compile(r"lw|l-\d|w,|,\d+w")
 _MAX_COMBINATIONS: Final = 8
+_YEARS: Final = re.compile(r"(?:\*|(\d{4})(?:-(\d{4}))?)(?:/([1-9]\d?))?")
+_WEEKDAY_NUMBER: Final = re.compile(r"(?<![#/\d])\d+")
+_FIRST_YEAR: Final = 1970
+_LAST_YEAR: Final = 2199
+
+
+class CycleEnded(ValueError):
+    """The years of a cron expression are over."""
 
 
 def is_cron(text: str) -> bool:
@@ -31,6 +42,8 @@ def next_occurrence(text: str, after: int) -> int:
     Raises:
         ValueError: it is no such expression, or it never matches.
     """
+    if has_years(text):
+        return _next_in_years(text, after)
     fields = _SINGLE_VALUE_RANGE.sub(r"\1", text.lower()).split()
     # The library would choose a random value for these.
     is_random = any(part[:1] in ("r", "h") for field in fields for part in field.split(","))
@@ -44,6 +57,55 @@ def next_occurrence(text: str, after: int) -> int:
         raise ValueError(text)
     found = (_find_day([*fields[:3], day, fields[4], weekday], start) for day in days for weekday in weekdays)
     return int(min(found).timestamp()) * 1000
+
+
+def has_years(text: str) -> bool:
+    """Return whether an expression has a seventh field."""
+    return len(text.split()) == _FIELDS + 1
+
+
+def has_ambiguous_weekday(text: str) -> bool:
+    """Return whether Quartz, whose syntax older releases of Camunda 7 have, would read another weekday."""
+    fields = text.split()
+    return len(fields) == _FIELDS and _WEEKDAY_NUMBER.search(fields[5]) is not None
+
+
+def respell_quartz(text: str) -> str:
+    """Return an expression of seven fields with names for its weekdays, which Quartz counts from Sunday as 1."""
+
+    def name_weekday(number: re.Match[str]) -> str:
+        if not 1 <= int(number[0]) <= len(_WEEKDAYS):
+            raise ValueError(text)
+        return _WEEKDAYS[int(number[0]) - 1].upper()
+
+    fields = text.upper().split()
+    weekdays = re.sub(r"(?<![\w-])(\w+)/", r"\1-7/", "7" if fields[5] == "L" else fields[5])
+    fields[5] = _WEEKDAY_NUMBER.sub(name_weekday, weekdays)
+    return " ".join(fields)
+
+
+def _next_in_years(text: str, after: int) -> int:
+    within_year, field = text.rsplit(maxsplit=1)
+    years: set[int] = set()
+    for part in field.split(","):
+        found = _YEARS.fullmatch(part)
+        if found is None or len(text) > _MAX_LENGTH:
+            raise ValueError(text)
+        first, last, step = found.groups()
+        if not step:
+            last = last or first
+        years.update(range(int(first or _FIRST_YEAR), int(last or _LAST_YEAR) + 1, int(step or 1)))
+    due = next_occurrence(within_year, after)
+    for year in sorted(years):
+        if year > _year_of(due):
+            due = next_occurrence(within_year, int(datetime(year, 1, 1, tzinfo=UTC).timestamp()) * 1000 - 1)
+        if year == _year_of(due):
+            return due
+    raise CycleEnded(text)
+
+
+def _year_of(milliseconds: int) -> int:
+    return datetime.fromtimestamp(milliseconds // 1000, UTC).year
 
 
 def is_extended(text: str) -> bool:

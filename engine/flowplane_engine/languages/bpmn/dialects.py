@@ -16,6 +16,10 @@ CAMUNDA7_NAMESPACES: Final = tuple(
     for language in ("bpmn", "dmn")
     for product in ("camunda", "operaton", "cibseven")
 )
+READ_AS_CAMUNDA8: Final = (
+    "The file was made for Camunda 7, but is read as Camunda 8, as earlier releases read it. "
+    'To have it read as Camunda 7, deploy it with the dialect "detect", or through /engine-rest.'
+)
 _CAMUNDA7_PLATFORMS: Final = ("Camunda Platform", "Operaton", "CIB seven")
 
 

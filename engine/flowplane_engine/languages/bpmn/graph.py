@@ -24,6 +24,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.languages.bpmn.problems import quote_name
 
 if TYPE_CHECKING:
+    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
     from flowplane_engine.languages.bpmn.job_kinds import ListenerEvent
     from flowplane_engine.languages.bpmn.warnings import ModelWarning
     from flowplane_engine.languages.feel import Expression
@@ -241,6 +242,7 @@ class Element:
         mapped_inputs: how many of its `inputs` precede start listeners. A script may follow them.
         local_payload_names: of an event subprocess, the variables of its event that stay in it.
         script: the expression of a script task that evaluates it as its only output mapping.
+        camunda7: every element of a Camunda 7 model has these, in place of `inputs`, `outputs` and `listeners`.
     """
 
     id: str
@@ -275,6 +277,7 @@ class Element:
     mapped_inputs: int = 0
     local_payload_names: frozenset[str] = frozenset()
     script: Expression | None = None
+    camunda7: Settings | None = None
     name: str = ""
 
     @property
@@ -334,6 +337,7 @@ class Process:
     recent_feature: str = ""
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
+    is_camunda7: bool = False
 
     def __repr__(self) -> str:
         return f"<Process {self.id} version {self.version}>"

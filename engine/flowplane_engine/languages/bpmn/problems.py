@@ -13,6 +13,8 @@ if TYPE_CHECKING:
 # The messages are sent in the gRPC status, whose size clients limit.
 MAX_CHARACTERS = 3_500
 MAX_PROBLEM_LENGTH = 300
+MAX_REPORT_CHARACTERS = 100_000
+_MAX_REPORTED_LENGTH = 700
 
 
 class ModelError(ValueError):
@@ -30,8 +32,13 @@ class ModelError(ValueError):
 class Problems:
     """Collects all problems of a file, so that they can be fixed together."""
 
-    def __init__(self, likely_cause: str = "") -> None:
-        """Accept a message to show first if there are any problems."""
+    def __init__(self, likely_cause: str = "", *, is_report: bool = False) -> None:
+        """Accept a message to show first if there are any problems.
+
+        A migration report has room for more, and for longer ones: each ends with a way out.
+        """
+        self._max_length = _MAX_REPORTED_LENGTH if is_report else MAX_PROBLEM_LENGTH
+        self._max_characters = MAX_REPORT_CHARACTERS if is_report else MAX_CHARACTERS
         self._likely_cause = likely_cause
         self._messages: dict[str, str] = {}
 
@@ -41,7 +48,7 @@ class Problems:
 
     def add_message(self, message: str, element_id: str = "") -> None:
         """Record a problem that is a whole sentence."""
-        message = shorten(message, MAX_PROBLEM_LENGTH)
+        message = shorten(message, self._max_length)
         # Elements can share a name, and each needs its own message.
         if self._messages.get(message, element_id) != element_id:
             message = f"{message} Its id is {shorten(element_id)!r}."
@@ -53,7 +60,7 @@ class Problems:
             return
         messages = [self._likely_cause] if self._likely_cause else []
         element_ids = dict.fromkeys(messages, "") | self._messages
-        room = MAX_CHARACTERS
+        room = self._max_characters
         for number, message in enumerate(self._messages):
             room -= len(message)
             if room < 0:

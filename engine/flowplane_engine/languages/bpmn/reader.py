@@ -10,6 +10,8 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.camunda7.allowed import SettingsCheck
+from flowplane_engine.languages.bpmn.camunda7.elements import read_settings
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.languages.bpmn.problems import ModelError
 from flowplane_engine.languages.bpmn.reading.ad_hoc import check_joins, list_elements
@@ -43,7 +45,7 @@ def parse_new_file(xml: bytes) -> XmlElement:
         raise ModelError([str(error)]) from None
 
 
-def read_processes(root: XmlElement, xml: bytes) -> list[Process]:
+def read_processes(root: XmlElement, xml: bytes, *, is_camunda7: bool = False) -> list[Process]:
     """Return all executable processes of a new file, without key and version.
 
     Raises:
@@ -51,7 +53,7 @@ def read_processes(root: XmlElement, xml: bytes) -> list[Process]:
     """
     if root.tag != f"{document.BPMN}definitions":
         raise ModelError([f"The file is neither BPMN 2.0 nor DMN: its root element is {root.tag!r}."])
-    source = Source(root, is_new=True)
+    source = Source(root, is_new=True, is_camunda7=is_camunda7)
     executable = _find_executable(source.processes)
     if not executable:
         source.problems.add_message("The file has no executable process: none is marked with isExecutable.")
@@ -61,28 +63,33 @@ def read_processes(root: XmlElement, xml: bytes) -> list[Process]:
     for draft in drafts:
         check_graph(draft)
         check_joins(draft)
+    if is_camunda7:
+        for definition in document.children(root, "message", "signal", "error", "escalation"):
+            SettingsCheck(source, definition).run()
     source.problems.check()
     check_surroundings(source, executable)
     drafts[-1].process.warnings += source.warnings.take()
     return [draft.process for draft in drafts]
 
 
-def find_warnings(xml: bytes, process_id: str) -> list[ModelWarning]:
+def find_warnings(xml: bytes, process_id: str, is_camunda7: bool = False) -> list[ModelWarning]:
     """Return the warnings about a process that was deployed before, also by an earlier release, and about its file."""
-    source = Source(document.parse_xml(xml), is_new=False)
+    source = Source(document.parse_xml(xml), is_new=False, is_camunda7=is_camunda7)
     node = next(it for it in source.processes if document.attribute(it, "id") == process_id)
     own = _read_with_warnings(source, node, xml).process.warnings
     check_surroundings(source, _find_executable(source.processes))
     return own + source.warnings.take()
 
 
-def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key: int, version: int) -> Process:
+def restore_process(
+    xml: bytes, process_id: str, element_ids: Sequence[str], key: int, version: int, *, is_camunda7: bool = False
+) -> Process:
     """Return a process that was deployed before. `element_ids` gives each element the index that the log knows.
 
     Raises:
         LookupError: The file has no such process.
     """
-    source = Source(document.parse_xml(xml), is_new=False)
+    source = Source(document.parse_xml(xml), is_new=False, is_camunda7=is_camunda7)
     for process_xml in source.processes:
         if document.attribute(process_xml, "id") == process_id:
             process = Process(process_id, key, version, xml, element_ids=list(element_ids))
@@ -92,8 +99,11 @@ def restore_process(xml: bytes, process_id: str, element_ids: Sequence[str], key
 
 def _read_with_warnings(source: Source, node: XmlElement, xml: bytes) -> Draft:
     draft = _read(source, node, Process(document.attribute(node, "id"), 0, 0, xml))
-    check_process(source.warnings, node)
-    check_portability(draft)
+    if source.is_camunda7:
+        SettingsCheck(source, node).run()
+    else:
+        check_process(source.warnings, node)
+        check_portability(draft)
     draft.process.recent_feature = source.recent_feature
     draft.process.warnings = source.warnings.take()
     return draft
@@ -103,6 +113,8 @@ def _read(source: Source, xml: XmlElement, process: Process) -> Draft:
     draft = Draft(source, process, xml)
     read_process(draft)
     connect_elements(draft)
+    if source.is_camunda7:
+        read_settings(draft)
     complete_graph(draft)
     list_elements(draft)
     return draft

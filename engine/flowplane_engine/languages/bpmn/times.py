@@ -6,7 +6,7 @@ import re
 from decimal import Decimal
 from typing import Final, NamedTuple
 
-from flowplane_engine.languages.bpmn.cron import is_cron, is_extended, next_occurrence
+from flowplane_engine.languages.bpmn.cron import has_years, is_cron, is_extended, next_occurrence, respell_quartz
 from flowplane_engine.languages.feel import due_time, parse_temporal
 from flowplane_engine.languages.feel.days import DAY, MILLISECOND, add_months, day_of, offset_at
 from flowplane_engine.languages.feel.temporal import DateTime
@@ -50,9 +50,13 @@ def _write_seconds(duration: re.Match[str]) -> str:
     return f"{'-' if seconds < 0 else ''}PT{abs(seconds):f}S"
 
 
-def read_cycle(text: str, now: int) -> Schedule:
+def read_cycle(text: str, now: int, *, is_camunda7: bool = False) -> Schedule:
     """Return the schedule of a cycle that begins now. Raises `ValueError` or `OverflowError`."""
     if is_cron(text):
+        if has_years(text):
+            if not is_camunda7:
+                raise ValueError(text)
+            text = respell_quartz(text)
         return Schedule(next_occurrence(text, now), text, FOREVER)
     found = _CYCLE.fullmatch(respell(text))
     if found is None or int(found["times"] or 1) < 1:

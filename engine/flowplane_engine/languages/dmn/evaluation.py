@@ -8,6 +8,7 @@ from graphlib import TopologicalSorter
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.languages.dmn.boxes import bind_knowledge, evaluate_logic
+from flowplane_engine.languages.dmn.camunda7 import convert, name_results
 from flowplane_engine.languages.dmn.model import Table
 from flowplane_engine.languages.dmn.tables import TableTrace, apply_table
 from flowplane_engine.languages.feel import Context, EvaluationError, check_size
@@ -41,19 +42,29 @@ class Evaluation:
 def evaluate(decision: Decision, context: Context) -> Evaluation:
     """Evaluate a decision within the context's budget. The context's variables stay as they are."""
     given, evaluated = context.variables, dict[Any, EvaluatedDecision]()
+    # In Camunda 7, a decision sees the outputs of all that were evaluated before it.
+    outputs: dict[str, Any] = {}
+    # JUEL in a decision reads those too, and has no execution.
+    host = context.host
+    context.host = None
     try:
         for current in list_in_order(decision):
             evaluated[current] = found = EvaluatedDecision(current)
-            required = {name: evaluated[it].result for it in current.required for name in list_result_names(it)}
+            if current.file.is_camunda7:
+                required = dict(outputs)
+            else:
+                required = {name: evaluated[it].result for it in current.required for name in list_result_names(it)}
             required |= bind_knowledge(current.knowledge, given, context)
             context.variables = {**given, **required} if required else given
             context.spend(len(given) if required else 0)
             if isinstance(logic := current.logic, Table):
                 found.result = apply_table(logic, found, context)
             else:
-                found.result = evaluate_logic(logic, context.variables, context)
+                found.result = convert(evaluate_logic(logic, context.variables, context), current.type_ref)
             # A table may give the same large variable in every rule.
             check_size([found.result, found.inputs, *(values for _, values in found.matches)], context)
+            if current.file.is_camunda7 and current is not decision:
+                outputs |= name_results(found)
     except EvaluationError as error:
         # The failure may be that these are too large.
         with suppress(EvaluationError):
@@ -63,6 +74,7 @@ def evaluate(decision: Decision, context: Context) -> Evaluation:
         return Evaluation(list(evaluated.values()), f"The decision {current.id!r} cannot be evaluated: {error}")
     finally:
         context.variables = given
+        context.host = host
     return Evaluation(list(evaluated.values()))
 
 
@@ -78,4 +90,6 @@ def list_in_order(decision: Decision) -> list[Decision]:
 
 def list_result_names(decision: Decision) -> list[str]:
     """Return the names under which other decisions read a result."""
+    if decision.file.is_camunda7 and isinstance(decision.logic, Table):
+        return [column.name for column in decision.logic.outputs]
     return [decision.id, decision.variable] if decision.variable else [decision.id]

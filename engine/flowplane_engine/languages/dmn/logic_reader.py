@@ -6,8 +6,10 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import local_name, read_setting
 from flowplane_engine.languages.bpmn.problems import Problems, shorten
 from flowplane_engine.languages.bpmn.reading.source import MAX_EXPRESSION_LENGTH, NULL, RECENT_FEEL
+from flowplane_engine.languages.dmn.camunda7 import EMPTY_CELL
 from flowplane_engine.languages.dmn.model import (
     Aggregation,
     BoxedContext,
@@ -22,6 +24,7 @@ from flowplane_engine.languages.dmn.model import (
     Output,
     Rule,
     Table,
+    compile_formula,
 )
 from flowplane_engine.languages.feel import Expression, UnaryTests
 from flowplane_engine.languages.feel.plain_cells import PLAIN_RESULT, PLAIN_TEST
@@ -183,16 +186,37 @@ class LogicReader:
         label = document.attribute(column, "label")
         found = [self._read_expression(it, "an input expression") for it in children_of(column, "inputExpression")]
         expression = found[0] if found else Expression("=null")
-        return Input(document.attribute(column, "id"), label or expression.text[1:], expression)
+        type_ref = self.read_type(children_of(column, "inputExpression"))
+        variable = ""
+        if self.file.is_camunda7:
+            variable = read_setting(column, "inputVariable") or "cellInput"
+        return Input(
+            document.attribute(column, "id"), label or expression.text.removeprefix("="), expression, type_ref, variable
+        )
+
+    def read_type(self, elements: list[XmlElement]) -> str:
+        """Return the type of a column or variable, if the dialect converts values to it."""
+        if not self.file.is_camunda7 or not elements:
+            return ""
+        return document.attribute(elements[0], "typeRef").lower()
 
     def _read_output(self, column: XmlElement, is_ranked: bool) -> Output:
         label, name = document.attribute(column, "label"), document.attribute(column, "name")
         entries = filter(document.text, children_of(column, "defaultOutputEntry"))
         defaults = [self._read_expression(entry, "a default output") for entry in entries]
+        if defaults and self.file.is_camunda7:
+            self.report("has a default output, which Camunda 7 ignores: remove it, or make it a rule")
         purpose = "a list of output values"
         values = "".join(self._read_text(it, purpose) for it in children_of(column, "outputValues") if is_ranked)
         priorities = self._compile(f"=[{values}\n]", purpose) if values else None
-        return Output(document.attribute(column, "id"), label or name, name, next(iter(defaults), None), priorities)
+        return Output(
+            document.attribute(column, "id"),
+            label or name,
+            name,
+            next(iter(defaults), None),
+            priorities,
+            self.read_type([column]),
+        )
 
     def _read_rule(self, row: XmlElement, number: int) -> Rule:
         purpose = f"a cell in rule {number}"
@@ -217,13 +241,28 @@ class LogicReader:
                 self._compile(formula, purpose)
 
     def _read_formula(self, element: XmlElement, purpose: str) -> str:
-        return f"={self._read_text(element, purpose).removeprefix('=') or 'null'}"
+        text = self._read_text(element, purpose)
+        if self.file.is_camunda7 and not text:
+            return EMPTY_CELL
+        if self._is_juel(element):
+            return text if text.startswith(("${", "#{")) else f"${{{text}}}"
+        return f"={text.removeprefix('=') or 'null'}"
+
+    def _read_language(self, element: XmlElement) -> str:
+        language = document.attribute(element, "expressionLanguage")
+        if self.file.is_camunda7 and not language:
+            return document.attribute(element.getroottree().getroot(), "expressionLanguage")
+        return language
+
+    def _is_juel(self, element: XmlElement) -> bool:
+        may_be = self.file.is_camunda7 and local_name(element) != "inputEntry"
+        return may_be and self._read_language(element).lower() == "juel"
 
     def _read_expression(self, element: XmlElement, purpose: str) -> Expression:
         return self._compile(self._read_formula(element, purpose), purpose)
 
     def _compile(self, formula: str, purpose: str) -> Expression:
-        expression = Expression(formula, self.functions)
+        expression = compile_formula(formula, self.functions)
         self._check(expression, purpose)
         return expression
 
@@ -239,8 +278,8 @@ class LogicReader:
             text = document.text(only)
         else:
             text = "".join(map(document.text, children_of(element, "text")))
-        language = document.attribute(element, "expressionLanguage")
-        if text and language and "feel" not in language.lower():
+        language = self._read_language(element)
+        if text and language and "feel" not in language.lower() and not self._is_juel(element):
             self.report(f"has {purpose} in the language {shorten(language)!r}; only FEEL is supported")
         elif len(text) > MAX_EXPRESSION_LENGTH:
             self.report(f"has {purpose} of {len(text):,} characters; at most {MAX_EXPRESSION_LENGTH:,} are allowed")

@@ -8,10 +8,18 @@ from functools import cached_property
 from typing import TYPE_CHECKING, TypeAlias
 
 from flowplane_engine.languages.feel import Expression
+from flowplane_engine.languages.juel import JuelExpression
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.warnings import ModelWarning
     from flowplane_engine.languages.feel import UnaryTests
+
+
+def compile_formula(text: str, functions: frozenset[str]) -> Expression:
+    """Return the expression of a cell, which is FEEL after "=", and otherwise JUEL."""
+    if text.startswith("="):
+        return Expression(text, functions)
+    return JuelExpression(text)
 
 
 class HitPolicy(StrEnum):
@@ -38,11 +46,13 @@ class Aggregation(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Input:
-    """A column whose value the rules test."""
+    """A column whose value the rules test. Only Camunda 7 converts it to a type, and names it as a variable."""
 
     id: str
     label: str
     expression: Expression
+    type_ref: str = ""
+    variable: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,6 +64,7 @@ class Output:
     name: str
     default: Expression | None
     priorities: Expression | None = None
+    type_ref: str = ""
 
 
 @dataclass(frozen=True)
@@ -69,7 +80,7 @@ class Rule:
     @cached_property
     def results(self) -> list[Expression]:
         """The cells of the output columns, compiled at their first use."""
-        return [Expression(text, self.functions) for text in self.result_texts]
+        return [compile_formula(text, self.functions) for text in self.result_texts]
 
 
 @dataclass(frozen=True)
@@ -162,6 +173,7 @@ class Decision:
     key: int = 0
     version: int = 0
     version_tag: str = ""
+    type_ref: str = ""
 
 
 @dataclass(slots=True, eq=False, repr=False)
@@ -177,3 +189,4 @@ class DecisionFile:
     warnings: list[ModelWarning] = field(default_factory=list)
     key: int = 0
     version: int = 0
+    is_camunda7: bool = False

@@ -56,7 +56,7 @@ def _find_in_table(table: m.Table) -> Iterator[str]:
         yield from _find_names(expression)
     for rule in table.rules:
         for cell in rule.conditions:
-            yield from sorted(find_tested_variables(cell))
+            yield from sorted(find_tested_variables(cell) - {column.variable for column in table.inputs})
         if not all(map(PLAIN_RESULT.fullmatch, rule.result_texts)):
             yield from (name for result in rule.results for name in _find_names(result))
 

@@ -9,6 +9,12 @@ from graphlib import CycleError, TopologicalSorter
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import (
+    CAMUNDA7_NAMESPACES,
+    READ_AS_CAMUNDA8,
+    is_made_for_camunda7,
+    read_setting,
+)
 from flowplane_engine.languages.bpmn.missing_values import list_missing_names
 from flowplane_engine.languages.bpmn.problems import Problems, name_kind, quote_name, shorten
 from flowplane_engine.languages.bpmn.warnings import ModelWarning, WarningCode, Warnings
@@ -42,20 +48,20 @@ MAX_BOXES: Final = 5_000
 _LARGE_BYTES: Final = 200_000
 
 
-def read_file(root: XmlElement, xml: bytes) -> DecisionFile:
+def read_file(root: XmlElement, xml: bytes, *, is_camunda7: bool = False) -> DecisionFile:
     """Return the decisions of a new file, without keys and versions. Raises `ModelError`."""
-    problems = Problems()
+    problems = Problems(is_report=is_camunda7)
     _check_size(root, problems)
-    file = _Reader(root, xml, problems, is_new=True).read()
+    file = _Reader(root, xml, problems, is_new=True, is_camunda7=is_camunda7).read()
     problems.check()
     return file
 
 
-def restore_file(xml: bytes) -> DecisionFile:
+def restore_file(xml: bytes, *, is_camunda7: bool = False) -> DecisionFile:
     """Return the decisions of a file that was deployed before. Their keys and versions are the caller's to set."""
     if len(xml) < _LARGE_BYTES:
-        return _read_stored(xml)
-    file = copy(_read_large(xml))
+        return _read_stored(xml, is_camunda7)
+    file = copy(_read_large(xml, is_camunda7))
     copies = {it: copy(it) for it in file.decisions}
     file.decisions = list(copies.values())
     for decision in file.decisions:
@@ -63,14 +69,14 @@ def restore_file(xml: bytes) -> DecisionFile:
     return file
 
 
-def prepare_file(xml: bytes) -> None:
+def prepare_file(xml: bytes, *, is_camunda7: bool = False) -> None:
     """Make `restore_file` quick for a file that is about to be stored."""
     if len(xml) >= _LARGE_BYTES:
-        _read_large(xml)
+        _read_large(xml, is_camunda7)
 
 
-def _read_stored(xml: bytes) -> DecisionFile:
-    return _Reader(document.parse_xml(xml), xml, Problems(), is_new=False).read()
+def _read_stored(xml: bytes, is_camunda7: bool) -> DecisionFile:
+    return _Reader(document.parse_xml(xml), xml, Problems(), is_new=False, is_camunda7=is_camunda7).read()
 
 
 # A node's partitions share the tables, so that it reads and compiles them once.
@@ -100,11 +106,12 @@ def _check_size(root: XmlElement, problems: Problems) -> None:
 
 
 class _Reader:
-    def __init__(self, root: XmlElement, xml: bytes, problems: Problems, *, is_new: bool) -> None:
+    def __init__(self, root: XmlElement, xml: bytes, problems: Problems, *, is_new: bool, is_camunda7: bool) -> None:
         self._root = root
         self._is_new = is_new
         self._problems = problems
         self._file = DecisionFile(document.attribute(root, "id"), document.attribute(root, "name"), xml)
+        self._file.is_camunda7 = is_camunda7
         self._model_elements = {document.attribute(it, "id"): it for it in children_of(root, "businessKnowledgeModel")}
         self._decision_elements = {document.attribute(it, "id"): it for it in children_of(root, "decision")}
         # Only those that are required are read, so an unfinished one beside them does no harm.
@@ -124,7 +131,7 @@ class _Reader:
             if count > 1 or not decision_id:
                 self._problems.add_message(f"Each decision needs an id of its own, and {count} have {decision_id!r}.")
         self._connect(elements)
-        file.warnings = _find_ignored(self._root)
+        file.warnings = _find_ignored(self._root, file.is_camunda7)
         return file
 
     def _reader_for(self, element_id: str, kind: str = "decision") -> LogicReader:
@@ -160,6 +167,10 @@ class _Reader:
         logic = reader.with_functions(functions).read_within(element)
         decision = Decision(decision_id, document.attribute(element, "name"), variable_of(element), logic, self._file)
         decision.knowledge, decision.version_tag = knowledge, document.read_version_tag(element)
+        if self._file.is_camunda7:
+            decision.version_tag = read_setting(element, "versionTag")
+            decision.type_ref = reader.read_type(children_of(element, "variable"))
+            _check_camunda7_settings(element, reader)
         return decision
 
     def _find_knowledge(self, element: XmlElement, reader: LogicReader) -> dict[str, KnowledgeModel]:
@@ -188,12 +199,21 @@ class _Reader:
         model.function = reader.with_functions(model.knowledge).read_function(logic)
 
 
+def _check_camunda7_settings(decision: XmlElement, reader: LogicReader) -> None:
+    for name in (name for part in decision.iter() for name in (part.tag, *part.attrib)):
+        setting = name.rpartition("}")[2]
+        if name.startswith(CAMUNDA7_NAMESPACES) and setting not in ("historyTimeToLive", "versionTag", "inputVariable"):
+            reader.report(f"has camunda:{shorten(setting)}, which is not supported: remove it")
+
+
 def _list_required(decision: XmlElement) -> list[str]:
     return [document.attribute(it, "href") for it in decision.iterfind("{*}informationRequirement/{*}requiredDecision")]
 
 
-def _find_ignored(root: XmlElement) -> list[ModelWarning]:
+def _find_ignored(root: XmlElement, is_camunda7: bool) -> list[ModelWarning]:
     warnings = Warnings()
+    if not is_camunda7 and is_made_for_camunda7(root):
+        warnings.add_message("", WarningCode.OTHER_PRODUCT, READ_AS_CAMUNDA8)
     known_words = list_known_words(root)
 
     def warn(element: XmlElement, text: str, code: WarningCode = WarningCode.IGNORED_SETTING) -> None:
@@ -205,6 +225,8 @@ def _find_ignored(root: XmlElement) -> list[ModelWarning]:
     for element in children_of(root, "decisionService", "import"):
         warn(element, "is ignored: only this file's decisions can be evaluated")
     for owner in children_of(root, "decision", "businessKnowledgeModel"):
+        if is_camunda7 and read_setting(owner, "historyTimeToLive"):
+            warn(owner, "uses historyTimeToLive without effect: the cluster's retention applies")
         for expression in owner.iter("{*}text"):
             if not expression.getparent().tag.endswith("annotationEntry"):
                 for text in list_missing_names(document.text(expression)):
@@ -216,6 +238,6 @@ def _find_ignored(root: XmlElement) -> list[ModelWarning]:
             if document.attribute(table, "hitPolicy") in RANKING_POLICIES and not has_values:
                 warn(owner, "lists no output values to rank by, so the order of its rules decides")
             settings = (setting for column in children_of(table, "input") for setting in column.items())
-            if any(name.endswith("}inputVariable") and value for name, value in settings):
+            if not is_camunda7 and any(name.endswith("}inputVariable") and value for name, value in settings):
                 warn(owner, "has Camunda 7's inputVariable, which is ignored: write ?", WarningCode.OTHER_PRODUCT)
     return warnings.take()

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Final
 
+from flowplane_engine.languages.dmn.camunda7 import convert
 from flowplane_engine.languages.dmn.model import Aggregation, HitPolicy, Rule, Table
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression
 from flowplane_engine.languages.feel.values import is_in
@@ -27,10 +28,18 @@ class TableTrace:
 def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
     """Return a table's result, and record in `found` how it came about. Raises `EvaluationError`."""
     found.inputs = [column.expression.evaluate(context) for column in table.inputs]
+    is_typed = any(column.type_ref for column in table.outputs)
+    matches = _match_cells
+    if any(column.variable for column in table.inputs):
+        found.inputs = [convert(value, it.type_ref) for value, it in zip(found.inputs, table.inputs, strict=True)]
+        matches = _match_named_cells
     for rule in table.rules:
         try:
-            if all(cell.matches(value, context) for cell, value in zip(rule.conditions, found.inputs, strict=False)):
-                found.matches.append((rule, [cell.evaluate(context) for cell in rule.results]))
+            if matches(table, rule, found.inputs, context):
+                results = [cell.evaluate(context) for cell in rule.results]
+                if is_typed:
+                    results = [convert(value, it.type_ref) for value, it in zip(results, table.outputs, strict=False)]
+                found.matches.append((rule, results))
         except EvaluationError as error:
             raise EvaluationError(f"rule {rule.number}: {error}") from None
         if found.matches and table.hit_policy is HitPolicy.FIRST:
@@ -40,6 +49,15 @@ def apply_table(table: Table, found: TableTrace, context: Context) -> Any:
     if any(column.default for column in table.outputs):
         return _as_result(table, [column.default and column.default.evaluate(context) for column in table.outputs])
     return 0 if table.aggregation is Aggregation.COUNT else None
+
+
+def _match_cells(table: Table, rule: Rule, inputs: list[Any], context: Context) -> bool:
+    return all(cell.matches(value, context) for cell, value in zip(rule.conditions, inputs, strict=False))
+
+
+def _match_named_cells(table: Table, rule: Rule, inputs: list[Any], context: Context) -> bool:
+    cells = zip(rule.conditions, inputs, table.inputs, strict=False)
+    return all(cell.matches(value, context, column.variable) for cell, value, column in cells)
 
 
 def _combine(table: Table, found: TableTrace, context: Context) -> Any:

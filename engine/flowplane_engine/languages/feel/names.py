@@ -22,6 +22,9 @@ def find_variables(expression: Expression) -> frozenset[str]:
     """
     if expression.is_constant or expression.error:
         return frozenset()
+    # An expression of another language has found its names itself.
+    if (names := getattr(expression, "names", None)) is not None:
+        return frozenset(names)
     return frozenset(_find_names(Parser(expression.text.lstrip()[1:]).parse(), frozenset()))
 
 

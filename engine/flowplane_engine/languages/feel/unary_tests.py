@@ -110,8 +110,10 @@ class UnaryTests:
             self.is_recent |= parser.is_recent or compiler.is_recent
             self._tests.append(_Test(evaluate, isinstance(node, syntax.Literal), _is_condition(node)))
 
-    def matches(self, value: Any, context: Context) -> bool:
+    def matches(self, value: Any, context: Context, name: str = _INPUT) -> bool:
         """Return whether a value passes. Null passes no comparison by order, nor its negation.
+
+        The tests can read the value as `?`, and by the given name.
 
         Raises:
             EvaluationError: a test compares the value by order with another type, or its evaluation fails.
@@ -122,7 +124,7 @@ class UnaryTests:
         if not self._tests:
             return True
         try:
-            results = [_apply(test, value, context) for test in self._tests]
+            results = [_apply(test, value, context, name) for test in self._tests]
         except EvaluationError as error:
             raise EvaluationError(f"{shorten(self.text)!r}: {error}") from None
         except RecursionError:
@@ -134,8 +136,8 @@ class UnaryTests:
         return self._is_negated and _Outcome.UNKNOWN not in results
 
 
-def _apply(test: _Test, value: Any, context: Context) -> _Outcome:
-    result = test.evaluate(Scope({_INPUT: value}, context))
+def _apply(test: _Test, value: Any, context: Context, name: str) -> _Outcome:
+    result = test.evaluate(Scope({_INPUT: value, name: value}, context))
     if result is None and not test.is_literal:
         return _Outcome.UNKNOWN
     # A boolean variable is a value for a boolean input, and otherwise a condition.

@@ -13,6 +13,10 @@ from flowplane_engine.languages.juel.syntax import Kind, Node
 from flowplane_engine.languages.juel.values import Owner, name_type
 
 
+class MissingVariable(EvaluationError):
+    """An expression names a variable that does not exist."""
+
+
 def evaluate(node: Node, run: Run) -> Any:
     """Return the value of a part of an expression."""
     run.context.spend(1)
@@ -52,7 +56,7 @@ def _read_name(name: str, run: Run) -> Any:
         return Owner(name)
     value = run.read(name)
     if value is MISSING:
-        raise EvaluationError(f"there is no variable {name[:100]!r}")
+        raise MissingVariable(f"there is no variable {name[:100]!r}")
     return value
 
 

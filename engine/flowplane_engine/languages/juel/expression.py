@@ -9,7 +9,7 @@ from typing import Any, Final, TypeVar
 from flowplane_engine.languages.feel import Context, EvaluationError, Expression, type_name
 from flowplane_engine.languages.feel.tokens import shorten
 from flowplane_engine.languages.juel.coercion import to_text
-from flowplane_engine.languages.juel.evaluation import evaluate
+from flowplane_engine.languages.juel.evaluation import MissingVariable, evaluate
 from flowplane_engine.languages.juel.host import Run
 from flowplane_engine.languages.juel.inspection import Inspection
 from flowplane_engine.languages.juel.parser import parse
@@ -96,6 +96,8 @@ class JuelExpression(Expression):
             raise EvaluationError(self.error)
         try:
             return convert(evaluate(self._tree, Run(context, self._owners)), context)
+        except MissingVariable as error:
+            raise MissingVariable(f"{shorten(self.text)!r}: {error}") from None
         except (EvaluationError, ValueError, OverflowError, IndexError) as error:
             # Python's own errors are about dates out of range, unreadable JSON, and regular expressions.
             raise EvaluationError(f"{shorten(self.text)!r}: {shorten(str(error), 500)}") from None

@@ -12,6 +12,7 @@ import msgspec
 from flowplane_engine.core.commands.modification import Modification
 from flowplane_engine.core.commands.task_work import TaskWork
 from flowplane_engine.core.records.attachment_rows import Attachment
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.node.gateway.search import Search
 from flowplane_engine.protocol.migrations import CheckedInstance
@@ -52,6 +53,7 @@ class PreviewedDeployment(OwnMessage):
 
     files: list[tuple[str, bytes]]
     preview_id: str
+    dialect: DialectChoice = DialectChoice.IF_REFUSED
 
 
 class DeployedVersion(msgspec.Struct):

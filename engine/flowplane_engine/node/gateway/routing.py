@@ -6,7 +6,7 @@ from functools import partial
 from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key, partition_of_message
-from flowplane_engine.core.state.formats import CONTROLS_FORMAT
+from flowplane_engine.core.state.formats import CONTROLS_FORMAT, FLOW_CONTROL_FORMAT
 from flowplane_engine.node.gateway.arguments import limit_duration
 from flowplane_engine.node.gateway.own_protocol import ATTACHMENT_CALLS, Lookup
 from flowplane_engine.node.gateway.placement import Placement
@@ -60,9 +60,9 @@ class Router:
         homes = self._node.layout.message_partitions
         choices: dict[str, Callable[[Any], int]] = {
             **dict.fromkeys(ATTACHMENT_CALLS, lambda _: FIRST_PARTITION),
-            "DeployResource": lambda _: FIRST_PARTITION,
+            "DeployResource": self._choose_for_deployment,
             "DeployProcess": lambda _: FIRST_PARTITION,
-            "DeployPreviewed": lambda _: FIRST_PARTITION,
+            "DeployPreviewed": self._choose_for_deployment,
             "PauseProcess": lambda _: FIRST_PARTITION,
             "SetLimits": lambda _: FIRST_PARTITION,
             "CreateProcessInstance": self._choose_for_start,
@@ -95,6 +95,15 @@ class Router:
         if name == "CreateProcessInstanceWithResult":
             waits_ms = limit_duration(request.requestTimeout)
         return await self._leaders.call(partial(choose, request), name, request, max(waits_ms, 0) / 1000)
+
+    def _choose_for_deployment(self, request: Any) -> int:
+        """A leader of an earlier release would ignore the dialect, and give the files another meaning."""
+        first = self._node.replicas[FIRST_PARTITION]
+        usable_format = max(first.state.format, first.partition.memory_limits.find_common_format())
+        if request.dialect and usable_format < FLOW_CONTROL_FORMAT:
+            reason = "Deployments that name a dialect need release 1.8.0 on all nodes. Try again after the upgrade."
+            raise Refused(reason, RpcStatus.FAILED_PRECONDITION)
+        return FIRST_PARTITION
 
     def _choose_for_start(self, _: object) -> int:
         """An idempotency key always belongs to the same partition, like a correlation key.

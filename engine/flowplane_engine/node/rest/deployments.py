@@ -34,6 +34,8 @@ async def _deploy(request: RestRequest) -> dict[str, Any]:
     for part, content in read_parts(request.content_type, request.content, _HOW_TO_SEND, invalid_argument):
         if part.name == "tenantId":
             deployment.tenantId = str(content, errors="replace")
+        elif part.name == "dialect":
+            deployment.dialect = bytes(content)
         elif part.name in ("resources", "resources[]"):
             deployment.resources.add(name=part.filename or "resource", content=bytes(content))
         else:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final, cast
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION
 from flowplane_engine.core.records.requests import AddDecisions
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
 from flowplane_engine.node.gateway.protocol import gateway
@@ -58,9 +59,10 @@ async def deploy_models(
     A dry run lists errors, warnings and changes, and counts the instances that could migrate.
     """
     files = _decode(body.files)
+    choice = DialectChoice(body.dialect or "")
     if body.dry_run:
-        return await _preview(request, files)
-    call = PreviewedDeployment(list(files.items()), body.preview_id)
+        return await _preview(request, files, choice)
+    call = PreviewedDeployment(list(files.items()), body.preview_id, choice)
     try:
         deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
     except Refused as error:
@@ -95,14 +97,17 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
         detail = f"No process, DMN file or form with the key {key} is deployed."
         raise Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
     kind, model_id, version = state.catalogue.deployed[key][0]
+    is_camunda7 = False
     if kind is ResourceKind.PROCESS:
         row = state.processes.read_row(key)
         name = row.resource_name or f"{model_id}.bpmn"
         content = row.xml
+        is_camunda7 = row.is_camunda7
         if _CONNECTOR in content.replace(b"\0", b""):
             request.require(Scope.WRITE)
     elif isinstance(resource := state.resources.by_key[key], AddDecisions):
         name = resource.resource_name or f"{model_id}.dmn"
+        is_camunda7 = resource.is_camunda7
         content = resource.content
     else:
         name = f"{model_id}.form"
@@ -116,6 +121,7 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
         "is_latest": key > other,
         "latest_other_version": state.catalogue.identify(other)[1] if other else None,
         "file_name": name,
+        "is_camunda7": is_camunda7,
         "content_base64": b64encode(content).decode(),
     }
 
@@ -155,9 +161,11 @@ async def _catch_up(node: Node) -> Partition:
     raise Refused("The node is reading its log. Try again soon.", HTTPStatus.SERVICE_UNAVAILABLE, "UNAVAILABLE")
 
 
-async def _preview(request: GatewayRequest, files: dict[str, bytes]) -> schemas.DeploymentPreview:
+async def _preview(
+    request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice
+) -> schemas.DeploymentPreview:
     node = request.node
-    previewer = Previewer(files)
+    previewer = Previewer(files, choice)
     loop = asyncio.get_running_loop()
     forms = [form.content for form in node.replicas[FIRST_PARTITION].state.resources.forms.values()]
     await loop.run_in_executor(_READER, previewer.read, forms)

@@ -41,7 +41,9 @@ class Decisions:
             model_id = resource.form_id
             self._execute(_ADD, (resource.key, "form", model_id, model_id, resource.version, "", deployed_at))
         if isinstance(resource, AddDecisions):
-            file = restore_file(resource.content)
+            file = restore_file(resource.content, is_camunda7=resource.is_camunda7)
+            if resource.is_camunda7:
+                self._execute("REPLACE INTO camunda7_models VALUES (?)", (resource.key,))
             listed = "dmn", file.id, shorten(file.name or file.id, 200), resource.version, resource.resource_name
             self._execute(_ADD, (resource.key, *listed, deployed_at))
             row = resource.key, file.id, file.name, resource.version, resource.resource_name

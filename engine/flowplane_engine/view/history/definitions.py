@@ -74,7 +74,11 @@ class Definitions:
             query = "UPDATE definition_details SET resource_name = ? WHERE key = ? AND resource_name = ''"
             execute(query, (event.resource_name, event.key))
             return
-        process = restore_process(event.xml, event.process_id, event.element_ids, event.key, event.version)
+        process = restore_process(
+            event.xml, event.process_id, event.element_ids, event.key, event.version, is_camunda7=event.is_camunda7
+        )
+        if event.is_camunda7:
+            execute("REPLACE INTO camunda7_models VALUES (?)", (event.key,))
         (first_step,) = execute("SELECT coalesce(max(id), 0) + 1 FROM steps").fetchone()
         name = _shorten(process.name) or process.id
         row = event.key, process.id, event.version, name, now, first_step, event.xml
@@ -117,7 +121,9 @@ class Definitions:
             for index, name in enumerate(element_ids):
                 element_ids[index] += BODY_SUFFIX if name in seen else ""
                 seen.add(name)
-            process = restore_process(xml, process_id, element_ids, key, version)
+            process = restore_process(
+                xml, process_id, element_ids, key, version, is_camunda7=is_camunda7(self._database, key)
+            )
             process.start_messages = {
                 it.event.name.text: it.index
                 for it in process.start_events
@@ -135,6 +141,11 @@ class Definitions:
             FROM steps LEFT JOIN step_details USING (id) WHERE id = ?"""
         definition, *rest = self._database.execute(query, (step,)).fetchone()
         return StoredStep(self.find_first_step(definition), *rest)
+
+
+def is_camunda7(database: sqlite3.Connection, key: int) -> bool:
+    """Return whether a version of a process or a DMN file is read as Camunda 7."""
+    return database.execute("SELECT 1 FROM camunda7_models WHERE key = ?", (key,)).fetchone() is not None
 
 
 def read_step_xml(database: sqlite3.Connection, step: int) -> document.XmlElement | None:

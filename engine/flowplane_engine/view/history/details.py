@@ -33,7 +33,7 @@ def store_details(
 ) -> None:
     """Write the tables `definition_details` and `step_details`. `by_id` has the elements of the process's file."""
     own = by_id[process.id]
-    has_form = bool(process.start_form_id or find_embedded_start_form(own))
+    has_form = bool(process.start_form_id or find_embedded_start_form(own, process.is_camunda7))
     row = process.key, process.name or None, process.resource_name, process.version_tag or None, has_form
     database.execute("INSERT INTO definition_details VALUES (?, ?, ?, ?, ?, NULL)", row)
     gateways = {document.attribute(it, "id") for it in document.descendants(own, "eventBasedGateway")}

@@ -9,7 +9,9 @@ from flowplane_engine.core.records import events as e
 from flowplane_engine.core.tasks.user_tasks import decode_headers
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, read_attribute, write_time
+from flowplane_engine.languages.bpmn.dialects import read_setting
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE, TASK_TYPES, read_form_id
+from flowplane_engine.view.history.definitions import is_camunda7
 from flowplane_engine.view.history.large_trees import LISTED_BYTES, ROW_BYTES, TreeSampler
 from flowplane_engine.view.history.tables.database import key_range
 from flowplane_engine.view.history.tables.rows import to_json
@@ -145,6 +147,8 @@ class UserTasks:
     def _read_forms(self, definition: int) -> dict[str, tuple[str, str | None]]:
         (xml,) = self._execute("SELECT xml FROM definitions WHERE key = ?", (definition,)).fetchone()
         tasks = document.descendants(document.parse_xml(xml), "userTask")
+        if is_camunda7(self._database, definition):
+            return {document.attribute(it, "id"): (read_setting(it, "formRef"), None) for it in tasks}
         return {document.attribute(it, "id"): _read_form(it) for it in tasks}
 
 

@@ -10,6 +10,7 @@ from flowplane_engine.languages.bpmn.reader import find_warnings
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.support.times import DAY, HOUR
 from flowplane_engine.view.history.calls import INCIDENT_MARKS
+from flowplane_engine.view.history.definitions import is_camunda7
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.request import ViewRequest, not_found
@@ -126,4 +127,7 @@ def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas
 
 def _list_warnings(request: ViewRequest, key: int) -> list[schemas.ProcessWarning]:
     model = request.database.execute("SELECT xml, process_id FROM definitions WHERE key = ?", (key,)).fetchone()
-    return [{"element_id": it.element_id, "code": it.code, "message": it.message} for it in _find_warnings(*model)]
+    return [
+        {"element_id": it.element_id, "code": it.code, "message": it.message}
+        for it in _find_warnings(*model, is_camunda7(request.database, key))
+    ]

@@ -289,6 +289,9 @@ def test_a_syntax_error_is_reported_with_its_position():
 def test_a_file_for_another_product_is_reported_first(namespace, product):
     model = process(start(), element("serviceTask", "pay"), end())
     other = f'<definitions xmlns:other="{namespace}" '.encode()
+    if product == "Camunda 7":
+        # Only a file that claims to be for Camunda 8 is not read as Camunda 7.
+        other += b'xmlns:m="http://camunda.org/schema/modeler/1.0" m:executionPlatform="Camunda Cloud" '
     assert problems(
         model.replace(b'xmlns:zeebe="http://camunda.org/schema/zeebe/1.0"', b"").replace(b"<definitions ", other)
     ) == [

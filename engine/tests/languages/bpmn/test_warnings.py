@@ -1,6 +1,7 @@
 """What a file asks for in vain is reported, and the file still deploys."""
 
 import pytest
+from flowplane_engine.languages.bpmn.dialects import READ_AS_CAMUNDA8
 from flowplane_engine.languages.bpmn.reader import ModelError, find_warnings
 from tests.languages.bpmn import build as b
 
@@ -32,10 +33,14 @@ def foreign(product, content):
 @pytest.mark.parametrize("product", PRODUCTS)
 def test_another_products_settings_are_named(product):
     listener = b.extension('<x:taskListener class="Check"/><x:formData/>')
-    (warning,) = warnings_of(foreign(product, f'<userTask id="it" x:assignee="ada" x:dueDate="">{listener}</userTask>'))
+    *of_file, warning = warnings_of(
+        foreign(product, f'<userTask id="it" x:assignee="ada" x:dueDate="">{listener}</userTask>')
+    )
     message = f"The user task 'it' has settings for {product}, which are ignored: assignee, taskListener."
     assert warning == ("it", "OTHER_PRODUCT", message)
-    with pytest.raises(ModelError, match=f"made for {product}"):
+    is_readable = product not in ("Flowable", "Activiti")
+    assert of_file == [("", "OTHER_PRODUCT", READ_AS_CAMUNDA8)] * is_readable
+    with pytest.raises(ModelError, match="has no implementation" if is_readable else f"made for {product}"):
         b.read_resource(foreign(product, '<serviceTask id="it" x:topic="pay"/>'))
 
 

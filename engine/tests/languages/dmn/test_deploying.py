@@ -18,7 +18,9 @@ def test_a_table_is_checked_once_and_in_another_thread(monkeypatch):
         return command(*arguments)
 
     threads = []
-    monkeypatch.setattr(files, "read_file", lambda *it: threads.append(threading.get_ident()) or read_file(*it))
+    monkeypatch.setattr(
+        files, "read_file", lambda *it, **options: threads.append(threading.get_ident()) or read_file(*it, **options)
+    )
     calls = DeploymentCalls(SimpleNamespace(engine=Engine(), memory_limits=MemoryLimits(), submit=submit))
     request = gateway.DeployResourceRequest(resources=[gateway.Resource(name="a.dmn", content=DISCOUNT)])
     for _ in range(2):

@@ -7,6 +7,7 @@ from collections import Counter
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import CAMUNDA7_NAMESPACES
 from flowplane_engine.languages.bpmn.graph import Behavior, EventType
 from flowplane_engine.languages.bpmn.problems import name_element, shorten
 from flowplane_engine.languages.bpmn.reading.elements import BEHAVIORS
@@ -38,6 +39,9 @@ def check_size(source: Source, processes: list[XmlElement]) -> None:
         "listeners": (MAX_LISTENERS, _count_extensions(processes, "executionListener", "taskListener")),
         "inclusive gateways": (MAX_INCLUSIVE_GATEWAYS, _count(processes, "inclusiveGateway")),
     }
+    if source.is_camunda7:
+        names = [f"{namespace}*" for namespace in CAMUNDA7_NAMESPACES]
+        limits["extension elements"] = (MAX_MAPPINGS, sum(1 for xml in processes for _ in xml.iterdescendants(*names)))
     for label, (limit, count) in limits.items():
         if count > limit:
             source.problems.add_message(f"The file has {count:,} {label}; at most {limit:,} are allowed.")
@@ -75,7 +79,7 @@ def check_graph(draft: Draft) -> None:
         default_id = document.reference(xml, "default")
         if default_id and element.default_flow is None:
             draft.problems.add(xml, f"has the default flow {shorten(default_id)!r}, which does not start there")
-        if kind == "exclusiveGateway" and len(element.outgoing) > 1:
+        if kind == "exclusiveGateway" and len(element.outgoing) > 1 and not _takes_plain_flow_in_order(element):
             for flow in element.outgoing:
                 if flow.condition is None and flow is not element.default_flow:
                     reason = f"has a flow to {flow.target.label} that has no condition and is not the default flow"
@@ -89,6 +93,12 @@ def check_graph(draft: Draft) -> None:
             elif (activity := draft.process.by_id.get(activity_id)) and not _can_compensate(element, activity):
                 text = f"does nothing: {activity.label} needs a compensation handler, and must be in the event's scope"
                 draft.source.warnings.add(xml, WarningCode.IGNORED_SETTING, text)
+
+
+def _takes_plain_flow_in_order(gateway: Element) -> bool:
+    """Camunda 7 allows one flow without a condition, which counts as true at its place among the flows."""
+    plain = sum(flow.condition is None for flow in gateway.outgoing)
+    return gateway.camunda7 is not None and gateway.default_flow is None and plain == 1
 
 
 def _check_start_conditions(draft: Draft) -> None:

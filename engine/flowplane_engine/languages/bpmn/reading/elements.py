@@ -51,6 +51,7 @@ _WITHOUT_BEHAVIOR = {
     *("resourceRole", "performer", "humanPerformer", "potentialOwner"),
     *("sequenceFlow", "standardLoopCharacteristics", "multiInstanceLoopCharacteristics", "completionCondition"),
 }
+_REFUSED_IN_CAMUNDA7 = ("transaction", "adHocSubProcess", "complexGateway")
 MAX_NESTED_SUBPROCESSES = 50
 
 _DETAILS = {
@@ -102,7 +103,9 @@ def _read_content(draft: Draft, scope_xml: XmlElement, scope: Element, depth: in
         kind = document.kind(xml)
         if not kind or kind in _WITHOUT_BEHAVIOR:
             continue
-        if kind not in BEHAVIORS:
+        if draft.source.is_camunda7 and kind in _REFUSED_IN_CAMUNDA7:
+            _read_refused(draft, xml, kind, scope, depth)
+        elif kind not in BEHAVIORS:
             draft.problems.add(xml, "is not supported yet")
             draft.leave_out(xml)
         elif not document.attribute(xml, "id"):
@@ -124,6 +127,13 @@ def _read_content(draft: Draft, scope_xml: XmlElement, scope: Element, depth: in
         draft.problems.add(scope_xml, "has no start event")
 
 
+def _read_refused(draft: Draft, xml: XmlElement, kind: str, scope: Element, depth: int) -> None:
+    """`camunda7.allowed` refuses these. The report is to have the problems inside a transaction too."""
+    draft.leave_out(xml)
+    if kind == "transaction":
+        _read_element(draft, xml, "subProcess", scope, depth)
+
+
 def _read_element(draft: Draft, xml: XmlElement, kind: str, scope: Element, depth: int) -> None:
     element = draft.add(xml, BEHAVIORS[kind], scope)
     _check_settings(draft, xml)
@@ -132,13 +142,17 @@ def _read_element(draft: Draft, xml: XmlElement, kind: str, scope: Element, dept
     characteristics = document.child(xml, "multiInstanceLoopCharacteristics")
     if characteristics is not None and kind in ACTIVITIES:
         element.behavior = Behavior.LOOP
-        element.loop = activities.read_loop(draft.source, xml, characteristics)
+        if not draft.source.is_camunda7:
+            element.loop = activities.read_loop(draft.source, xml, characteristics)
         element.body = draft.add_body(element, BEHAVIORS[kind])
         element = element.body
     element.inputs = activities.read_mappings(draft.source, xml, "input")
     element.outputs = activities.read_mappings(draft.source, xml, "output")
     element.mapped_inputs = len(element.inputs)
     read_listeners(draft.source, xml, element)
+    if draft.source.is_camunda7 and kind in ACTIVITIES and kind not in ("receiveTask", "subProcess"):
+        # `camunda7.elements` reads their work.
+        return
     if kind in _DETAILS:
         _DETAILS[kind](draft.source, xml, element)
     elif kind == "startEvent":

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
-from flowplane_engine.languages.bpmn.cron import is_cron
+from flowplane_engine.languages.bpmn.cron import has_ambiguous_weekday, is_cron
 from flowplane_engine.languages.bpmn.graph import Behavior, EventDefinition, EventType, TimerKind
 from flowplane_engine.languages.bpmn.problems import name_kind, shorten, with_article
 from flowplane_engine.languages.bpmn.reading.activities import read_job_task
@@ -100,7 +100,8 @@ def read_receive_task(source: Source, xml: XmlElement, element: Element) -> None
 def read_throw_event(source: Source, xml: XmlElement, element: Element) -> None:
     """Configure an element to throw an event. Messages are sent by workers."""
     if event_kind(xml) == EventType.MESSAGE.value:
-        read_job_task(source, xml, element)
+        if not source.is_camunda7:
+            read_job_task(source, xml, element)
         return
     element.event = _read_event(source, xml)
     if element.event is not None:
@@ -112,7 +113,7 @@ def _check_interrupting(source: Source, xml: XmlElement, event: EventDefinition 
         return
     if event.type is EventType.ERROR and not is_interrupting:
         source.problems.add(xml, "must interrupt: an activity cannot continue after an error")
-    if event.timer_kind is TimerKind.CYCLE and is_interrupting:
+    if event.timer_kind is TimerKind.CYCLE and is_interrupting and not source.is_camunda7:
         source.problems.add(xml, "has a time cycle, but can happen only once: use a duration or a date")
 
 
@@ -122,6 +123,8 @@ def _read_event(source: Source, xml: XmlElement, needs_key: bool = True) -> Even
     kind = event_kind(xml)
     if sum(1 for _ in _find_definitions(xml)) > 1:
         source.problems.add(xml, "has several events, which is not supported yet")
+    elif kind == "cancel" and source.is_camunda7:
+        source.problems.add(xml, "has a cancel event, which is not supported: use an error event and compensation")
     elif kind in _NOT_YET_SUPPORTED:
         source.problems.add(xml, f"has {_NOT_YET_SUPPORTED[kind]}, which is not supported yet")
     elif kind not in _ALLOWED[document.kind(xml)]:
@@ -162,7 +165,7 @@ def _read_message(source: Source, xml: XmlElement, reference: XmlElement, needs_
     message = source.definitions.get(document.reference(reference, "messageRef"))
     subscription = None if message is None else document.extension(message, "subscription")
     key = "" if subscription is None else document.attribute(subscription, "correlationKey")
-    if needs_key and message is not None and not key:
+    if needs_key and message is not None and not key and not source.is_camunda7:
         source.problems.add(xml, f"needs a correlation key for the message {shorten(name.text)!r}")
     return EventDefinition(EventType.MESSAGE, name, source.read_value(xml, "a correlation key", key), NOTHING)
 
@@ -187,21 +190,24 @@ def _read_timer(source: Source, xml: XmlElement, definition: XmlElement) -> Even
     timer = source.read_value(xml, "a timer", text)
     if not text:
         source.problems.add(xml, "has a timer without a time")
-    elif timer.is_constant and (problem := _check_timer(kind, text)):
+    elif timer.is_constant and (problem := _check_timer(kind, text, source.is_camunda7)):
         source.problems.add(xml, f"has the timer {shorten(text)!r}, {problem}")
     elif timer.is_constant:
         if is_recent_timer(text):
             source.recent_feature = "Cycles with a time zone and further spellings of timers"
+        if source.is_camunda7 and has_ambiguous_weekday(text):
+            warning = "counts weekdays from Monday as 1, as Camunda 7.24 does, but Quartz begins on Sunday: write names"
+            source.warnings.add(xml, WarningCode.NOT_PORTABLE, f"{warning} such as MON")
         if warning := describe_ignored_zone(text):
             source.warnings.add(xml, WarningCode.IGNORED_SETTING, warning)
     return EventDefinition(EventType.TIMER, NOTHING, NOTHING, timer, kind)
 
 
-def _check_timer(kind: TimerKind, text: str) -> str:
+def _check_timer(kind: TimerKind, text: str, is_camunda7: bool) -> str:
     """Return the error in a constant timer definition, or ""."""
     try:
         if kind is TimerKind.CYCLE:
-            read_cycle(text, 0)
+            read_cycle(text, 0, is_camunda7=is_camunda7)
         else:
             due_time(respell(text), 0)
     except (ValueError, OverflowError):

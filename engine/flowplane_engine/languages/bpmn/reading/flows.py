@@ -133,7 +133,9 @@ def _find_activity(draft: Draft, xml: XmlElement) -> Element | None:
             draft.problems.add(xml, f"is attached {location}")
         return None
     activity_xml = draft.origins[activity]
-    if document.kind(activity_xml) not in ACTIVITIES or document.flag(activity_xml, "triggeredByEvent"):
+    if document.kind(activity_xml) not in (*ACTIVITIES, "transaction") or document.flag(
+        activity_xml, "triggeredByEvent"
+    ):
         draft.problems.add(xml, f"cannot be attached to the {name_element(activity_xml)}")
         return None
     if activity_xml.getparent() is not xml.getparent():

@@ -101,7 +101,8 @@ def check_surroundings(source: Source, executable: list[XmlElement]) -> None:
     deployed = set(executable)
     for xml in source.definitions.values():
         if document.kind(xml) != "process":
-            _check_settings(source.warnings, xml)
+            if not source.is_camunda7:
+                _check_settings(source.warnings, xml)
         elif xml not in deployed and next(document.children(xml, *BEHAVIORS), None) is not None:
             source.warnings.add(xml, WarningCode.NOT_EXECUTABLE, "is not marked as executable, so it is not deployed")
 

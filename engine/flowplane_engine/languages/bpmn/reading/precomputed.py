@@ -18,7 +18,7 @@ def complete_graph(draft: Draft) -> None:
     for element, xml in draft.origins.items():
         kind = document.kind(xml)
         element.is_exclusive = kind == "exclusiveGateway"
-        if element.is_exclusive and not document.reference(xml, "default"):
+        if element.is_exclusive and not document.reference(xml, "default") and element.camunda7 is None:
             # If exactly one of several flows has no condition, it is the default flow.
             plain = [flow for flow in element.outgoing if flow.condition is None]
             if len(plain) == 1 and len(element.outgoing) > 1:

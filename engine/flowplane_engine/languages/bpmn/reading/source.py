@@ -5,9 +5,11 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import READ_AS_CAMUNDA8, is_made_for_camunda7
 from flowplane_engine.languages.bpmn.problems import Problems, shorten
-from flowplane_engine.languages.bpmn.warnings import Warnings
+from flowplane_engine.languages.bpmn.warnings import WarningCode, Warnings
 from flowplane_engine.languages.feel import Expression
+from flowplane_engine.languages.juel import JuelExpression
 
 if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.document import XmlElement
@@ -16,20 +18,24 @@ NOTHING = Expression("")
 NULL = Expression("=null")
 # The memory that an expression takes grows faster than its length.
 MAX_EXPRESSION_LENGTH = 20_000
+_UNSUPPORTED_JUEL = frozenset({"removeVariable", "removeVariableLocal"})
 RECENT_FEEL = "The newer functions and names in these expressions"
 
 
 class Source:
     """A file whose processes are being read."""
 
-    def __init__(self, root: XmlElement, *, is_new: bool) -> None:
+    def __init__(self, root: XmlElement, *, is_new: bool, is_camunda7: bool = False) -> None:
         """Accept the file's root element. A file that is not new already passed the limits when it was deployed."""
         self._is_new = is_new
+        self.is_camunda7 = is_camunda7
         product = document.find_other_product(root)
         hint = f"The file was made for {product}, whose settings are not read: change it to Camunda 8 in a modeller."
-        self.problems = Problems(hint if product else "")
+        self.problems = Problems(hint if product and not is_camunda7 else "", is_report=is_camunda7)
         # Those of the process that is being read.
         self.warnings = Warnings()
+        if not is_camunda7 and is_made_for_camunda7(root):
+            self.warnings.add_message("", WarningCode.OTHER_PRODUCT, READ_AS_CAMUNDA8)
         self.recent_feature = ""
         self.processes = list(document.children(root, "process"))
         # Messages, signals, errors and similar definitions are siblings of the processes that use them.
@@ -45,6 +51,8 @@ class Source:
 
     def read_value(self, owner: XmlElement, purpose: str, text: str) -> Expression:
         """Return a text that is a constant, or an expression if it begins with "="."""
+        if self.is_camunda7:
+            return self.read_juel(owner, purpose, text)
         is_constant = not text.lstrip().startswith("=")
         if self._is_new and not is_constant and len(text) > MAX_EXPRESSION_LENGTH:
             length = f"{len(text):,} characters; at most {MAX_EXPRESSION_LENGTH:,} are allowed"
@@ -60,4 +68,22 @@ class Source:
     def read_expression(self, owner: XmlElement, purpose: str, text: str) -> Expression:
         """Return an expression where a constant makes no sense, so that the "=" before it may be missing."""
         text = text.strip()
+        if self.is_camunda7:
+            expression = self.read_juel(owner, purpose, text)
+            # A script has a problem of its own.
+            if expression.is_constant and owner.find(".//*[@language]") is None:
+                self.problems.add(owner, f"has {purpose} that is only a text: write it as ${{…}}")
+            return expression
         return self.read_value(owner, purpose, text if text.startswith("=") else f"={text}")
+
+    def read_juel(
+        self, owner: XmlElement, purpose: str, text: str, *, can_write: bool = False, has_task: bool = False
+    ) -> JuelExpression:
+        """Return a text of a Camunda 7 model."""
+        if self._is_new and len(text) > MAX_EXPRESSION_LENGTH and ("${" in text or "#{" in text):
+            self.problems.add(owner, f"has {purpose} of over {MAX_EXPRESSION_LENGTH:,} characters: shorten it")
+            text = "${null}"
+        expression = JuelExpression(text, has_task=has_task, can_write=can_write, unsupported=_UNSUPPORTED_JUEL)
+        if expression.error:
+            self.problems.add(owner, f"has {purpose} that cannot run: {expression.error}")
+        return expression

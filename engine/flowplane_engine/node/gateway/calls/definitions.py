@@ -56,7 +56,7 @@ class DefinitionCalls:
             xml = process.xml
         if process.start_form_id:
             return describe_form(form)
-        if embedded := await asyncio.to_thread(read_start_form, xml, process.id):
+        if embedded := await asyncio.to_thread(read_start_form, xml, process.id, process.is_camunda7):
             # An embedded form has no key or version of its own.
             form_id, schema = embedded
             form = AddForm(process.key, process.version, schema.encode(), form_id)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.commands.deployments import CheckedFiles, check_decisions, kind_of, list_checked
 from flowplane_engine.core.records.requests import AddForm
+from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process
 from flowplane_engine.node.gateway.arguments import DEFAULT_TENANT, check_tenant, invalid_argument
 from flowplane_engine.node.gateway.own_protocol import DeployedVersion, DeployedVersions, PreviewedDeployment
@@ -32,7 +33,9 @@ class DeploymentCalls:
     async def deploy_resources(self, request: gateway.DeployResourceRequest) -> gateway.DeployResourceResponse:
         """Deploy files atomically."""
         check_tenant(request.tenantId)
-        deployed = await self._deploy([(resource.name, resource.content) for resource in request.resources])
+        deployed = await self._deploy(
+            [(resource.name, resource.content) for resource in request.resources], choice=_read_choice(request.dialect)
+        )
         response = gateway.DeployResourceResponse(
             key=_key_of(deployed),
             deployments=chain.from_iterable(map(_describe, deployed)),
@@ -53,29 +56,38 @@ class DeploymentCalls:
 
     async def deploy_previewed(self, request: PreviewedDeployment) -> DeployedVersions:
         """Deploy files, unless their preview is out of date."""
-        deployed = await self._deploy(request.files, request.preview_id)
+        deployed = await self._deploy(request.files, request.preview_id, request.dialect)
         return DeployedVersions([_describe_version(item) for item in deployed])
 
-    async def _deploy(self, files: Sequence[tuple[str, bytes]], preview_id: str = "") -> list[Deployed]:
+    async def _deploy(
+        self, files: Sequence[tuple[str, bytes]], preview_id: str = "", choice: DialectChoice = DialectChoice.IF_REFUSED
+    ) -> list[Deployed]:
         if not files:
             raise invalid_argument("The deployment has no files.")
         for name, _ in files:
             if name.lower().endswith(".rpa"):
                 raise invalid_argument(f"{name} is a robot's script (RPA), which this engine does not run.")
         partition = self._partition
-        checked = await self._check_tables(files)
+        checked = await self._check_tables(files, choice)
         return await partition.submit(
-            partition.engine.deploy, files, partition.memory_limits.find_common_format(), checked, preview_id
+            partition.engine.deploy, files, partition.memory_limits.find_common_format(), checked, preview_id, choice
         )
 
-    async def _check_tables(self, files: Sequence[tuple[str, bytes]]) -> CheckedFiles:
+    async def _check_tables(self, files: Sequence[tuple[str, bytes]], choice: DialectChoice) -> CheckedFiles:
         """Use a thread, because a node that is silent for over a second loses its partitions."""
-        known = list_checked(self._partition.engine.state)
+        known = list_checked(self._partition.engine.state, choice)
         tables = [(name, xml) for name, xml in files if b"decisionTable>" in xml and xml not in known]
         if not tables:
             return {}
         async with self._checking:
-            return await asyncio.to_thread(check_decisions, tables)
+            return await asyncio.to_thread(check_decisions, tables, choice)
+
+
+def _read_choice(dialect: bytes) -> DialectChoice:
+    try:
+        return DialectChoice(dialect.decode())
+    except ValueError:
+        raise invalid_argument('The dialect must be "detect" or "camunda7", or be left out.') from None
 
 
 def _key_of(deployed: Sequence[Deployed]) -> int:

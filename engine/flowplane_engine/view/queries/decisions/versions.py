@@ -14,6 +14,7 @@ from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page
+from flowplane_engine.view.history.definitions import is_camunda7
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.decisions import schemas
@@ -79,7 +80,7 @@ async def _load(request: ViewRequest) -> tuple[schemas.DecisionVersion, Decision
     file_key = int(found[0]["resource_key"])
     keys = dict(request.database.execute("SELECT id, key FROM decisions WHERE file = ?", (file_key,)))
     xml = await request.view.node.fetch(commands.read_decision_file(file_key))
-    decisions = restore_file(xml).decisions
+    decisions = restore_file(xml, is_camunda7=is_camunda7(request.database, file_key)).decisions
     for decision in decisions:
         decision.key = keys[decision.id]
     return found[0], next(it for it in decisions if it.key == request.key)

@@ -1,0 +1,77 @@
+"""What differs when a client ends a job of a Camunda 7 model. An expression that fails here refuses the command."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.flow.command_limits import check_room
+from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
+from flowplane_engine.core.records.events import Exit, Step, WaitEnded
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.tasks.task_listeners import decode_headers
+from flowplane_engine.core.variables.types import visible_types
+from flowplane_engine.languages.bpmn.camunda7.forms import type_submission
+from flowplane_engine.languages.feel import EvaluationError
+from flowplane_engine.languages.variable_json import NO_VARIABLES
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.records.causes import ThrownError
+    from flowplane_engine.core.tables.instances import ElementInstance, Job
+    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+    from flowplane_engine.languages.bpmn.graph import Element
+
+
+def complete_user_task(tokens: Tokens, task: Job, settings: Settings, variables: bytes) -> None:
+    """Complete a user task, and evaluate its listeners."""
+    variables = type_submission(settings.fields, variables, visible_types(task.owner))
+    step = JuelStep(tokens, task.owner)
+    step.host.assume(variables)
+    step.host.task_key = task.key
+    step.host.task_headers = decode_headers(task.headers)
+    try:
+        step.notify("complete", settings.listeners.get("complete", ()))
+    except EvaluationError as error:
+        reason = f"The task was not completed, because its listener failed: {error}."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason) from None
+    write = step.plan_writes(check_room)
+    tokens.emit(WaitEnded(task.key))
+    tokens.complete(task.owner, variables)
+    write()
+
+
+def throw_error(
+    tokens: Tokens,
+    catcher: EventCatcher,
+    job: Job,
+    found: tuple[ElementInstance, Element] | None,
+    *,
+    cause: ThrownError,
+    message: str,
+    variables: bytes,
+) -> None:
+    """Give a worker's error to the element that was `found` to catch it. Without one, the token's path ends."""
+    instance = job.owner
+    step = JuelStep(tokens, instance)
+    step.host.assume(variables)
+    try:
+        if found is not None:
+            step.prepare_catch(*found, cause.code, message)
+    except EvaluationError as error:
+        reason = f"The error was not thrown, because an out mapping of a call activity failed: {error}."
+        raise CommandRejected(RejectionCode.INVALID_STATE, reason) from None
+    write = step.plan_writes(check_room)
+    # A user task is cancelled along with its element.
+    if job.key not in tokens.state.user_tasks:
+        tokens.emit(WaitEnded(job.key, cause))
+    tokens.distribute(instance, variables, instance.key)
+    write()
+    if found is not None:
+        is_camunda7 = found[1].camunda7 is not None
+        catcher.trigger(*found, NO_VARIABLES if is_camunda7 else variables)
+        return
+    end_interrupted(tokens, [instance])
+    tokens.leave(instance, Exit.TERMINATED)
+    if instance.parent is not None and not instance.parent.child_count:
+        tokens.steps.append((instance.parent, Step.CONTINUE))

@@ -1,0 +1,97 @@
+"""Call activities: chooses the called process, and starts it."""
+
+from __future__ import annotations
+
+from functools import partial
+from typing import TYPE_CHECKING
+
+from flowplane_engine.core.flow.bindings import choose_process
+from flowplane_engine.core.flow.command_limits import (
+    MAX_CALL_DEPTH,
+)
+from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.records.events import (
+    IncidentReason,
+)
+from flowplane_engine.core.variables import values
+from flowplane_engine.core.variables.output_collections import is_copied_to, name_collection
+from flowplane_engine.core.variables.scopes import scopes_of
+from flowplane_engine.core.variables.types import visible_types, with_types
+from flowplane_engine.languages.feel import Context
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.graph import Element, Process
+
+
+class Calls:
+    """The steps of call activities."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._last_call = (0, 0)
+
+    def choose(self, instance: ElementInstance, context: Context) -> Process:
+        """Return the process to start. Raises `EvaluationError` or `CannotContinue`."""
+        element = instance.element
+        call = element.call
+        assert call is not None
+        process_id: str = call.process_id.evaluate(context, "string")
+        process = choose_process(self._state, element, process_id, context)
+        if process is None:
+            raise CannotContinue(
+                IncidentReason.PROCESS_NOT_FOUND, f"No process with the id {process_id!r} is deployed."
+            )
+        if process.root.start is None:
+            raise CannotContinue(
+                IncidentReason.PROCESS_NOT_FOUND,
+                f"The process {process_id!r} cannot be called: it has no start event without a trigger.",
+            )
+        if self._count_calls(instance) >= MAX_CALL_DEPTH:
+            raise CannotContinue(
+                IncidentReason.LIMIT,
+                f"{element.label} is the {MAX_CALL_DEPTH:,}th call in a chain. Check for infinite recursion.",
+            )
+        return process
+
+    def plan(self, instance: ElementInstance, element: Element, context: Context) -> Callable[[], None]:
+        """Return what starts the called process."""
+        call = element.call
+        assert call is not None
+        process = self.choose(instance, context)
+        is_copied = partial(is_copied_to, process)
+        if call.passes_all_variables:
+            bodies = [
+                scope
+                for scope in scopes_of(instance)
+                if scope.element.loop and name_collection(scope) and is_copied(scope)
+            ]
+            collected_bytes = sum(body.loop.size_of_list for body in bodies if body.loop)
+            self._tokens.budgets.require_growth(instance, values.visible_size(instance) + collected_bytes)
+
+        def start() -> None:
+            if call.passes_all_variables:
+                variables = with_types(values.visible_json(instance, is_copied), visible_types(instance))
+            else:
+                variables = instance.variables
+            traceparent = instance.process_instance.traceparent
+            self._tokens.begin(self._tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent))
+
+        return start
+
+    def _count_calls(self, instance: ElementInstance) -> int:
+        """Return how many calls lead to a call activity. The last count is cached, so deep recursion stays cheap."""
+        last_key, last_depth = self._last_call
+        depth = 0
+        caller = instance.process_instance.parent
+        while caller is not None and caller.key != last_key:
+            depth += 1
+            caller = caller.process_instance.parent
+        if caller is not None:
+            depth += 1 + last_depth
+        self._last_call = instance.key, depth
+        return depth

@@ -1,0 +1,160 @@
+"""The parts of a step in which a Camunda 7 model differs. Tokens move by the same rules in both dialects."""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.core.flow.tokens import CannotContinue
+from flowplane_engine.core.records.events import IncidentReason, Step
+from flowplane_engine.core.tasks.user_tasks import decode_headers, prepare_headers
+from flowplane_engine.core.variables.juel_host import encode_stored
+from flowplane_engine.languages.bpmn.graph import EventType
+from flowplane_engine.languages.dmn.camunda7 import read_dates
+from flowplane_engine.languages.feel import EvaluationError, decode_json
+from flowplane_engine.languages.juel import JuelExpression, Stored, type_of_items
+from flowplane_engine.languages.variable_json import NO_VARIABLES, join, split_list
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from flowplane_engine.core.flow.juel_steps import JuelStep
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.core.variables.juel_host import JuelHost
+    from flowplane_engine.core.waits.catching import EventCatcher
+    from flowplane_engine.languages.bpmn.camunda7.settings import Settings
+    from flowplane_engine.languages.bpmn.graph import Loop, Process
+    from flowplane_engine.languages.feel import Context
+
+THROWN_TYPES: Final = (EventType.SIGNAL, EventType.ERROR, EventType.ESCALATION)
+_MAX_BUSINESS_KEY_LENGTH: Final = 255
+_CARDINALITY: Final = re.compile(r"([0-9]{1,6})(\.[0-9]+)?")
+
+
+def notify_creation(tokens: Tokens, settings: Settings, context: Context, headers: bytes) -> bytes:
+    """Evaluate the listeners for a user task's creation, and return its headers with their changes."""
+    if "create" not in settings.listeners:
+        return headers
+    host: JuelHost = context.host
+    host.task_key = tokens.state.next_key()
+    host.task_headers = decode_headers(headers)
+    host.event_name = "create"
+    for listener in settings.listeners["create"]:
+        listener.evaluate(context)
+    return prepare_headers(join(host.task_headers), tokens.state.now)
+
+
+def read_decision_variables(context: Context) -> None:
+    """Give FEEL the variables that JUEL sees."""
+    host: JuelHost = context.host
+    values = {}
+    types = {}
+    for name in host.list_names(is_local=False):
+        if stored := host.get_variable(name, is_local=False):
+            context.spend(1 + len(stored.json) // 20)
+            values[name] = decode_json(stored.json)
+            types[name] = stored.type
+    context.variables = read_dates(values, types)
+
+
+def plan_call(tokens: Tokens, step: JuelStep, settings: Settings, process: Process) -> Callable[[], None]:
+    """Evaluate what a call activity passes on, and return what starts the process."""
+    instance = step.instance
+    variables = encode_stored(step.read_transfers(settings.passed))
+    tokens.budgets.require_growth(instance, len(variables))
+    business_key = ""
+    if settings.business_key is not None:
+        business_key = settings.business_key.evaluate(step.context, "string", "null") or ""
+    if len(business_key) > _MAX_BUSINESS_KEY_LENGTH:
+        raise CannotContinue(IncidentReason.LIMIT, f"A business key has at most {_MAX_BUSINESS_KEY_LENGTH} characters.")
+    traceparent = instance.process_instance.traceparent
+    return lambda: tokens.begin(
+        tokens.start(process, variables, parent_key=instance.key, traceparent=traceparent, business_id=business_key)
+    )
+
+
+def plan_throw(tokens: Tokens, catcher: EventCatcher, step: JuelStep, settings: Settings) -> Callable[[], None]:
+    """Evaluate a signal, error or escalation, and return what throws it. An error that nothing catches is no fault."""
+    instance = step.instance
+    event = instance.element.event
+    assert event is not None
+    name = event.name.evaluate(step.context, "string")
+    payload = encode_stored(step.read_transfers(settings.passed))
+    message = ""
+    if settings.error_message is not None:
+        message = settings.error_message.evaluate_text(step.context) or ""
+    found = None
+    if event.type is not EventType.SIGNAL:
+        found = catcher.find_catcher(instance, event.type, name)
+    if found is not None:
+        step.prepare_catch(*found, name, message)
+
+    def throw() -> None:
+        if event.type is EventType.SIGNAL:
+            catcher.throw_signal(instance, name, payload)
+        elif found is not None:
+            catcher.trigger(*found, NO_VARIABLES)
+        if instance.key in tokens.state.instances:
+            tokens.steps.append((instance, Step.FINISH))
+
+    return throw
+
+
+# Multi-instance activities --------------------------------------------------------------------------------------------
+
+
+def read_items(loop: Loop, settings: Settings, context: Context) -> list[Stored]:
+    """Evaluate a loop's items, and set its counters."""
+    host: JuelHost = context.host
+    expression = loop.items
+    assert isinstance(expression, JuelExpression)
+    if settings.has_cardinality:
+        count = _CARDINALITY.fullmatch(expression.evaluate_text(context) or "")
+        if count is None:
+            raise EvaluationError(f"The cardinality {expression.text!r} must be a number from 0 to 999,999.")
+        items = [Stored(b"0")] * int(count[1])
+    else:
+        if expression.is_constant:
+            collection = host.get_variable(expression.text, is_local=False)
+        else:
+            collection = expression.evaluate_stored(context)
+        if collection is None or not collection.json.startswith(b"["):
+            raise EvaluationError(f"The collection {expression.text!r} is missing, or is not a list.")
+        item_type = type_of_items(collection.type)
+        items = [Stored(item, item_type) for item in split_list(collection.json)]
+    context.spend(0, sum(len(item.type) + len(',[,""]') for item in items))
+    host.set_variable("nrOfInstances", Stored(join(len(items))), is_local=True)
+    for name, value in _count_items(loop, len(items), 0).items():
+        host.set_variable(name, value, is_local=True)
+    return items
+
+
+def encode_items(items: list[Stored]) -> bytes:
+    """Return a loop's items as JSON, each as a pair of its value and its type."""
+    return b"[%b]" % b",".join(b"[%b,%b]" % (item.json, join(item.type)) for item in items)
+
+
+def describe_item(loop: Loop, index: int, pair: bytes) -> bytes:
+    """Return the local variables of one of `encode_items`."""
+    variables = {"loopCounter": Stored(join(index))}
+    if loop.item_name:
+        value, item_type = split_list(pair)
+        variables[loop.item_name] = Stored(value, decode_json(item_type))
+    return encode_stored(variables)
+
+
+def complete_item(step: JuelStep, body: ElementInstance) -> bool:
+    """Count an item as completed, and return whether the completion condition holds."""
+    loop = body.element.loop
+    assert loop is not None
+    assert body.loop is not None
+    completed = body.entered_children - body.child_count + 1 - body.loop.terminated_count
+    for name, value in _count_items(loop, len(body.loop.items) - body.loop.terminated_count, completed).items():
+        step.set_at(body, name, value, is_local=True)
+    return loop.completion_condition is not None and loop.completion_condition.evaluate(step.context, "boolean")
+
+
+def _count_items(loop: Loop, total: int, completed: int) -> dict[str, Stored]:
+    active = 1 if loop.is_sequential else total - completed
+    return {"nrOfCompletedInstances": Stored(join(completed)), "nrOfActiveInstances": Stored(join(active))}

@@ -1,0 +1,153 @@
+"""Evaluates the parameters, listeners and call mappings of Camunda 7, and then writes their variables together."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING, Final
+
+import msgspec
+
+from flowplane_engine.core.flow.command_limits import has_room, require_room
+from flowplane_engine.core.records.causes import FROM_INPUT
+from flowplane_engine.core.variables.juel_host import JuelHost, encode_stored
+from flowplane_engine.languages.feel import Context, EvaluationError
+from flowplane_engine.languages.juel import JuelExpression, Stored
+from flowplane_engine.languages.variable_json import join
+
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterable, Sequence
+
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.instances import ElementInstance
+    from flowplane_engine.languages.bpmn.camunda7.settings import Settings, Transfer, Value
+    from flowplane_engine.languages.bpmn.graph import Element
+
+_NULL: Final = Stored(b"null", "Null")
+# What copying a variable costs, in the steps of a context's budget.
+_COPY_STEPS: Final = 5
+
+
+class JuelStep:
+    """The expressions of one step, which share one budget. Each method may raise `EvaluationError`."""
+
+    def __init__(self, tokens: Tokens, instance: ElementInstance) -> None:
+        self._tokens = tokens
+        self.instance = instance
+        self.host = JuelHost(tokens.state.open_scopes, instance)
+        self.context = Context({}, tokens.state.now)
+        self.context.host = self.host
+        tokens.contexts.append(self.context)
+
+    def start(self, settings: Settings) -> None:
+        """Evaluate the input parameters, which do not see each other, the start listeners, and a task's expression."""
+        for name, value in [(name, self._evaluate(value)) for name, value in settings.inputs]:
+            self.host.set_variable(name, value, is_local=True)
+        self.notify("start", settings.listeners.get("start", ()))
+        if settings.expression is not None:
+            result = settings.expression.evaluate_stored(self.context)
+            if settings.result_name:
+                self.host.set_variable(settings.result_name, result, is_local=False)
+
+    def end(self, instance: ElementInstance, settings: Settings) -> None:
+        """Evaluate an instance's end listeners, and then its output parameters."""
+        self.host.instance = instance
+        self.notify("end", settings.listeners.get("end", ()))
+        for name, value in settings.outputs:
+            self.set_at(instance.parent or instance, name, self._evaluate(value))
+
+    def notify(self, event_name: str, listeners: Iterable[JuelExpression]) -> None:
+        """Evaluate listeners."""
+        self.host.event_name = event_name
+        for listener in listeners:
+            listener.evaluate(self.context)
+        self.host.event_name = ""
+
+    def set_at(self, instance: ElementInstance, name: str, value: Stored, *, is_local: bool = False) -> None:
+        """Set a variable as an expression at another instance would."""
+        before = self.host.instance
+        self.host.instance = instance
+        self.host.set_variable(name, value, is_local=is_local)
+        self.host.instance = before
+
+    def _evaluate(self, value: Value) -> Stored:
+        if value is None:
+            return _NULL
+        if isinstance(value, JuelExpression):
+            return value.evaluate_stored(self.context)
+        if isinstance(value, list):
+            return Stored(join([msgspec.Raw(self._evaluate(item).json) for item in value]))
+        entries = {key.evaluate(self.context, "string"): msgspec.Raw(self._evaluate(item).json) for key, item in value}
+        return Stored(join(dict(sorted(entries.items()))), "Object:java.util.TreeMap")
+
+    def read_transfers(self, transfers: Sequence[Transfer]) -> dict[str, Stored]:
+        """Return the variables that mappings pass on. A variable that is missing passes null."""
+        variables = {}
+        for source, target, is_local in transfers:
+            if source is None:
+                variables |= {name: self._copy(name, is_local) for name in self.host.list_names(is_local=is_local)}
+            elif isinstance(source, str):
+                variables[target] = self._copy(source, is_local)
+            else:
+                variables[target] = source.evaluate_stored(self.context)
+        return variables
+
+    def _copy(self, name: str, is_local: bool) -> Stored:
+        value = self.host.get_variable(name, is_local=is_local) or _NULL
+        self.context.spend(_COPY_STEPS, len(value.json))
+        return value
+
+    def return_variables(self, called: ElementInstance) -> None:
+        """Evaluate the `out` mappings of the call activity that has started a process instance, if there are any."""
+        caller = called.parent
+        if caller is None or caller.element.camunda7 is None:
+            return
+        self.host.instance = called
+        for transfer in caller.element.camunda7.returned:
+            for name, value in self.read_transfers([transfer]).items():
+                self.set_at(caller, name, value, is_local=transfer.is_local)
+
+    def prepare_catch(self, owner: ElementInstance, catcher: Element, code: str, message: str) -> None:
+        """Set the variables for an error or escalation: those of the calls that it leaves, its code and its message."""
+        scope = self.instance
+        while scope is not owner and scope.parent is not None:
+            if scope.is_process_instance:
+                self.return_variables(scope)
+            scope = scope.parent
+        if settings := (catcher.start or catcher).camunda7:
+            for name, text in ((settings.code_name, code), (settings.message_name, message)):
+                if name:
+                    self.set_at(owner, name, Stored(join(text or None)))
+
+    def plan_writes(self, check: Callable[[Tokens, ElementInstance, bytes], None] = require_room) -> Callable[[], None]:
+        """Check that the variables fit, and return what writes them."""
+        patches = [(scope, encode_stored(variables)) for scope, variables in self.host.writes.items()]
+        for scope, patch in patches:
+            check(self._tokens, scope, patch)
+
+        def write() -> None:
+            for scope, patch in patches:
+                is_input = scope is self.instance and not scope.is_process_instance
+                self._tokens.write(scope.key, patch, FROM_INPUT if is_input else self.instance.key)
+
+        return write
+
+
+def end_interrupted(tokens: Tokens, instances: Sequence[ElementInstance]) -> None:
+    """Evaluate the end listeners and output parameters of what the model is about to interrupt, as Camunda 7 does.
+
+    An interruption cannot wait for an incident, so one that fails is skipped. Most often, it reads the result that the
+    interrupted work never gave.
+    """
+    if not instances or instances[0].element.camunda7 is None:
+        return
+    step = JuelStep(tokens, instances[0])
+    for instance in instances:
+        for inner in reversed(list(instance.walk())):
+            settings = inner.element.camunda7
+            if settings is not None and not settings.starts_late and not inner.is_compensating:
+                with suppress(EvaluationError):
+                    step.end(inner, settings)
+    for scope, variables in step.host.writes.items():
+        patch = encode_stored(variables)
+        if has_room(scope, patch):
+            tokens.write(scope.key, patch, step.instance.key)

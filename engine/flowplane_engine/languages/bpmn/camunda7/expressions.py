@@ -1,0 +1,49 @@
+"""JUEL at the places where Camunda 7 converts its value, so that the core can treat both dialects alike."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Any
+
+from flowplane_engine.languages.bpmn.assignments import write_time
+from flowplane_engine.languages.bpmn.times import respell
+from flowplane_engine.languages.feel import Context, due_time
+from flowplane_engine.languages.juel import JuelExpression
+from flowplane_engine.languages.juel.evaluation import MissingVariable
+
+# Camunda 7 has no correlation keys. With this one, the other interfaces can send a message to an instance too.
+CORRELATION_KEY = JuelExpression(
+    "${empty execution.processBusinessKey ? execution.processInstanceId : execution.processBusinessKey}"
+)
+
+
+class FieldText(JuelExpression):
+    """A field of a delegate, which its worker gets as a text."""
+
+    def evaluate(self, context: Context, *expected: str) -> str | None:
+        """Return the value as Java writes it."""
+        return self.evaluate_text(context)
+
+
+class TaskDate(JuelExpression):
+    """The due date or follow-up date of a user task."""
+
+    def evaluate(self, context: Context, *expected: str) -> Any:
+        """Return the value. A duration counts from now."""
+        value = super().evaluate(context, *expected)
+        if isinstance(value, str) and value.startswith("P"):
+            # An invalid duration is reported with the task's other attributes.
+            with suppress(ValueError, OverflowError):
+                return write_time(due_time(respell(value), context.now_ms))
+        return value
+
+
+class EventCondition(JuelExpression):
+    """The condition of a conditional event."""
+
+    def evaluate(self, context: Context, *expected: str) -> Any:
+        """Return the value, which is false as long as a variable is missing."""
+        try:
+            return super().evaluate(context, "boolean")
+        except MissingVariable:
+            return False
