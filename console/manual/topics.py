@@ -35,7 +35,7 @@ TOPICS = {
     "docs/run/erasure.md": ("view_retention", "view_erasure"),
     "docs/run/maintenance.md": ("cluster_maintenance", "maintenance"),
     "docs/run/models.md#deploying": ("view_deploy", "view_form", "view_resource"),
-    "docs/run/models.md#editing": ("view_editor", "view_draft"),
+    "docs/run/editor.md": ("view_editor", "view_draft"),
     "docs/run/models.md#starting-and-stepping-through": (
         "view_start",
         "view_publish",

@@ -9,7 +9,7 @@ from console.workflows import controls, counts, erasures, model_forms, overview,
 from console.workflows.instances import business_keys, decoder, instance_download, instances, lists
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, sources
 from console.workflows.manual_actions import publishing, sample_shop, starts, waiting_steps
-from console.workflows.modelling import decisions, deployments, drafts, resources
+from console.workflows.modelling import decisions, deployments, drafts, resources, workers
 from console.workflows.repairs import repairs
 from console.workflows.tasks import task_lists, task_page
 
@@ -42,6 +42,9 @@ urlpatterns = [
     path(f"{_VIEW}/tasks/<int:key>/act", task_lists.task_act, name="view_task_act"),
     path(f"{_VIEW}/tasks/<int:key>/change", task_lists.task_change, name="view_task_change"),
     path(f"{_VIEW}/editor", drafts.editor, name="view_editor"),
+    path(f"{_VIEW}/editor/check", deployments.check, name="view_editor_check"),
+    path(f"{_VIEW}/editor/choices", drafts.editor_choices, name="view_editor_choices"),
+    path(f"{_VIEW}/worker-code", workers.worker_code, name="view_job_worker_code"),
     path(f"{_VIEW}/drafts", drafts.draft_list, name="view_drafts"),
     path(f"{_VIEW}/drafts/<slug:draft_id>/save", drafts.draft_save, name="view_draft_save"),
     path(f"{_VIEW}/drafts/<slug:draft_id>/rename", drafts.draft_rename, name="view_draft_rename"),
@@ -68,6 +71,7 @@ urlpatterns = [
     path(f"{_VIEW}/forms", resources.form_list, name="view_forms"),
     path(f"{_VIEW}/forms/<int:key>", resources.form, name="view_form"),
     path(f"{_VIEW}/resources/<int:key>/file", resources.download, name="view_resource_download"),
+    path(f"{_VIEW}/resources/<int:key>/promote", resources.promote, name="view_resource_promote"),
     path(f"{_VIEW}/resources/<int:key>/delete", resources.delete, name="view_resource_delete"),
     path(f"{_VIEW}/limits", controls.limits, name="view_limits"),
     path(f"{_VIEW}/limits/change", controls.limits_change, name="view_limits_change"),

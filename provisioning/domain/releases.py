@@ -44,6 +44,7 @@ class Feature(Enum):
     SCOPES = auto()  # also revocations, and a journal of the changes that credentials make
     CALLER_FILTERS = auto()  # a filter can match an instance by the problems of those that it calls
     LOSS_DETECTION = auto()  # a cluster whose majority has lost its data waits for a person's decision
+    LINKED_MODELS = auto()  # it knows what drafts and versions call, and has a quick dry run for the editor
     SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
     HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
@@ -118,6 +119,7 @@ TABLE = (
         adds=(
             Feature.CALLER_FILTERS,
             Feature.LOSS_DETECTION,
+            Feature.LINKED_MODELS,
             Feature.SETTING_SECRETS,
             Feature.IDEMPOTENCY_KEYS,
             Feature.HTTP_BASIC,

@@ -149,7 +149,7 @@ def _require_permissions(actor: Actor, route: ViewRoute, response: NodeResponse)
     for scope in route.scopes:
         actor.require(Permission(scope))
     # The actor may use the route, so the content is the reason: a model has connectors, or a request reveals variables.
-    if route.id == "get_resource":
+    if route.id in ("get_resource", "get_bundle"):
         actor.require(Permission.WORKFLOWS_WRITE)
     else:
         actor.require(Permission.VARIABLES_READ)

@@ -57,7 +57,7 @@ def change(
         policy.enforce(kind_refusal(cluster, operation, content["kind"]))
     if operation == "create_webhook" and content.keys() & {"kind", "headers", "routing_key"}:
         policy.enforce(channels_refusal(cluster))
-    if operation in ("start_repair", "complete_task", "start_instance"):
+    if operation in ("start_repair", "complete_task", "start_instance", "deploy_models"):
         check_members(cluster, route.body, {member: it for member, it in content.items() if member != "filter"})
     if operation == "start_repair":
         return _start_repair(actor, cluster, route, content)

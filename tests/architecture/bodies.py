@@ -97,6 +97,8 @@ def body_of(method: str, route: Route, acorns: TenantResources) -> dict[str, Any
         return {"revision": str(Budget.objects.get(organization=acorns.owner.organization).revision)}
     if "/trust-rules" in route.pattern and method in ("post", "patch"):
         return RULE | {"audience": "other"}
+    if route.pattern.endswith("/promotion"):
+        return {"target_cluster_id": acorns.ids["cluster_id"]}
     if route.pattern.endswith("/transfer"):
         return {"member_id": acorns.ids["member_id"]}
     if route.pattern.endswith("/restore-backup"):

@@ -26,8 +26,7 @@ class EditorSteps:
     def edit_process(self):
         """Neither a refused deployment nor leaving the page loses work."""
         page = self.page
-        drafts = f"{self.user.public_url}/api/v1{self.view}/drafts"
-        wait_for(lambda: page.request.get(drafts).ok or None, seconds=120, what="The view")
+        self.wait_for_view()
         self.open("new=bpmn")
         page.locator(".djs-container > svg [data-element-id=start]").click()
         page.locator(".djs-context-pad [data-action=append]").click()
@@ -37,6 +36,7 @@ class EditorSteps:
         self.press("Preview deployment")
         expect(page.locator(".bpmn .is-error")).to_contain_text("Wrap the gift")
         page.get_by_role("link", name="Back to the editor").click()
+        expect(page.locator("#editor-problems")).to_contain_text("The service task 'Wrap the gift'")
         page.locator(".djs-container > svg .djs-shape", has_text="Wrap the gift").click()
         page.get_by_text("Task definition").click()
         self.check()
@@ -122,13 +122,18 @@ class EditorSteps:
         for size, scheme in ((PHONE, "dark"), (DESKTOP, "light")):
             self.user.overflow(size)
             self.page.emulate_media(color_scheme=scheme)
-            expect(self.page.locator("#editor")).to_have_css("background-color", "rgb(255, 255, 255)")
+            mark = self.page.locator("#editor [class*=powered-by] svg").first
+            expect(mark).to_have_css("background-color", "rgb(255, 255, 255)")
             assert self.page.locator("#editor [class*=powered-by]").first.evaluate(_MARK_IS_UNCOVERED), size
         self.checker.check()
 
     def open(self, query):
         self.user.open(f"{self.view}/editor?{query}")
         self.wait_for_editor()
+
+    def wait_for_view(self):
+        drafts = f"{self.user.public_url}/api/v1{self.view}/drafts"
+        wait_for(lambda: self.page.request.get(drafts).ok or None, seconds=120, what="The view")
 
     def wait_for_editor(self):
         expect(self.page.locator("#editor[aria-busy=false]")).to_be_visible()

@@ -27,7 +27,7 @@ def map_renew_and_migrate(ada, cluster_id, checker):
     expect(page.locator("#outcome")).to_contain_text("keeps the job type 'returns'")
     checker.check()
 
-    page.get_by_label("Renew “work”").check()
+    page.get_by_label("Renew this step").check()
     page.get_by_role("button", name="Migrate 1 instance").click()
     page.get_by_text("Done", exact=True).first.wait_for()
     page.goto(instance_url)

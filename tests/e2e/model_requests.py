@@ -4,12 +4,13 @@ import json
 from base64 import b64encode
 
 
-def deploy_and_delete(view, read_page, text):
+def deploy_and_delete(view, read_page, text, cluster_id):
     running = view.expect(200, "GET", "instances/{instance_key}").json()["definition_key"]
     # Django would write an upload of this size to a temporary file.
     changed = read_page(f"resources/{running}/file").encode().ljust(3_000_000)
     assert view.upload("deploy", (f"{text}.bpmn", changed), "files") == 200
     assert view.upload("deploy", (f"{text}.bpmn", f"<{text}".encode()), "files") == 200
+    assert view.upload("editor/check", (f"{text}.bpmn", changed), "files") == 200
     view.expect(409, "DELETE", f"resources/{running}")
 
     form = {"id": f"{text}-deployed", "type": "default", "components": [{"type": "text", "text": text}]}
@@ -23,4 +24,18 @@ def deploy_and_delete(view, read_page, text):
     key = deployed["resource_key"]
     assert text in view.expect(200, "GET", f"resources/{key}").text
     assert text in read_page(f"forms/{key}")
+    assert text in read_page("editor/choices")
+    assert text in read_page(f"worker-code?type={text}")
+    for promoted in (running, key):
+        _promote(view, read_page, promoted, cluster_id)
+    view.expect(400, "POST", f"resources/{text}/promotion", {"target_cluster_id": cluster_id})
     assert view.submit(f"resources/{key}/delete")
+
+
+def _promote(view, read_page, key, cluster_id):
+    """The files take the same way through Flowplane if the target is their own cluster."""
+    file = view.expect(200, "GET", f"resources/{key}/bundle").json()["files"][0]
+    assert file["name"] in read_page(f"resources/{key}/promote")
+    assert file["content_base64"] in read_page(f"deploy?source={cluster_id}&resource={key}")
+    for query in ("?dry_run=true", ""):
+        view.expect(200, "POST", f"resources/{key}/promotion{query}", {"target_cluster_id": cluster_id})

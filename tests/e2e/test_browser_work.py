@@ -7,6 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from playwright.sync_api import expect
 
+from tests.e2e.application_steps import NAMESPACES, ApplicationSteps
 from tests.e2e.cluster_figures import read_figures
 from tests.e2e.decision_pages import check_tabs_and_decisions
 from tests.e2e.deploying import drop_preview_and_download
@@ -120,3 +121,21 @@ def test_models_are_edited_deployed_and_zoomed(ada, cluster_id, checker):
     steps.zoom(steps.edit_process())
     steps.edit_decision()
     steps.edit_form()
+
+
+def test_drafts_are_checked_linked_and_deployed_together(ada, cluster_id, checker):
+    steps = ApplicationSteps(ada, cluster_id, checker)
+    steps.wait_for_view()
+    steps.draft_decision()
+    steps.draft_form()
+    steps.link_and_deploy_together()
+    steps.use_connectors()
+
+
+def test_the_editor_keeps_the_dialect_and_the_settings_of_other_products(ada, cluster_id, checker):
+    steps = ApplicationSteps(ada, cluster_id, checker)
+    steps.wait_for_view()
+    for product in NAMESPACES:
+        steps.keep_dialect(product)
+    steps.keep_dialect_without_settings()
+    steps.refuse_to_lose_a_setting()

@@ -225,7 +225,7 @@ class ViewRequests:
             self.expect(status, "PUT", "processes/{process_id}/business-key", {"variable": variable})
         self._use_drafts(text)
         self._use_controls(text)
-        deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text)
+        deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text, self._view.split("/")[2])
         self._use_connectors(shop, text)
         self._erase(text)
         self.expect(200, "POST", "rebuild")

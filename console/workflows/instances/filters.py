@@ -125,9 +125,9 @@ class InstanceFilterForm(forms.Form):
         """Return how the conditions on variables are read. Raises `InvalidRequest`."""
         return [describe_condition(condition) for condition in read_conditions(self.query)]
 
-    def describe(self) -> list[str]:
-        """Return the conditions in words, except the stall. Raises `InvalidRequest`."""
-        wanted = self.query
+    def describe(self, names: Json) -> list[str]:
+        """Return the conditions in words, except the stall. `names` replace their ids. Raises `InvalidRequest`."""
+        wanted = self.query | names
         conditions = [_STATES[wanted["state"]]]
         conditions += [text.format(wanted[name]) for name, text in _LABELS.items() if name in wanted]
         rows = {"key": "selected instance", "incident": "selected incident"}

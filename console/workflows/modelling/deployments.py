@@ -6,24 +6,23 @@ The files are workflow state, so between these steps they stay in the page, as h
 from __future__ import annotations
 
 from base64 import b64encode
+from contextlib import suppress
 from http import HTTPStatus
+from uuid import UUID
 
-from django.http import HttpRequest, HttpResponse
-from django.views.decorators.http import require_http_methods
+from django.http import HttpRequest, HttpResponse, JsonResponse
+from django.views.decorators.http import require_http_methods, require_POST
 
 from common.errors import ControlPlaneError, InvalidRequest
 from console.workflows.diagrams.picture import ElementMark, draw_picture
-from console.workflows.page import Json, ViewPage, view_page
-from provisioning import policy
+from console.workflows.modelling import links
+from console.workflows.page import Json, ViewPage, find_item, read_key, view_page
+from provisioning import policy, selectors
+from provisioning.domain.releases import Feature
 from provisioning.errors import OutcomeUnknown
-from provisioning.workflows.contract import ROUTES, members_of
+from provisioning.workflows.contract import ROUTES
+from provisioning.workflows.promotions import read_bundle
 from tenants.roles import Permission
-
-_LIMITS = members_of("NewDeployment")["files"]
-_TOO_MUCH = (
-    f"A deployment can have at most {_LIMITS['maxItems']} files and {_LIMITS['max_bytes'] // 2**20} MB. "
-    "Choose fewer or smaller files."
-)
 
 
 @require_http_methods(["GET", "POST"])
@@ -37,12 +36,21 @@ def deploy(page: ViewPage) -> HttpResponse:
             policy.view_refusal(page.cluster.situation, has_endpoint=has_endpoint, since=route.since, lack=route.lack)
         )
     files = _read_kept(request)
+    options = _read_options(page)
     refusal: ControlPlaneError | None = None
     try:
         if "files" in request.FILES:
-            files = _add_uploads(request, files)
+            files = links.add_files(files, _read_uploads(request, "files"))
+            if "with_drafts" in request.POST and page.can_use(Feature.LINKED_MODELS):
+                files, _ = links.check_with_drafts(page, files)
+        elif chosen := request.POST.getlist("add_draft"):
+            drafts = links.list_drafts(page)
+            files = links.add_drafts(page, files, [find_item(drafts, it, "draft") for it in dict.fromkeys(chosen)])
+        elif request.method == "GET" and "source" in request.GET:
+            options = _read_promoted(page)
+            files = options.pop("files")
         elif files and (preview_id := request.POST.get("preview_id")):
-            deployed = page.change(route.id, body={"files": files, "preview_id": preview_id})
+            deployed = page.change(route.id, body={"files": files, "preview_id": preview_id, **options})
             return _render_deployed(page, deployed)
         elif not files and request.method == "POST" and "remove" not in request.POST:
             refusal = InvalidRequest("Choose at least one file.")
@@ -50,7 +58,24 @@ def deploy(page: ViewPage) -> HttpResponse:
         refusal = OutcomeUnknown("The cluster did not confirm the deployment. Deploying the same files again is safe.")
     except ControlPlaneError as error:
         refusal = error
-    return _render_preview(page, files, refusal)
+    return _render_preview(page, files, options, refusal)
+
+
+@require_POST
+@view_page(Permission.MODELS_WRITE)
+def check(page: ViewPage) -> HttpResponse:
+    """Tell the editor what the preview of its file would object to."""
+    try:
+        _, preview = links.check_with_drafts(page, links.add_files([], _read_uploads(page.request, "files")))
+    except ControlPlaneError as error:
+        return JsonResponse({"detail": error.message}, status=error.http_status)
+    own, *drafts = preview["files"]
+    problems = [{"severity": "error", "message": it} for it in preview["errors"]]
+    problems += [it | {"severity": "error"} for it in own["errors"]]
+    for draft in drafts:
+        problems += [{"severity": "error", "message": f"In {draft['name']}: {it['message']}"} for it in draft["errors"]]
+    problems += [it | {"severity": "warning"} for it in own["warnings"]]
+    return JsonResponse({"problems": problems, "drafts": [it["name"] for it in drafts]})
 
 
 def _render_deployed(page: ViewPage, deployed: Json) -> HttpResponse:
@@ -75,37 +100,52 @@ def _read_uploads(request: HttpRequest, field: str) -> list[Json]:
     return [{"name": it.name, "content_base64": b64encode(it.read()).decode()} for it in request.FILES.getlist(field)]
 
 
-def _add_uploads(request: HttpRequest, kept: list[Json]) -> list[Json]:
-    """An upload replaces the kept file of its name. Raises `InvalidRequest`."""
-    uploads = _read_uploads(request, "files")
-    names = {it["name"] for it in uploads}
-    files = [*(it for it in kept if it["name"] not in names), *uploads]
-    size = sum(len(it["content_base64"].rstrip("=")) * 3 // 4 for it in files)
-    if len(files) > _LIMITS["maxItems"] or size > _LIMITS["max_bytes"]:
-        raise InvalidRequest(_TOO_MUCH)
-    return files
+def _read_options(page: ViewPage) -> Json:
+    """Files are read in the dialect that they were made for. Those of another cluster keep the one they had there."""
+    default = "detect" if page.can_use(Feature.LINKED_MODELS) else ""
+    dialect = page.request.POST.get("dialect", default)
+    return {"dialect": dialect} if dialect else {}
 
 
-def _render_preview(page: ViewPage, files: list[Json], refusal: ControlPlaneError | None) -> HttpResponse:
+def _read_promoted(page: ViewPage) -> Json:
+    """Return the files and the dialect of another cluster's version."""
+    try:
+        source_id = UUID(page.request.GET["source"])
+    except ValueError:
+        raise InvalidRequest("The URL names no cluster as its source. Check the link that led you here.") from None
+    key = read_key(page.request.GET.get("resource", ""))
+    body, _ = read_bundle(page.actor, selectors.cluster(page.actor, source_id), key)
+    return body
+
+
+def _render_preview(
+    page: ViewPage, files: list[Json], options: Json, refusal: ControlPlaneError | None
+) -> HttpResponse:
     preview: Json = {}
     # A second wait for a silent cluster would outlast the request's transaction.
     if files and not (refusal and refusal.http_status >= HTTPStatus.INTERNAL_SERVER_ERROR):
         try:
-            preview = page.change("deploy_models", body={"files": files, "dry_run": True})
+            preview = page.change("deploy_models", body={"files": files, "dry_run": True, **options})
         except ControlPlaneError as error:
             refusal = refusal or error
     shown = [it | found for it, found in zip(files, preview["files"], strict=True)] if preview else files
     for number, file in enumerate(shown if preview else (), 1):
         _draw(file, number)
     models = [it for file in shown for it in file.get("models", ())]
+    called_drafts = []
+    # A deployment works without the view, which has the drafts.
+    with suppress(ControlPlaneError):
+        called_drafts = links.find_called_drafts(page, preview)
     context = {
+        "options": options,
+        "called_drafts": called_drafts,
         "files": shown,
         "preview": preview,
         "new_count": sum(it["version"] != it["latest_version"] for it in models),
         "warning_count": sum(len(it.get("warnings", ())) for it in shown),
         "refusal": refusal,
-        "limits": _LIMITS,
-        "too_much": _TOO_MUCH,
+        "limits": links.LIMITS,
+        "too_much": links.TOO_MUCH,
     }
     return page.render("models/deploy", context, refusal.http_status if refusal else HTTPStatus.OK)
 

@@ -16,7 +16,9 @@ from django.views.decorators.http import require_GET, require_http_methods, requ
 
 from common.errors import ControlPlaneError, InvalidRequest, NotFound, StaleGeneration
 from console.csp import allow_editor_styles
+from console.workflows.modelling.links import list_choices
 from console.workflows.page import Json, ViewPage, find_item, read_key, view_page
+from provisioning.domain.releases import Feature
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
 
@@ -38,9 +40,17 @@ def editor(page: ViewPage) -> HttpResponse:
         key = query.get("resource")
         draft = _open_deployed(page, read_key(key)) if key else _make_new(query.get("new", "bpmn"))
     context = {"draft": draft, "noun": _NOUNS[draft["file_type"]], "csrf_cookie": settings.CSRF_COOKIE_NAME}
+    context["has_quick_check"] = page.can_use(Feature.LINKED_MODELS)
     response = page.render("editor/editor", context | {"max_name_length": _MAX_NAME_LENGTH})
     allow_editor_styles(response)
     return response
+
+
+@require_GET
+@view_page(Permission.MODELS_WRITE)
+def editor_choices(page: ViewPage) -> HttpResponse:
+    """Tell the editor which models a step can call."""
+    return JsonResponse({"items": list_choices(page)})
 
 
 def _open_deployed(page: ViewPage, key: int) -> Json:
@@ -52,7 +62,7 @@ def _open_deployed(page: ViewPage, key: int) -> Json:
     if file_type == "bpmn" and b"BPMNShape" not in b64decode(file["content_base64"]).replace(b"\0", b""):
         diagram = page.query_part("definitions", key, "diagram") | {"process_id": file["id"]}
         draft["layout"] = render_to_string("console/workflows/editor/layout.xml", diagram)
-    return draft | {"version": file["version"]}
+    return draft | {"version": file["version"], "is_camunda7": file.get("is_camunda7", False)}
 
 
 def _make_new(file_type: str) -> Json:

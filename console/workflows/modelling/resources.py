@@ -11,11 +11,13 @@ from http import HTTPStatus
 from django.contrib import messages
 from django.http import HttpResponse
 from django.shortcuts import redirect
+from django.urls import reverse
 from django.utils.http import content_disposition_header
 from django.views.decorators.http import require_GET, require_http_methods
 
 from common.errors import Conflict, NotFound
 from console.workflows.page import ViewPage, view_page
+from provisioning import selectors
 from tenants.roles import Permission
 
 _SUFFIXES = {"process": ".bpmn", "dmn": ".dmn", "form": ".form"}
@@ -62,6 +64,19 @@ def download(page: ViewPage, key: int) -> HttpResponse:
         name = (name or "model") + suffix
     headers = {"Content-Disposition": str(content_disposition_header(as_attachment=True, filename=name))}
     return HttpResponse(b64decode(resource["content_base64"]), "application/octet-stream", headers=headers)
+
+
+@require_GET
+@view_page(Permission.MODELS_WRITE)
+def promote(page: ViewPage, key: int) -> HttpResponse:
+    """Show what a version calls, and lead to the preview of its deployment in another cluster."""
+    source_id = page.cluster.row.pk
+    targets = {str(pk): name for pk, name in selectors.cluster_names(page.actor) if pk != source_id}
+    if target := page.request.GET.get("target"):
+        if target not in targets:
+            raise NotFound("There is no such cluster in this organization.")
+        return redirect(reverse("console:view_deploy", args=[target], query={"source": source_id, "resource": key}))
+    return page.render("models/promote", page.query("resources", key, "bundle") | {"targets": targets.items()})
 
 
 @require_http_methods(["GET", "POST"])

@@ -101,7 +101,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "preview": preview,
         "review": review,
         "variable_names": [it for it in list_names(page, **whose) if "." not in it] if "name" in form.fields else [],
-        "conditions": wanted.describe()
+        "conditions": wanted.describe(_find_names(page, wanted.query, preview))
         if "filter" in selection
         else [f"Instance {it}" for it in selection["instances"]],
         "stall": _find_stall(page, wanted.query.get("stall")),
@@ -182,6 +182,22 @@ def _preview(page: ViewPage, action: str, selection: Json) -> Json:
     # The instances do not depend on the action, whose form is not filled in yet. Only cancelling works with a lag.
     body = {"action": {"type": "cancel" if action == "cancel" else "retry"}, "dry_run": True, **selection}
     return page.accept(page.change("start_repair", body=body))
+
+
+def _find_names(page: ViewPage, wanted: Json, preview: Json) -> Json:
+    """Return the names of a filter's process and step, as far as they are known."""
+    names = {}
+    steps = {}
+    if "process" in wanted:
+        process = page.query_part("processes", wanted["process"])
+        names["process"] = process.get("name") or wanted["process"]
+        steps = {element_id: it["name"] for element_id, it in process.get("elements", {}).items()}
+    # The instances may be of an earlier version, which has other steps.
+    for sample in preview.get("samples", ()):
+        steps |= {it["element_id"]: it["element_name"] for it in sample["tokens"]}
+    if name := steps.get(wanted.get("element")):
+        names["element"] = name
+    return names
 
 
 def _find_stall(page: ViewPage, stall_id: str | None) -> Json | None:

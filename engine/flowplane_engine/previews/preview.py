@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import hashlib
 from contextlib import suppress
 from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.commands.deployments import identify_preview, is_camunda7, kind_of
-from flowplane_engine.core.flow.bindings import name_target, warn_of_missing
+from flowplane_engine.core.flow.bindings import list_called_ids, name_target, warn_of_missing
 from flowplane_engine.core.flow.command_limits import MAX_DEPLOYED_BYTES
 from flowplane_engine.core.rejections import CommandRejected, ElementRejected
 from flowplane_engine.core.tables.files import Form, read_form_tag, read_models
@@ -17,6 +18,7 @@ from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
 from flowplane_engine.languages.bpmn.reader import ModelError
 from flowplane_engine.languages.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS, ModelWarning, WarningCode
 from flowplane_engine.languages.dmn.model import DecisionFile
+from flowplane_engine.previews.bundles import read_deployed
 from flowplane_engine.previews.changes import list_changes, show_text
 from flowplane_engine.previews.drawing import draw
 from flowplane_engine.previews.schemas import KINDS
@@ -29,12 +31,13 @@ if TYPE_CHECKING:
     from flowplane_engine.core.commands.deployments import Model
     from flowplane_engine.core.engine import Engine
     from flowplane_engine.core.state.state import State
-    from flowplane_engine.previews.schemas import DeploymentPreview, FilePreview, ModelPreview
+    from flowplane_engine.previews.schemas import CalledModel, DeploymentPreview, FilePreview, ModelPreview
 
 # These hold for a whole preview, so that its response and its page stay of a usable size.
 _MAX_CHANGED_LINES: Final = 2000
 _MAX_DIAGRAMS: Final = 30
 _MAX_SHAPES: Final = 5000
+_MAX_CALLS: Final = 100
 _MAX_PROBLEMS: Final = 1000
 # A request that names a dialect may be for a migration report, which is to be complete.
 _MAX_REPORTED_PROBLEMS: Final = 10_000
@@ -92,6 +95,18 @@ class Previewer:
             elif isinstance(model, DecisionFile):
                 self.warn(name, _warn_of_moves(state, model))
             self.warn(name, model.warnings)
+        self.result["calls"] = list(islice(self._list_calls(state), _MAX_CALLS))
+
+    def _list_calls(self, state: State) -> Iterator[CalledModel]:
+        processes = (it for _, it in self._models if isinstance(it, Process))
+        digests: dict[int, str] = {}
+        for kind, model_id in dict.fromkeys(called for it in processes for called in list_called_ids(it)):
+            if name_target(kind, model_id) in self._tags:
+                continue
+            key = state.catalogue.find_latest(kind, model_id)
+            if key and key not in digests:
+                digests[key] = hashlib.sha256(read_deployed(state, key)[1]).hexdigest()
+            yield {"kind": kind.value, "id": model_id, "deployed_sha256": digests.get(key)}
 
     def warn(self, name: str, warnings: Iterable[ModelWarning]) -> None:
         """Add warnings to a file."""

@@ -11,7 +11,9 @@ from flowplane_engine.protocol.types import Input, about
 
 # A deployment by gRPC or REST can have as much.
 MAX_BYTES: Final = 4 * 1024 * 1024
+MAX_FILES: Final = 100
 KINDS: Final = {ResourceKind.PROCESS: "process", ResourceKind.DMN_FILE: "dmn", ResourceKind.FORM: "form"}
+_CalledKind: TypeAlias = Annotated[str, about("`process`, `decision` or `form`.")]
 _Kind: TypeAlias = Annotated[str, about("`process`, `dmn` or `form`.")]
 
 
@@ -27,7 +29,7 @@ class NewDeployment(Input, kw_only=True):
 
     files: Annotated[
         list[DeploymentFile],
-        msgspec.Meta(min_length=1, max_length=100),
+        msgspec.Meta(min_length=1, max_length=MAX_FILES),
         about("At most 4 MiB in all.", max_bytes=MAX_BYTES),
     ]
     preview_id: Annotated[
@@ -41,6 +43,9 @@ class NewDeployment(Input, kw_only=True):
             since="1.8.0",
         ),
     ] = msgspec.UNSET
+    problems_only: Annotated[
+        bool, about("If true, a dry run leaves out changes, diagrams and running instances.", since="1.8.0")
+    ] = False
     dry_run: Annotated[bool, about("Only show what would change.", in_query=True)] = False
 
 
@@ -74,6 +79,41 @@ class ResourceFile(TypedDict):
     file_name: str
     content_base64: str
     is_camunda7: NotRequired[bool]
+
+
+class BundledFile(TypedDict):
+    """A file, and the version for which it is needed."""
+
+    name: str
+    kind: _Kind
+    id: str
+    version: int
+    is_camunda7: bool
+    content_base64: str
+
+
+class Bundle(TypedDict):
+    """The file of a version, followed by those of all that it calls."""
+
+    files: list[BundledFile]
+    omissions: Annotated[list[str], about("The calls that could not be followed.")]
+    dialect: Annotated[str | None, about("Deploy the files with this `dialect`, so that they keep their meaning.")]
+
+
+class CallableModel(TypedDict):
+    """A model that a process can call."""
+
+    kind: _CalledKind
+    id: str
+    name: str
+
+
+class CalledModel(TypedDict):
+    """A model that a deployment calls but does not have."""
+
+    kind: _CalledKind
+    id: str
+    deployed_sha256: Annotated[str | None, about("Of its latest version's file. Null if it is not deployed.")]
 
 
 class DeletedResource(TypedDict):
@@ -139,3 +179,4 @@ class DeploymentPreview(TypedDict):
     preview_id: str
     errors: list[str]
     files: list[FilePreview]
+    calls: NotRequired[Annotated[list[CalledModel], about("The first 100, from engine 1.8.0 on.")]]

@@ -7,6 +7,7 @@ from django.urls import path
 from provisioning.api.view.alert_mails import AlertMailsView
 from provisioning.api.view.download import InstanceDownloadView, WorkflowDownloadView
 from provisioning.api.view.metrics import MetricsView
+from provisioning.api.view.promotions import PromotionView
 from provisioning.api.view.proxy import make_proxy
 from provisioning.workflows.contract import ROUTES
 
@@ -15,6 +16,7 @@ urlpatterns = [
     path("download", WorkflowDownloadView.as_view()),
     path("instances.csv", InstanceDownloadView.as_view()),
     path("metrics", MetricsView.as_view(), name="cluster-metrics"),
+    path("resources/<str:resource_key>/promotion", PromotionView.as_view()),
     *(
         path(pattern.replace("{", "<str:").replace("}", ">"), make_proxy(pattern).as_view())
         for pattern in dict.fromkeys(route.path for route in ROUTES.values())

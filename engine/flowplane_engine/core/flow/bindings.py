@@ -117,6 +117,39 @@ def warn_of_missing(state: State, process: Process, included: Mapping[str, str])
     return warnings.take()
 
 
+def list_called_ids(process: Process) -> list[tuple[ResourceKind, str]]:
+    """Return the models that a process names without an expression."""
+    return [(kind, target) for _, kind, target, _ in _list_references(process) if target]
+
+
+def find_called(state: State, process: Process, warnings: Warnings) -> Iterator[int]:
+    """Yield the keys of the versions that a deployed process would call now, and warn where none is known."""
+    for element, kind, target, binding in _list_references(process):
+        tag = binding.tag if binding else None
+        problem = ""
+        if target is None and binding and tag is None:
+            prefix = name_target(kind, "")
+            bound = (name.removeprefix(prefix) for name in process.bound if name.startswith(prefix))
+            yield from filter(None, (_find_key(state, process, kind, it, None) for it in bound))
+        elif target is None or (tag is not None and not tag.is_constant):
+            problem = f"An expression chooses the {kind} of {element.label}, so it is not included."
+        elif key := _find_called_key(state, process, kind, target, binding):
+            yield key
+        elif target:
+            problem = f"The {kind} {target!r} of {element.label} is missing in the source, so it is not included."
+        if problem:
+            warnings.add_message(element.id, WarningCode.MISSING_MODEL, problem)
+
+
+def _find_called_key(state: State, process: Process, kind: ResourceKind, target: str, binding: Binding | None) -> int:
+    if kind is ResourceKind.FORM:
+        form = choose_form(state, process, target, binding)
+        return form.key if form else 0
+    if binding is None:
+        return state.catalogue.find_latest(kind, target)
+    return _find_key(state, process, kind, target, None if binding.tag is None else binding.tag.text)
+
+
 def _list_links(process: Process) -> Iterator[_Link]:
     for element, kind, target, binding in _list_references(process):
         if binding:

@@ -98,7 +98,7 @@ class JobMigrator:
             yield partial(self._tokens.emit, ListenersAdvanced(instance.key, new.index(running)))
             return
         element_id = instance.element.id
-        message = describe_kept(element_id, f"the job of its listener {running!r}", "no such listener")
+        message = describe_kept(instance.element.label, f"the job of its listener {running!r}", "no such listener")
         mapping.notices.add(Notice(NoticeKind.JOB_TYPE, element_id, message))
         following = [new.index(job_type) for job_type in old[position + 1 :] if job_type in new]
         if following and min(following) <= position:
@@ -126,7 +126,7 @@ def _is_renewed(mapping: ElementMapping, job: Job, target: Element) -> bool:
         old_type = old.type.text
     if new.type.text in (old_type, job.type):
         return False
-    message = describe_kept(source.id, f"the job type {old_type!r}", f"the job type {new.type.text!r}")
+    message = describe_kept(source.label, f"the job type {old_type!r}", f"the job type {new.type.text!r}")
     # The variables of the old input mappings cannot be taken back, and would reach the new worker.
     can_renew = _list_inputs(source) == _list_inputs(target)
     advice = "Its input mappings have changed too. To start it again, move its token to it after the migration."

@@ -117,7 +117,7 @@ class Migrator:
             jobs = list(self._jobs.plan(mapping, instance, target))
         except (EvaluationError, CannotContinue) as error:
             raise refuse(
-                f"An event or job of {target.id!r} cannot be evaluated in the target version: {error}"
+                f"An event or job of {target.label} cannot be evaluated in the target version: {error}"
             ) from None
         events = [ElementMigrated(instance.key, mapping.target.key, target.index), *plan_completed(mapping, instance)]
         return [
@@ -137,6 +137,6 @@ def _notice_called_process(mapping: ElementMapping, element: Element) -> None:
     new = mapping.require(element).call
     if old is not None and new is not None and old.process_id.text != new.process_id.text:
         message = describe_kept(
-            element.id, f"its call of {old.process_id.text!r}", f"a call of {new.process_id.text!r}"
+            element.label, f"its call of {old.process_id.text!r}", f"a call of {new.process_id.text!r}"
         )
         mapping.notices.add(Notice(NoticeKind.CALLED_PROCESS, element.id, message))

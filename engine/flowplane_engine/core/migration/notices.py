@@ -27,6 +27,6 @@ class Notice(NamedTuple):
     can_renew: bool = False
 
 
-def describe_kept(element_id: str, old: str, new: str) -> str:
+def describe_kept(label: str, old: str, new: str) -> str:
     """Return the message for something that stays as the old version has made it."""
-    return f"{element_id!r} keeps {old}. The target version has {new}."
+    return f"{label} keeps {old}. The target version has {new}."

@@ -152,7 +152,8 @@ def _notice_difference(wait: Subscription, target: Element) -> Notice | None:
     if old == new:
         return None
     event_id = _event_id(wait.element)
-    return Notice(NoticeKind(event.type.value), event_id, describe_kept(event_id, old, new), can_renew=True)
+    message = describe_kept((wait.element.start or wait.element).label, old, new)
+    return Notice(NoticeKind(event.type.value), event_id, message, can_renew=True)
 
 
 def _carry_over(wait: Subscription, element: Element, now: int) -> PlannedWait:

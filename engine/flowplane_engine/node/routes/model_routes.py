@@ -11,21 +11,20 @@ from http import HTTPStatus
 from typing import TYPE_CHECKING, Final, cast
 
 from flowplane_engine.core.partitioning import FIRST_PARTITION
-from flowplane_engine.core.records.requests import AddDecisions
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
-from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.node.gateway.own_protocol import DeployedVersions, PreviewedDeployment
 from flowplane_engine.node.gateway.protocol import gateway
 from flowplane_engine.node.gateway.statuses import with_statuses
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.node.view_host.connector_support import SWITCHED_OFF, uses_connectors
 from flowplane_engine.previews import schemas
+from flowplane_engine.previews.bundles import choose_dialect, collect_bundle, read_deployed, runs_as_camunda7
 from flowplane_engine.previews.changes import show_text
 from flowplane_engine.previews.instances import MigrationCheck
 from flowplane_engine.previews.preview import Previewer
 from flowplane_engine.protocol.refusals import Refused, RpcStatus
 from flowplane_engine.protocol.requests import Scope
-from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Process, Router
+from flowplane_engine.protocol.routes.declaration import FIRST_RESOURCES, Process, Router, Since
 
 if TYPE_CHECKING:
     from flowplane_engine.node.partitions.node import Node
@@ -61,7 +60,9 @@ async def deploy_models(
     files = _decode(body.files)
     choice = DialectChoice(body.dialect or "")
     if body.dry_run:
-        return await _preview(request, files, choice)
+        return await _preview(request, files, choice, problems_only=body.problems_only)
+    if body.problems_only:
+        raise Refused("`problems_only` needs a dry run. Nothing was deployed.")
     call = PreviewedDeployment(list(files.items()), body.preview_id, choice)
     try:
         deployed = cast("DeployedVersions", await with_statuses(request.handlers["DeployPreviewed"])(call))
@@ -93,25 +94,9 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
     """
     key = request.key
     state = (await _catch_up(request.node)).engine.state
-    if key not in state.catalogue.deployed:
-        detail = f"No process, DMN file or form with the key {key} is deployed."
-        raise Refused(detail, HTTPStatus.NOT_FOUND, "NOT_FOUND")
+    name, content = read_deployed(state, key)
     kind, model_id, version = state.catalogue.deployed[key][0]
-    is_camunda7 = False
-    if kind is ResourceKind.PROCESS:
-        row = state.processes.read_row(key)
-        name = row.resource_name or f"{model_id}.bpmn"
-        content = row.xml
-        is_camunda7 = row.is_camunda7
-        if _CONNECTOR in content.replace(b"\0", b""):
-            request.require(Scope.WRITE)
-    elif isinstance(resource := state.resources.by_key[key], AddDecisions):
-        name = resource.resource_name or f"{model_id}.dmn"
-        is_camunda7 = resource.is_camunda7
-        content = resource.content
-    else:
-        name = f"{model_id}.form"
-        content = resource.content
+    _check_may_read(request, schemas.KINDS[kind], content)
     other = state.catalogue.find_latest(kind, model_id, without=key)
     return {
         "kind": schemas.KINDS[kind],
@@ -121,9 +106,21 @@ async def get_resource(request: GatewayRequest) -> schemas.ResourceFile:
         "is_latest": key > other,
         "latest_other_version": state.catalogue.identify(other)[1] if other else None,
         "file_name": name,
-        "is_camunda7": is_camunda7,
+        "is_camunda7": runs_as_camunda7(state, key),
         "content_base64": b64encode(content).decode(),
     }
+
+
+@route("GET", "resources/{resource_key}/bundle", since=Since("1.8.0", "cannot pass its models to another cluster"))
+async def get_bundle(request: GatewayRequest) -> schemas.Bundle:
+    """Read the files of a version and of all that it calls.
+
+    These are the versions that an instance would use now. A process with connectors also needs `workflows:write`.
+    """
+    files, omissions = collect_bundle((await _catch_up(request.node)).engine.state, request.key)
+    for content, file in files.items():
+        _check_may_read(request, file["kind"], content)
+    return {"files": list(files.values()), "omissions": omissions, "dialect": choose_dialect(files)}
 
 
 @route("DELETE", "resources/{resource_key}", credential_needs=Scope.WRITE_MODELS)
@@ -134,6 +131,11 @@ async def delete_resource(request: GatewayRequest) -> schemas.DeletedResource:
     """
     await request.handlers["DeleteResource"](gateway.DeleteResourceRequest(resourceKey=request.key))
     return {"resource_key": str(request.key)}
+
+
+def _check_may_read(request: GatewayRequest, kind: str, content: bytes) -> None:
+    if kind == "process" and _CONNECTOR in content.replace(b"\0", b""):
+        request.require(Scope.WRITE)
 
 
 def _decode(files: list[schemas.DeploymentFile]) -> dict[str, bytes]:
@@ -162,7 +164,7 @@ async def _catch_up(node: Node) -> Partition:
 
 
 async def _preview(
-    request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice
+    request: GatewayRequest, files: dict[str, bytes], choice: DialectChoice, *, problems_only: bool
 ) -> schemas.DeploymentPreview:
     node = request.node
     previewer = Previewer(files, choice)
@@ -174,10 +176,11 @@ async def _preview(
             previewer.warn(name, [SWITCHED_OFF])
     first = await _catch_up(node)
     previewer.plan(first.engine, first.memory_limits.find_common_format())
-    is_complete = await _check_instances(node, previewer)
+    is_complete = not problems_only and await _check_instances(node, previewer)
     for _, result in previewer.targets.values():
         result["is_complete"] = is_complete
-    await loop.run_in_executor(_READER, previewer.compare)
+    if not problems_only:
+        await loop.run_in_executor(_READER, previewer.compare)
     return previewer.result
 
 

@@ -66,7 +66,7 @@ def store_draft(request: _Request, body: schemas.DraftUpload) -> schemas.ModelDr
         raise Refused("The body is not valid: `content_base64` is not base64.") from None
     draft = StoredDraft(body.name, body.file_type, content, request.view.follower.progress.now)
     present = request.view.drafts.listed.get(request.name)
-    if present and present["etag"] == draft.describe(request.name)["etag"]:
+    if present and present["etag"] == draft.etag:
         return present
     request.check_etag(present["etag"] if present else None)
     if present and not request.if_match:
@@ -87,7 +87,7 @@ def rename_draft(request: _Request, body: schemas.DraftName) -> schemas.ModelDra
 @route("DELETE", "drafts/{draft_id}", checks_etag=True, credential_needs=Scope.WRITE_MODELS)
 def delete_draft(request: _Request) -> None:
     """Delete a draft."""
-    request.check_etag(_find(request).describe(request.name)["etag"])
+    request.check_etag(_find(request).etag)
     with writing("drafts"):
         request.view.drafts.write(request.name, None)
 

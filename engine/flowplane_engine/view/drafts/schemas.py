@@ -1,10 +1,11 @@
 """The requests and responses about drafts."""
 
 from datetime import datetime
-from typing import Annotated, Final, Literal, TypeAlias, TypedDict
+from typing import Annotated, Final, Literal, NotRequired, TypeAlias, TypedDict
 
 import msgspec
 
+from flowplane_engine.previews.schemas import CallableModel
 from flowplane_engine.protocol.types import Input, about
 
 MAX_DRAFT_BYTES: Final = 2 * 2**20
@@ -34,6 +35,8 @@ class ModelDraft(TypedDict):
     size: int
     changed_at: datetime
     etag: str
+    sha256: NotRequired[Annotated[str, about("Of its content, from engine 1.8.0 on.")]]
+    models: NotRequired[Annotated[list[CallableModel], about("The first 100, from engine 1.8.0 on.")]]
 
 
 class DraftFile(ModelDraft):

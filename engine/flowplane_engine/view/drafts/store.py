@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import hashlib
 from typing import TYPE_CHECKING
 
 import msgspec
 
+from flowplane_engine.previews.contents import list_models
 from flowplane_engine.protocol.messages import DRAFTS_FOLDER
 from flowplane_engine.protocol.routes.changes import make_etag
 from flowplane_engine.support.times import to_datetime
@@ -23,15 +25,22 @@ class StoredDraft(msgspec.Struct, frozen=True):
     content: bytes
     changed_at: int
 
+    @property
+    def etag(self) -> str:
+        """A digest, so that a repeated request is no change."""
+        return make_etag((self.name, self.file_type, self.content))
+
     def describe(self, draft_id: str) -> ModelDraft:
-        """Return all but the content. The ETag is a digest, so a repeated request is no change."""
+        """Return all but the content."""
         return {
             "id": draft_id,
             "name": self.name,
             "file_type": self.file_type,
             "size": len(self.content),
             "changed_at": to_datetime(self.changed_at),
-            "etag": make_etag((self.name, self.file_type, self.content)),
+            "etag": self.etag,
+            "sha256": hashlib.sha256(self.content).hexdigest(),
+            "models": list_models(self.content, is_form=self.file_type == "form"),
         }
 
 

@@ -32,6 +32,7 @@ from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
 from flowplane_engine.view.actions.repairs.variable_previews import preview_changes, refuse_stale_change
 from flowplane_engine.view.history.follower import ViewState
 from flowplane_engine.view.history.tables.rows import read_rows
+from flowplane_engine.view.queries.business_keys import show_business_keys
 from flowplane_engine.view.queries.instances import select_incidents, select_instances
 from flowplane_engine.view.queries.interventions import record_repair
 from flowplane_engine.view.queries.listing import Listing
@@ -233,7 +234,9 @@ def list_outcomes(request: RepairRequest, query: schemas.OutcomeQuery) -> Page[s
     listing = Listing("repair_items", ("instance", "rowid"))
     listing.require("repair = ?", request.key)
     listing.filter_any(_OUTCOME, query.state)
-    return listing.read(request.database, query, _ITEM)
+    page: Page[schemas.Outcome] = listing.read(request.database, query, _ITEM)
+    show_business_keys(request, page["items"])
+    return page
 
 
 @route("POST", "repairs/{repair_id}/stop")

@@ -85,6 +85,7 @@ class Outcome(TypedDict):
     """What a repair has done to one instance."""
 
     instance_key: str
+    business_key: NotRequired[Annotated[str | None, about("Needs `variables:read` and the engine 1.8.0.")]]
     state: str
     message: str | None
 

@@ -40,6 +40,7 @@
     return fetch(`${form.dataset.drafts}/${(draft.id ??= makeId())}/save`, { method: "POST", body, ...options });
   };
 
+  const otherTabs = new BroadcastChannel("draft-saved");
   let copyCount = 0;
   const store = async () => {
     const [count, file] = [changeCount, await writeFile()];
@@ -47,6 +48,7 @@
     if (response.status === 412) {
       [draft.id, draft.etag, copyCount] = [null, null, copyCount + 1];
       nameField.value = `${nameOf().slice(0, nameField.maxLength - 7)} (copy)`;
+      lastName = nameOf();
       response = await post(file);
     }
     const answer = await response.json().catch(() => ({}));
@@ -56,6 +58,7 @@
     [draft.etag, savedCount] = [answer.etag, count];
     byId("editor-copied").hidden = !copyCount;
     history.replaceState(null, "", `?draft=${draft.id}`);
+    otherTabs.postMessage(location.href);
   };
 
   const schedule = () => {
@@ -86,7 +89,16 @@
     state.textContent = "Unsaved changes";
     schedule();
   };
-  const finishTyping = () => library?.openLabel()?.complete();
+  let lastName = draft.name;
+  const passOnName = () => {
+    if (!library || lastName === nameOf()) return;
+    library.rename(lastName, nameOf());
+    lastName = nameOf();
+  };
+  const finishTyping = () => {
+    library?.openLabel()?.complete();
+    passOnName();
+  };
 
   const saveNow = () => {
     finishTyping();
@@ -102,6 +114,7 @@
   };
 
   nameField.addEventListener("input", noteChange);
+  nameField.addEventListener("change", passOnName);
   byId("editor-save").addEventListener("click", saveNow);
   for (const action of ["undo", "redo"]) byId(`editor-${action}`).addEventListener("click", () => library.commands()[action]());
   document.addEventListener("keydown", (event) => {
@@ -152,12 +165,26 @@
     save();
   });
 
+  const writeCheck = async () => {
+    const body = new FormData();
+    body.set("csrfmiddlewaretoken", readToken());
+    body.set("files", await writeFile());
+    return body;
+  };
+  let checkAgain = null;
+  otherTabs.addEventListener("message", () => document.hidden || checkAgain?.());
   const onChange = () => {
     isEdited = true;
     noteChange();
+    checkAgain?.();
   };
   try {
-    library = await editorLibraries[draft.file_type](decode(original), onChange, draft);
+    const text = decode(original);
+    const marked = draft.is_camunda7 ? readDialect(text).markAsCamunda7() : text;
+    library = await editorLibraries[draft.file_type](marked, onChange, draft);
+    isEdited ||= marked !== text;
+    checkAgain = watchProblems(library, writeCheck);
+    if (library.product) Object.assign(byId("editor-dialect"), { hidden: false, textContent: `${library.product} model` });
     for (const button of form.querySelectorAll("button")) button.disabled = false;
     byId("editor-warnings").hidden = !library.warnings?.length;
     byId("editor-warnings").lastElementChild.textContent = library.warnings?.map((it) => it.message).join("\n");

@@ -1,0 +1,26 @@
+import asyncio
+import os
+
+from pyzeebe import Job, ZeebeWorker, create_oauth2_client_credentials_channel
+
+
+def handle(job: Job) -> dict[str, object]:
+    # Do the work here, and return the variables to set. An exception fails the job.
+    print(job.key, job.variables)
+    return {}
+
+
+async def main() -> None:
+    channel = create_oauth2_client_credentials_channel(
+        grpc_address=os.environ["ZEEBE_ADDRESS"],
+        client_id=os.environ["ZEEBE_CLIENT_ID"],
+        client_secret=os.environ["ZEEBE_CLIENT_SECRET"],
+        authorization_server=os.environ["ZEEBE_AUTHORIZATION_SERVER_URL"],
+        audience=os.environ["ZEEBE_TOKEN_AUDIENCE"],
+    )
+    worker = ZeebeWorker(channel)
+    worker.task(task_type="JOB_TYPE")(handle)
+    await worker.work()
+
+
+asyncio.run(main())
