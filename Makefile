@@ -304,6 +304,9 @@ bench-events: setup-servers #: Measure outside events, their graph and tracing a
 bench-releases: setup-development #: Compare intake, CPU and memory with engine 1.7.0, and measure a backup (git history; 6 minutes; ARGS='--beside=COMMIT --only costs')
 	@$(BIN)/python -m tools.bench.releases $(ARGS)
 
+bench-job-limits: setup-development #: Check on three nodes that job limits hold and are used, also through a failover (3 minutes)
+	@PYTHONPATH=engine $(BIN)/python -m tools.bench.engine_inside.job_limits $(ARGS)
+
 bench-billing: setup-development #: Measure the invoice run and the storage of usage against their targets (N=10000: invoices)
 	@$(BIN)/python -m tools.bench.billing $(N)
 

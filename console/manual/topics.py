@@ -17,6 +17,8 @@ TOPICS = {
     "docs/build/clients.md": ("cluster_connect", "cluster_revoke", "credential", "secret"),
     "docs/build/encrypted-variables.md": ("view_decoder",),
     "docs/build/documents.md": ("view_documents",),
+    "docs/build/flow-control.md": ("view_job_limit",),
+    "docs/build/cluster-variables.md": ("view_cluster_variables", "view_cluster_variable"),
     "docs/build/limits.md": ("view_limits", "view_pause", "view_resume", "view_cancel", "view_delete_messages"),
     "docs/integrate/connectors.md": ("view_connector",),
     "docs/integrate/events.md": ("view_received_events",),

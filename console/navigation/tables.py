@@ -72,6 +72,7 @@ _MODELS = (
         "Deployments", "view_deployments", _READ, also=("view_deploy", "view_resource"), keywords="upload versions"
     ),
     NavPage("Drafts", "view_drafts", _READ, also=("view_draft", "view_editor"), keywords="editor modeler modeller"),
+    NavPage("Cluster variables", "view_cluster_variables", Permission.VARIABLES_READ, also=("view_cluster_variable",)),
 )
 _INSTANCES = (
     NavPage(
@@ -81,7 +82,7 @@ _INSTANCES = (
         also=("view_instance", "view_start", "view_step", "view_repair_new", "view_decoder"),
         finder="Instances",
     ),
-    NavPage("Jobs and workers", "view_jobs", _READ, also=("view_job",)),
+    NavPage("Jobs and workers", "view_jobs", _READ, also=("view_job",), keywords="rate limit concurrency"),
     NavPage("Messages", "view_messages", _READ, also=("view_delete_messages", "view_publish"), section="Messages"),
     NavPage("Subscriptions", "view_subscriptions", _READ, section="Messages", keywords="signals"),
     NavPage("Timers", "view_timers", _READ),

@@ -6,10 +6,10 @@ from django.urls import path
 
 from console.views import finder
 from console.workflows import controls, counts, erasures, model_forms, overview, summaries, uploads
-from console.workflows.instances import business_keys, decoder, instance_download, instances, lists
+from console.workflows.instances import business_keys, decoder, instance_download, instances, job_limits, lists
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, sources
 from console.workflows.manual_actions import publishing, sample_shop, starts, waiting_steps
-from console.workflows.modelling import decisions, deployments, drafts, resources, workers
+from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
 from console.workflows.repairs import repairs
 from console.workflows.tasks import task_lists, task_page
 
@@ -73,6 +73,10 @@ urlpatterns = [
     path(f"{_VIEW}/resources/<int:key>/file", resources.download, name="view_resource_download"),
     path(f"{_VIEW}/resources/<int:key>/promote", resources.promote, name="view_resource_promote"),
     path(f"{_VIEW}/resources/<int:key>/delete", resources.delete, name="view_resource_delete"),
+    path(f"{_VIEW}/job-limit", job_limits.edit, name="view_job_limit"),
+    path(f"{_VIEW}/cluster-variables", cluster_variables.show_all, name="view_cluster_variables"),
+    path(f"{_VIEW}/cluster-variables/edit", cluster_variables.edit, name="view_cluster_variable_edit"),
+    path(f"{_VIEW}/cluster-variables/delete", cluster_variables.delete, name="view_cluster_variable_delete"),
     path(f"{_VIEW}/limits", controls.limits, name="view_limits"),
     path(f"{_VIEW}/limits/change", controls.limits_change, name="view_limits_change"),
     path(f"{_VIEW}/documents", uploads.document_list, name="view_documents"),

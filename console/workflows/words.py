@@ -141,8 +141,9 @@ def token_reason(token: Json) -> str:
         return f"Worker “{token['worker']}” has the job" if token["worker"] else "A worker has the job"
     if wait["state"] == "retrying":
         return f"Waits for a retry: {headline(token['failure'])}" if token["failure"] else "Waits for a retry"
+    awaited = "the job limit of" if wait.get("waits_for_limit") else "a worker for"
     return {
-        "job": f"Waits for a worker for “{wait['name']}”",
+        "job": f"Waits for {awaited} “{wait['name']}”",
         "message": f"Waits for the message “{wait['name']}” with the key “{wait['correlation_key']}”",
         "signal": f"Waits for the signal “{wait['name']}”",
     }.get(wait["kind"], f"Waits for a {wait['kind']}")

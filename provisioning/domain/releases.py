@@ -48,6 +48,7 @@ class Feature(Enum):
     SETTING_SECRETS = auto()  # a secret can be marked as a setting, which connectors do not mask
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
     HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
+    JOB_LIMITS = auto()
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
 
@@ -123,6 +124,7 @@ TABLE = (
             Feature.SETTING_SECRETS,
             Feature.IDEMPOTENCY_KEYS,
             Feature.HTTP_BASIC,
+            Feature.JOB_LIMITS,
             Feature.FORM_RULES,
             Feature.CHECKED_VARIABLES,
         ),

@@ -128,6 +128,14 @@ RULES = {
     "delete_monitor": Rule("cluster.monitor_deleted", "Deleted a monitor", needs=_READ),
     "store_monitor_model": Rule("cluster.monitor_model_stored", "Uploaded a monitor’s model", needs=_READ),
     "delete_monitor_model": Rule("cluster.monitor_model_deleted", "Removed a monitor’s model", needs=_READ),
+    "set_job_limit": Rule("cluster.job_limit_set", "Set a job limit"),
+    "delete_job_limit": Rule("cluster.job_limit_deleted", "Removed a job limit"),
+    "store_cluster_variable": Rule(
+        "cluster.variable_stored", "Saved a cluster variable", needs=Permission.MODELS_WRITE
+    ),
+    "delete_cluster_variable": Rule(
+        "cluster.variable_deleted", "Deleted a cluster variable", needs=Permission.MODELS_WRITE
+    ),
     # A higher limit lifts a guard.
     "set_engine_limits": Rule("cluster.limits_changed", "Changed a cluster’s limits", needs=Permission.CLUSTERS_DELETE),
     "change_retention": Rule(

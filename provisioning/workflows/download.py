@@ -37,7 +37,7 @@ _LISTS = (
     *("incidents", "jobs", "timers", "subscriptions", "messages", "events", "repairs", "alerts", "erasures"),
     *("webhooks", "exports", "sources", "monitors", "secrets", "documents", "sender-keys"),
 )
-_SETTINGS = ("retention", "limits", "connectors")
+_SETTINGS = ("retention", "limits", "connectors", "job-limits", "cluster-variables")
 _INSTANCE_COLUMNS = {
     "Instance": "key",
     "Business key": "business_key",

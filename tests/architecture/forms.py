@@ -39,6 +39,12 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/view/erasures/new": {"business_key": "nobody", "confirmed": 0},
     "/clusters/<uuid:cluster_id>/view/exports/<slug:export_id>/edit": {"format": "single"},
     "/clusters/<uuid:cluster_id>/view/publish": {"name": "other", "time_to_live_seconds": 0},
+    "/clusters/<uuid:cluster_id>/view/job-limit": {"type": "pay", "concurrent_jobs": 1},
+    "/clusters/<uuid:cluster_id>/view/cluster-variables/edit": {
+        "name": "orders",
+        "value": "1",
+        "expected_version": "any",
+    },
     "/clusters/<uuid:cluster_id>/view/broadcast": {"name": "other"},
     "/clusters/<uuid:cluster_id>/view/secrets/new": {"name": "KEY", "value": "hidden"},
     "/clusters/<uuid:cluster_id>/view/retention/change": {

@@ -65,6 +65,10 @@ def prepare_cluster(acorns: TenantResources, route: Route, engine: ViewEngine, m
             ids |= engine.find_wait(engine.start("orders"), "timer" if action == "trigger" else "job")
         if "draft_id" in route.pattern:
             ids |= engine.add_draft()
+        if "job-limit" in route.pattern:
+            engine.request("POST", "/view/v1/job-limits", json={"type": "pay", "concurrent_jobs": 9})
+        if "cluster-variables" in route.pattern:
+            engine.request("POST", "/view/v1/cluster-variables", json={"name": "orders", "value": "0"})
         if "secret_name" in route.pattern:
             engine.request("PUT", "/view/v1/secrets/KEY", json={"value": "hidden"})
         if "sender_key_id" in route.pattern:

@@ -55,6 +55,7 @@ def test_from_the_overview_to_a_repaired_instance(stack, tmp_path):
             checker.check()
         assert_list_reports_changes_without_moving(ada, checker, shop, cluster)
         delete_a_document(ada, checker, shop, cluster)
+        limit_jobs_and_edit_a_cluster_variable(ada, checker, cluster)
         walk_monitors(ada, checker, shop, cluster_id, tmp_path)
         assert ada.errors == []
         ada.open(f"{cluster}/view/instances/1")
@@ -125,6 +126,27 @@ def select_rows(ada, checker, cluster):
     page.get_by_role("button", name="Retry").click()
     expect(page.get_by_role("heading", level=1)).to_have_text("Retry 1 instance")
     ada.open(cluster)
+
+
+def limit_jobs_and_edit_a_cluster_variable(ada, checker, cluster):
+    page = ada.page
+    ada.open(f"{cluster}/view/job-limit")
+    page.get_by_label("Job type").fill("call-mainframe")
+    page.get_by_label("Concurrent jobs").fill("5")
+    checker.check()
+    page.get_by_role("button", name="Save limit").click()
+    expect(page.get_by_text("5 at once")).to_be_visible()
+    checker.check()
+    ada.open(f"{cluster}/view/cluster-variables/edit")
+    page.get_by_label("Name", exact=True).fill("PAYMENT_URL")
+    page.get_by_label("Value").fill(f'"https://payments.example.com/{"long" * 30}"')
+    checker.check()
+    page.get_by_role("button", name="Save variable").click()
+    expect(delete := page.get_by_role("link", name="Delete PAYMENT_URL")).to_be_visible()
+    checker.check()
+    delete.click()
+    expect(page.get_by_role("button", name="Delete variable")).to_be_visible()
+    checker.check()
 
 
 def delete_a_document(ada, checker, shop, cluster):

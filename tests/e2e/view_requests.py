@@ -33,6 +33,9 @@ CONSOLE_PAGES = (
     "editor?new=bpmn",
     "limits",
     "limits/change",
+    "job-limit?type={job_type}",
+    "cluster-variables",
+    "cluster-variables/edit",
     "start",
     "start?like={instance_key}",
     "publish?name={message_name}&key={correlation_key}",
@@ -112,6 +115,8 @@ QUESTIONS = (
     "jobs?type={job_type}&worker={worker_name}",
     "instances?message={request_text}",
     "job-types",
+    "job-limits",
+    "cluster-variables",
     "resources?name={process_id}",
     "instances/{instance_key}/waits",
     "awaited-events?name={message_name}",
@@ -326,6 +331,14 @@ class ViewRequests:
         assert self.submit("documents/delete", id=text, confirmed="yes")
         self._request_erasure(200, "erasures?dry_run=true", {"documents": [text]})
         self.expect(400, "PATCH", "limits", {"chain_steps": text})
+        self.expect(200, "POST", "job-limits", {"type": text, "concurrent_jobs": 1})
+        assert self.submit("job-limit?type={request_text}", jobs_per_second="2")
+        self.expect(200, "POST", "job-limits/deletion", {"type": text})
+        self.expect(200, "POST", "cluster-variables", {"name": text, "value": f'"{text}"'})
+        assert self.submit("cluster-variables/edit?name={request_text}", value=f'["{text}"]', expected_version="any")
+        assert text in self._customer.page(self._address("cluster-variables"))
+        assert self.submit("cluster-variables/delete?name={request_text}")
+        self.expect(404, "POST", "cluster-variables/deletion", {"name": text})
 
     def alert(self):
         """Create a webhook at an address that the view refuses to connect to, then test, replay and remove it."""

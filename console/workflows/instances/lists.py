@@ -5,6 +5,7 @@ from __future__ import annotations
 from django.http import HttpResponse
 from django.views.decorators.http import require_GET
 
+from console.workflows.instances.job_limits import add_limits
 from console.workflows.page import Json, ViewPage, view_page
 from provisioning.domain.releases import Feature, supports
 
@@ -21,7 +22,8 @@ def jobs(page: ViewPage) -> HttpResponse:
     context = _read(
         page, "jobs", "type", "state", "worker", "process", "message", user_tasks="excluded" if hides_tasks else ""
     )
-    return page.render_list("jobs", context | {"types": types}, types, context["found"])
+    context |= add_limits(page, types)
+    return page.render_list("jobs", context, context["types"], context["found"])
 
 
 @require_GET

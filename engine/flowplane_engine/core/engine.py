@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from msgspec.structs import replace
 
 from flowplane_engine.core.commands import attachments, task_work
+from flowplane_engine.core.commands.cluster_variables import change_variable
 from flowplane_engine.core.commands.controls import change_controls, purge_log
 from flowplane_engine.core.commands.deletions import delete_resource
 from flowplane_engine.core.commands.deployments import CheckedFiles, Deployed, DeploymentPlan, Model
@@ -34,6 +35,7 @@ from flowplane_engine.core.records.events import (
     Step,
 )
 from flowplane_engine.core.records.freeze import Freeze
+from flowplane_engine.core.records.requests import ClusterVariable, JobAmount
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.formats import CONTROLS_FORMAT, LATEST_FORMAT, require_format
 from flowplane_engine.core.tables.instances import (
@@ -114,6 +116,16 @@ class Engine(EngineBase):
         """Change some of the `Limits` of `core.limits.memory_limits`. A value of 0 restores the default."""
         change_controls(self._tokens, replace(self.state.controls, **limits), max_format)
 
+    def set_job_limit(self, job_type: str, limit: JobAmount, max_format: int = LATEST_FORMAT) -> None:
+        """Limit a job type in the whole cluster, or remove its limit with `NO_JOBS`."""
+        self._job_limits.set_limit(job_type, limit, max_format)
+
+    def change_cluster_variable(
+        self, variable: ClusterVariable, expected_version: str = "", max_format: int = LATEST_FORMAT
+    ) -> ClusterVariable:
+        """Set or delete a cluster variable, and return it."""
+        return change_variable(self._tokens, variable, expected_version, max_format)
+
     def change_freeze(self, freeze: Freeze, max_format: int = LATEST_FORMAT) -> None:
         """Record that the partition is frozen for a move, or no longer is. The node runs no other command between."""
         require_format(self._tokens, CONTROLS_FORMAT, max_format)
@@ -129,7 +141,9 @@ class Engine(EngineBase):
         """Evaluate a decision by its key, or else its latest version. The last result is the evaluation's key."""
         decision = self._deployments.find_decision(decision_id, decision_key)
         variables, types = detach_types(variables)
-        evaluation = evaluate(decision, Context(read_dates(decode_json(variables), types or {}), self.state.now))
+        given = read_dates(decode_json(variables), types or {})
+        context = Context(given, self.state.now, self.state.cluster_variables.platform)
+        evaluation = evaluate(decision, context)
         return decision, evaluation, record_evaluation(self._tokens, 0, decision, evaluation)
 
     # Process instances ----------------------------------------------------------------------------------------------

@@ -6,6 +6,7 @@ from io import BytesIO
 from typing import TYPE_CHECKING, Self, assert_never
 
 from flowplane_engine.core.commands.added_partitions import add_partition, adopt_partition
+from flowplane_engine.core.commands.cluster_variables import adopt_variables
 from flowplane_engine.core.commands.controls import adopt_controls
 from flowplane_engine.core.commands.deletions import adopt_deletion
 from flowplane_engine.core.commands.deployments import Deployments
@@ -18,6 +19,7 @@ from flowplane_engine.core.flow.command_limits import (
     start_slice,
 )
 from flowplane_engine.core.flow.tokens import FinishedInstance, Tokens
+from flowplane_engine.core.limits.job_limits import JobLimits
 from flowplane_engine.core.migration.migrator import Migrator
 from flowplane_engine.core.records import requests
 from flowplane_engine.core.records.events import (
@@ -62,7 +64,8 @@ class EngineBase:
         self._ad_hoc = AdHocSubprocesses(self._tokens)
         self._execution = Execution(self._tokens, self._catcher, self._messages, self._conditions, self._ad_hoc)
         self._deployments = Deployments(self._tokens, self._catcher)
-        self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc)
+        self._job_limits = JobLimits(self._tokens)
+        self._jobs = Jobs(self._tokens, self._catcher, self._ad_hoc, self._job_limits)
         self._modifier = Modifier(self._tokens)
         self._migrator = Migrator(self._tokens, self._catcher, self._execution)
         self._due_items = DueItems(self._tokens, self._catcher, self._messages, self._conditions, self._execution)
@@ -135,7 +138,10 @@ class EngineBase:
 
     def next_due(self) -> int | None:
         """Return when the next item is due, in ms since 1970. The result may be too early."""
-        return self._due_items.find_next()
+        due = self._due_items.find_next()
+        if self.state.limited_jobs and (freed_at := self._job_limits.find_next()):
+            return min(due or freed_at, freed_at)
+        return due
 
     def process_due(self) -> None:
         """Process due timers, deadlines, backoffs, postponed steps and message expiries.
@@ -145,6 +151,7 @@ class EngineBase:
         Raises:
             DueItemFailed: an item failed partway.
         """
+        self._job_limits.note_wakeup()
         self._due_items.process()
 
     def set_aside(self, failure: DueItemFailed | ReceiptFailed) -> None:
@@ -185,6 +192,11 @@ class EngineBase:
         self._tokens.emit(RequestReceived(sender, number))
         for request in repeated:
             self._fulfil(request)
+        self._job_limits.settle(repeats=True)
+
+    def settle_job_limits(self) -> bool:
+        """Ask for shares of job limits, or give them back. Call this after handing out jobs, until it returns False."""
+        return self._job_limits.settle()
 
     def _fulfil(self, request: requests.PartitionRequest) -> None:
         match request:
@@ -209,6 +221,12 @@ class EngineBase:
                 adopt_controls(self._tokens, request)
             case requests.AddPartition():
                 adopt_partition(self._tokens, request)
+            case requests.GrantShare():
+                self._job_limits.adopt(request)
+            case requests.ReportShare():
+                self._job_limits.take_report(request)
+            case requests.SetClusterVariables():
+                adopt_variables(self._tokens, request)
             case _:
                 assert_never(request)
 

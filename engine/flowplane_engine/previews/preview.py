@@ -15,6 +15,7 @@ from flowplane_engine.core.tables.files import Form, read_form_tag, read_models
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Process, ResourceKind
+from flowplane_engine.languages.bpmn.missing_values import drop_provided
 from flowplane_engine.languages.bpmn.reader import ModelError
 from flowplane_engine.languages.bpmn.warnings import MAX_WARNINGS, MORE_WARNINGS, ModelWarning, WarningCode
 from flowplane_engine.languages.dmn.model import DecisionFile
@@ -94,7 +95,7 @@ class Previewer:
                 self.warn(name, warn_of_missing(state, model, self._tags))
             elif isinstance(model, DecisionFile):
                 self.warn(name, _warn_of_moves(state, model))
-            self.warn(name, model.warnings)
+            self.warn(name, drop_provided(model.warnings, state.cluster_variables.platform))
         self.result["calls"] = list(islice(self._list_calls(state), _MAX_CALLS))
 
     def _list_calls(self, state: State) -> Iterator[CalledModel]:

@@ -8,6 +8,7 @@ from typing import Final, TypeAlias
 
 import msgspec
 
+from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.protocol.connectors import ReadModels
 from flowplane_engine.protocol.entries import Mark, ReadEntries, Replica, WriteEntries
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
@@ -158,6 +159,8 @@ class Progress(msgspec.Struct, tag="Progress"):
         nodes_with_old_data: those that keep files which no erasure can rewrite.
         sealed_for: the number of the freeze during which the view must change and send nothing, or 0.
         models: changes whenever a process is deployed or deleted.
+        at_limit: the job types whose limits are used up.
+        cluster_variables: None if the view has them already.
     """
 
     now: int
@@ -180,6 +183,8 @@ class Progress(msgspec.Struct, tag="Progress"):
     sealed_for: int = 0
     models: tuple[int, int] = (0, 0)
     runs_connectors_by_default: bool = False
+    at_limit: tuple[str, ...] = ()
+    cluster_variables: list[ClusterVariable] | None = None
 
 
 class Tracing(msgspec.Struct, frozen=True):

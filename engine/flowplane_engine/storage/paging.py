@@ -40,7 +40,7 @@ LOG_BYTES_BETWEEN: Final = 2 * MEGABYTE
 _JOURNAL_BYTES: Final = 16 * MEGABYTE
 
 
-class Checkpoint(msgspec.Struct, tag=1):
+class Checkpoint(msgspec.Struct, tag=2):
     """Raise the tag when pages or entries change their layout. Other releases then rebuild the file.
 
     Attributes:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Final
 import msgspec
 
 from flowplane_engine.core.records.freeze import FROZEN_REASON
+from flowplane_engine.core.records.requests import ClusterVariable
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import Models, ReadModels
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
@@ -67,6 +68,7 @@ class ViewProcess:
     async def run(self, connection: socket.socket) -> None:
         """Run until the node closes the connection."""
         self._started: asyncio.Future[View] = asyncio.get_running_loop().create_future()
+        self._cluster_variables: list[ClusterVariable] = []
         self._has_progress = asyncio.Event()
         self._is_chosen = asyncio.Event()
         self._is_active = asyncio.Event()
@@ -168,6 +170,10 @@ class ViewProcess:
 
     def _follow(self, progress: Progress | None) -> Progress:
         assert progress is not None
+        # The node sends the variables only once, which may be before the follower exists.
+        if progress.cluster_variables is None:
+            progress.cluster_variables = self._cluster_variables
+        self._cluster_variables = progress.cluster_variables
         self._progress = progress
         self._has_progress.set()
         if progress.is_active:

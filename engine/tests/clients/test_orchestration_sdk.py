@@ -302,3 +302,22 @@ def test_a_batch_names_the_files_that_it_has_not_stored(client):
     assert [(it.file_name, it.status) for it in result.failed_documents] == [("old.txt", 400)]
     (created,) = result.created_documents
     assert (created.store_id, client.get_document(created.document_id).payload.read()) == ("aws", SCAN)
+
+
+def test_cluster_variables(client):
+    new = models.CreateClusterVariableRequest.from_dict({"name": "sdk", "value": {"a": 1}, "metadata": {"by": "ann"}})
+    change = models.UpdateClusterVariableRequest.from_dict({"value": {"a": 2}})
+    assert client.create_global_cluster_variable(data=new).value == '{"a":1}'
+    with pytest.raises(errors.ConflictError):
+        client.create_global_cluster_variable(data=new)
+    assert client.create_tenant_cluster_variable("<default>", data=new).tenant_id == "<default>"
+    assert client.update_tenant_cluster_variable("<default>", "sdk", data=change).metadata["by"] == "ann"
+    assert client.get_tenant_cluster_variable("<default>", "sdk").value == '{"a":2}'
+    assert client.get_global_cluster_variable("sdk").value == '{"a":1}'
+    query = {"filter": {"name": {"$like": "sd*"}}, "sort": [{"field": "value", "order": "DESC"}]}
+    found = client.search_cluster_variables(data=models.ClusterVariableSearchQueryRequest.from_dict(query))
+    assert [it.scope for it in found.items] == ["TENANT", "GLOBAL"]
+    client.delete_tenant_cluster_variable("<default>", "sdk")
+    client.delete_global_cluster_variable("sdk")
+    with pytest.raises(errors.NotFoundError):
+        client.update_global_cluster_variable("sdk", data=change)

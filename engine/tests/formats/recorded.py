@@ -19,6 +19,7 @@ from tests.languages.bpmn.build import (
     catch,
     condition,
     end,
+    job_priority,
     message,
     process,
     receive_task,
@@ -189,6 +190,21 @@ def leave_controls(node):
         client.request("POST", "processes/process/pause").raise_for_status()
 
 
+def leave_flow_control(node):
+    """Leave a limit of three jobs. A cluster variable and an activation are in a snapshot, and others in the log."""
+    task = service_task("call", inputs={"all": "=camunda.vars.env"}, extensions=job_priority("=rank"))
+    with ViewClient(node.port) as client:
+        client.deploy(process(start(), task, process_id="limited"))
+        limit = {"type": "call", "concurrent_jobs": 3, "jobs_per_second": 100}
+        client.request("POST", "job-limits", json=limit).raise_for_status()
+        for name, ranks in (("A", (1, 9)), ("B", (2, 8))):
+            assert node.request("/snapshot", "POST")[0] == 200
+            client.post("cluster-variables/global", name=name, value=name.lower())
+            for rank in ranks:
+                client.start("limited", rank=rank)
+            client.post("jobs/activation", type="call", timeout=CENTURY_MS, maxJobsToActivate=1)
+
+
 def record(version, folder):
     (data := folder / "data").mkdir()
     program = check_out(RECORDED_COMMITS[version], folder)
@@ -201,6 +217,8 @@ def record(version, folder):
                 leave_questions(node)
             if version == 5:
                 leave_controls(node)
+            if version == 6:
+                leave_flow_control(node)
             servers = [node.log_server()]
     else:
         with Cluster(data, program=program) as cluster:

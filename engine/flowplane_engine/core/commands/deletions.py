@@ -52,7 +52,8 @@ def delete_resource(tokens: Tokens, catcher: EventCatcher, key: int, max_format:
         previous = state.catalogue.find_latest(ResourceKind.PROCESS, model_id, without=key)
     waits = []
     if previous:
-        waits = _plan_return(catcher, state.processes[previous], state.now)
+        context = Context({}, state.now, state.cluster_variables.platform)
+        waits = _plan_return(catcher, state.processes[previous], context)
     require_format(tokens, CONTROLS_FORMAT, max_format, "Deletions of resources")
     for definition in filter(None, map(state.instances.get, (key, previous))):
         for wait in definition.waits:
@@ -78,13 +79,13 @@ def adopt_deletion(tokens: Tokens, key: int) -> None:
     tokens.emit(ResourceDeleted(key, is_in_use=count_users(state, key) > 0))
 
 
-def _plan_return(catcher: EventCatcher, process: Process, now: int) -> list[PlannedWait]:
+def _plan_return(catcher: EventCatcher, process: Process, context: Context) -> list[PlannedWait]:
     """Plan the timers and signals of a version that is the latest again."""
 
     def is_past(wait: PlannedWait) -> bool:
         """Return whether a wait is a timer for a past date, which has started its instance already."""
         event = wait(0, 0)
-        return isinstance(event, TimerStarted) and not event.repetitions and event.due <= now
+        return isinstance(event, TimerStarted) and not event.repetitions and event.due <= context.now_ms
 
     starts = [
         start
@@ -92,7 +93,7 @@ def _plan_return(catcher: EventCatcher, process: Process, now: int) -> list[Plan
         if start.event and start.event.type in (EventType.TIMER, EventType.SIGNAL)
     ]
     try:
-        return [wait for wait in catcher.plan_waits(starts, Context({}, now)) if not is_past(wait)]
+        return [wait for wait in catcher.plan_waits(starts, context) if not is_past(wait)]
     except (EvaluationError, CannotContinue) as error:
         reason = f"Version {process.version} would become the latest, but its start event cannot be evaluated: {error}."
         raise CommandRejected(RejectionCode.INVALID_STATE, f"{reason} Delete that version first.") from None

@@ -31,6 +31,7 @@ from flowplane_engine.core.tables.files import Form, read_models
 from flowplane_engine.languages.bpmn.cron import is_cron
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import Element, EventType, Process, ResourceKind
+from flowplane_engine.languages.bpmn.missing_values import drop_provided
 from flowplane_engine.languages.bpmn.problems import MAX_REPORT_CHARACTERS, shorten
 from flowplane_engine.languages.bpmn.reader import ModelError
 from flowplane_engine.languages.dmn.model import DecisionFile
@@ -133,6 +134,9 @@ class Deployments:
         if any(map(is_camunda7, models)):
             feature = "Models of Camunda 7"
             needed = FLOW_CONTROL_FORMAT
+        if any(isinstance(model, Process) and model.has_job_priorities for model in models):
+            needed = FLOW_CONTROL_FORMAT
+            feature = "Job priorities"
         check_format(self._state, needed, max_format, feature)
         return DeploymentPlan(changed, waits, needed)
 
@@ -142,7 +146,8 @@ class Deployments:
             of_forms = warn_of_forms(self._state, latest)
         else:
             of_forms = []
-        return Deployed(latest, name, [*of_forms, *model.warnings], is_new=latest.key > last_key)
+        warnings = drop_provided(model.warnings, self._state.cluster_variables.platform)
+        return Deployed(latest, name, [*of_forms, *warnings], is_new=latest.key > last_key)
 
     def _find_changed(self, read: list[tuple[str, Model]]) -> list[tuple[str, Model]]:
         """Return the models that get a new version, and bind the processes to their targets.
@@ -248,7 +253,7 @@ class Deployments:
 
     def _plan_start_events(self, resource_name: str, process: Process) -> list[PlannedWait]:
         """Evaluate a process's start events. Messages need no subscription: their names are stored on the process."""
-        context = Context({}, self._state.now)
+        context = Context({}, self._state.now, self._state.cluster_variables.platform)
         waits: list[PlannedWait] = []
         for start in process.start_events:
             assert start.event is not None

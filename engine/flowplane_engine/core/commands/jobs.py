@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from flowplane_engine.core.execution.ad_hoc import AdHocSubprocesses
     from flowplane_engine.core.flow.job_results import JobResult, PendingChange
     from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.limits.job_limits import JobLimits
     from flowplane_engine.core.waits.catching import EventCatcher
 
 # Characters of a worker's name that the log keeps, with each of its jobs.
@@ -39,21 +40,29 @@ MAX_WORKER_NAME_LENGTH = 256
 class Jobs:
     """The lifecycle of a job, from activation to completion."""
 
-    def __init__(self, tokens: Tokens, catcher: EventCatcher, ad_hoc: AdHocSubprocesses) -> None:
+    def __init__(self, tokens: Tokens, catcher: EventCatcher, ad_hoc: AdHocSubprocesses, limits: JobLimits) -> None:
+        self._limits = limits
         self._ad_hoc = ad_hoc
         self._tokens = tokens
         self._state = tokens.state
         self._catcher = catcher
 
     def activate(self, type_: str, limit: int, timeout_ms: int, worker: str) -> list[Job]:
-        """Activate up to `limit` jobs for a worker, oldest first."""
+        """Activate up to `limit` jobs for a worker, by priority and then oldest first, within their type's limit."""
         if (queue := self._state.ready_jobs.get(type_)) is None:
             return []
+        is_limited = type_ in self._state.limited_jobs
+        if is_limited:
+            limit = min(limit, self._state.count_available(type_, self._state.now))
+            if not limit:
+                return []
         if queue.paged:
             limit = self._state.pages.load_jobs(type_, limit)
         jobs = queue.list_first(limit)
         for job in jobs:
             self._tokens.emit(JobActivated(job.key, self._state.now + timeout_ms, worker[:MAX_WORKER_NAME_LENGTH]))
+        if is_limited and jobs:
+            self._limits.note_activation(type_, len(jobs))
         return jobs
 
     def complete(self, key: int, variables: bytes, result: JobResult, action: str) -> PendingChange | None:

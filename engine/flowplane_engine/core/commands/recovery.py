@@ -25,6 +25,8 @@ def repeat_requests(sender: State, receiver: int) -> Iterator[PartitionRequest]:
     if sender.partition == FIRST_PARTITION:
         yield from sender.list_definitions()
         yield from (make_addition(sender, count + 1) for count in range(sender.message_partitions, sender.partitions))
+    if receiver == FIRST_PARTITION:
+        yield from (share.report for share in sender.job_shares.own.values() if share.report)
     for wait in list_waits(sender):
         if isinstance(wait, MessageSubscription) and sender.find_remote_home(wait.correlation_key) == receiver:
             yield Subscribe(wait.key, wait.name, wait.correlation_key, wait.process_id, wait.is_once)

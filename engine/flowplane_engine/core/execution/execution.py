@@ -22,7 +22,7 @@ from flowplane_engine.core.flow.command_limits import (
 )
 from flowplane_engine.core.flow.joins import finish_complete_join
 from flowplane_engine.core.flow.juel_steps import JuelStep, end_interrupted
-from flowplane_engine.core.flow.mappings import apply_mappings, read_job_type, read_retries
+from flowplane_engine.core.flow.mappings import apply_mappings, read_job_priority, read_job_type, read_retries
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.limits.budgets import StepHeld
 from flowplane_engine.core.records.events import (
@@ -267,6 +267,7 @@ class Execution:
         assert job is not None
         type_ = read_job_type(job.type, context)
         retries = read_retries(job.retries, context)
+        priority = read_job_priority(job.priority, context)
         listening = None
         headers = b""
         if job.computed_headers:
@@ -282,7 +283,9 @@ class Execution:
 
         def create() -> None:
             self._tokens.written_bytes += len(type_) + len(headers)
-            self._tokens.emit(JobCreated(self._state.next_key(), instance.key, type_, retries, headers))
+            self._tokens.emit(
+                JobCreated(self._state.next_key(), instance.key, type_, retries, headers, priority=priority)
+            )
             if listening is not None:
                 self._tokens.listen(instance, listening, Step.CONTINUE)
 

@@ -34,7 +34,7 @@ class JuelStep:
         self._tokens = tokens
         self.instance = instance
         self.host = JuelHost(tokens.state.open_scopes, instance)
-        self.context = Context({}, tokens.state.now)
+        self.context = Context({}, tokens.state.now, tokens.state.cluster_variables.platform)
         self.context.host = self.host
         tokens.contexts.append(self.context)
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import IncidentReason
+from flowplane_engine.languages.bpmn.reading.activities import JOB_PRIORITIES
 from flowplane_engine.languages.feel import Context, EvaluationError, as_text, check_size, type_name
 
 if TYPE_CHECKING:
@@ -93,6 +94,19 @@ def read_job_type(expression: Expression, context: Context) -> str:
         reason = f"{expression.text!r} gave an empty string, but a job needs a type"
         raise CannotContinue(IncidentReason.EVALUATION, reason)
     return type_
+
+
+def read_job_priority(expression: Expression | None, context: Context) -> int:
+    """Evaluate a job's priority. Raises `CannotContinue` unless it is a whole number of 32 bits."""
+    if expression is None:
+        return 0
+    if expression.is_constant:
+        return int(expression.text)
+    value = expression.evaluate(context, "number")
+    if not JOB_PRIORITIES.start <= value < JOB_PRIORITIES.stop or value != int(value):
+        reason = f"A job's priority must be a 32-bit whole number, not {as_text(value)[:MAX_EXAMPLE_LENGTH]}."
+        raise CannotContinue(IncidentReason.EVALUATION, reason)
+    return int(value)
 
 
 def read_retries(expression: Expression, context: Context) -> int:

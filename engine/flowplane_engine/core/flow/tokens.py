@@ -168,7 +168,7 @@ class Tokens:
 
     def context_of(self, instance: ElementInstance, target: Process | None = None) -> Context:
         """Return the evaluation context for an instance's expressions, or for those of a migration's target."""
-        context = Context({}, self.state.now)
+        context = Context({}, self.state.now, self.state.cluster_variables.platform)
         self.contexts.append(context)
         context.variables = self._reader.read(instance)
         if (target or instance.element.process).is_camunda7:

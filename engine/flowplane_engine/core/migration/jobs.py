@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Final
 
 import msgspec
 
-from flowplane_engine.core.flow.mappings import read_job_type, read_retries
+from flowplane_engine.core.flow.mappings import read_job_priority, read_job_type, read_retries
 from flowplane_engine.core.migration.mapping import refuse
 from flowplane_engine.core.migration.notices import Notice, NoticeKind, describe_kept
 from flowplane_engine.core.records.events import JobCreated, ListenersAdvanced
@@ -75,7 +75,8 @@ class JobMigrator:
         worker = _find_definition(target)
         assert worker is not None
         details = read_job_type(worker.type, context), read_retries(worker.retries, context), worker.headers, job.kind
-        return lambda: tokens.emit(JobCreated(tokens.state.next_key(), job.owner.key, *details))
+        priority = read_job_priority(worker.priority, context)
+        return lambda: tokens.emit(JobCreated(tokens.state.next_key(), job.owner.key, *details, priority=priority))
 
     def _plan_listener(self, mapping: ElementMapping, job: Job, target: Element) -> Iterator[Action]:
         """Yield the correction of an instance's position among its listeners.

@@ -190,6 +190,8 @@ def _describe_tree(page: Page, read_id: Callable[[int], str]) -> tuple[list[Entr
             if not (wait.is_active or wait.is_blocked or wait.due):
                 entries.append((common_digest("jobs", wait.type, *group), page.ranks[key], key))
                 tallies.append((("jobs", wait.type), group, 1))
+            elif wait.is_active:
+                tallies.append((("active jobs",), (wait.type,), 1))
             if wait.type == NATIVE_USER_TASK_TYPE:
                 entries.append((common_digest("user tasks"), 0, key))
         elif type(wait) is rows.MessageSubscriptionRow:

@@ -312,6 +312,14 @@ class Pages:
             return found[0][2]
         return 0
 
+    def find_first_rank(self, job_type: str) -> int:
+        """Return the first rank among a type's ready jobs on disk. A failure of the store gives 0, as in `has`."""
+        groups = filter(self._state.paused.isdisjoint, self.count("jobs", job_type))
+        try:
+            return min(self._find_first(common_digest("jobs", job_type, *group), 1)[0][0] for group in groups)
+        except PagesFailed:
+            return 0
+
     def has(self, key: int) -> bool:
         """Return whether a key is on disk. A failure of the store gives False, and the next batch meets it again."""
         try:

@@ -78,6 +78,7 @@ def make_wait_row(wait: Wait) -> rows.WaitRow:
                 wait.own_headers,
                 wait.kind,
                 wait.listener_event,
+                wait.priority,
             )
         case Timer():
             return rows.TimerRow(key, owner_key, wait.element.index, wait.due, wait.interval, wait.repetitions)
@@ -159,7 +160,9 @@ def build_wait(owner: ElementInstance, row: rows.WaitRow) -> Wait:
     """Return a wait, which is not attached to its owner yet."""
     match row:
         case rows.JobRow():
-            job = Job(row.key, owner, row.type, row.retries, row.headers, row.job_kind, row.listener_event)
+            job = Job(
+                row.key, owner, row.type, row.retries, row.headers, row.job_kind, row.listener_event, row.priority
+            )
             job.is_active = row.is_active
             job.is_blocked = row.is_blocked
             job.due = row.due

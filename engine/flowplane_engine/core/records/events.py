@@ -170,6 +170,7 @@ class JobCreated(Event, tag=10):
     headers: bytes = b""
     kind: JobKind = JobKind.BPMN_ELEMENT
     listener_event: ListenerEvent = ListenerEvent.UNSPECIFIED
+    priority: int = 0
 
 
 class JobActivated(Event, tag=11):

@@ -4,7 +4,16 @@ from __future__ import annotations
 
 from flowplane_engine.core.records.event_base import Event
 from flowplane_engine.core.records.freeze import Freeze
-from flowplane_engine.core.records.requests import AddResource, Controls, DeliverSignal, PartitionRequest, Subscribe
+from flowplane_engine.core.records.requests import (
+    AddResource,
+    Controls,
+    DeliverSignal,
+    GrantShare,
+    PartitionRequest,
+    ReportShare,
+    SetClusterVariables,
+    Subscribe,
+)
 
 # Only data with several partitions has the following events.
 
@@ -139,3 +148,39 @@ class ResourceDeleted(Event, tag=47):
 
     key: int
     is_in_use: bool = False
+
+
+# Only data of format 6 or later has the following events.
+
+
+class ShareReceived(Event, tag=80):
+    """This partition has a new share of a job limit (`core.limits.job_limits`)."""
+
+    grant: GrantShare
+
+
+class ShareReported(Event, tag=81):
+    """This partition has reported on its share."""
+
+    report: ReportShare
+
+
+class ShareUsed(Event, tag=82):
+    """Jobs were activated whose type has a limit of jobs a second."""
+
+    job_type: str
+    time: int
+    count: int
+
+
+class ShareRecorded(Event, tag=83):
+    """The first partition notes its last grant to a partition, and that partition's last report."""
+
+    grant: GrantShare
+    report: ReportShare
+
+
+class ClusterVariablesSet(Event, tag=84):
+    """Cluster variables were created, changed or deleted."""
+
+    change: SetClusterVariables

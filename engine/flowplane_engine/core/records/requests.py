@@ -5,7 +5,7 @@ Requests are stored like events, so the rules of `core.records.events` apply to 
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 import msgspec
 
@@ -125,6 +125,63 @@ class DeleteResource(_Request, tag=12):
     key: int
 
 
+class JobAmount(msgspec.Struct, array_like=True, frozen=True, gc=False):
+    """Jobs that workers have at once, and activations within a second. In a limit, 0 means that there is none."""
+
+    concurrent: int = 0
+    per_second: int = 0
+
+
+NO_JOBS: Final = JobAmount()
+
+
+class GrantShare(_Request, tag=13):
+    """The receiver may use this much of a job type's limit, or the limit is `NO_JOBS` and was removed.
+
+    The `number` rises with each grant. It is 0 for a partition that was added, or that has lost requests.
+    """
+
+    job_type: str
+    limit: JobAmount
+    allowed: JobAmount = NO_JOBS
+    number: int = 0
+
+
+class ReportShare(_Request, tag=14):
+    """A partition tells the first one what it holds and needs of a job type's limit.
+
+    Attributes:
+        number: that of the last grant that it has got.
+        held: it uses no more than this until its next grant.
+        wanted: 0 unless jobs wait for a larger share. Then `priority` is their highest one.
+        served_at: about when it has last activated a job.
+    """
+
+    job_type: str
+    partition: int
+    number: int
+    held: JobAmount
+    wanted: int = 0
+    priority: int = 0
+    served_at: int = 0
+
+
+class ClusterVariable(msgspec.Struct, array_like=True, frozen=True, gc=False):
+    """A value for all expressions of a cluster. `value` and `metadata` are JSON. An empty value deletes it."""
+
+    name: str
+    is_of_tenant: bool = False
+    value: bytes = b""
+    metadata: bytes = b"{}"
+
+
+class SetClusterVariables(_Request, tag=15):
+    """The first partition has changed these cluster variables. If `is_complete`, there are no others."""
+
+    variables: list[ClusterVariable]
+    is_complete: bool = False
+
+
 AddResource: TypeAlias = AddDecisions | AddForm
 PartitionRequest: TypeAlias = (
     AddProcess
@@ -138,4 +195,7 @@ PartitionRequest: TypeAlias = (
     | AddPartition
     | AddPackedProcess
     | DeleteResource
+    | GrantShare
+    | ReportShare
+    | SetClusterVariables
 )

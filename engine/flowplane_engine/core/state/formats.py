@@ -9,7 +9,6 @@ from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 
 if TYPE_CHECKING:
     from flowplane_engine.core.records.events import Event
-    from flowplane_engine.core.state.state import State
 
 DECISIONS_FORMAT: Final = 3
 CONDITIONS_FORMAT: Final = 4
@@ -26,8 +25,13 @@ _RELEASES: Final = {
 }
 
 
+class _Data(Protocol):
+    format: int
+
+
 class _Emitter(Protocol):
-    state: State
+    @property
+    def state(self) -> _Data: ...
 
     def emit(self, event: Event) -> None: ...
 
@@ -45,7 +49,7 @@ def require_format(tokens: _Emitter, needed: int, max_format: int, feature: str 
         tokens.emit(FormatRaised(needed))
 
 
-def check_format(state: State, needed: int, max_format: int, feature: str = "") -> None:
+def check_format(state: _Data, needed: int, max_format: int, feature: str = "") -> None:
     """Refuse as `require_format` does, but change nothing."""
     if max(state.format, max_format) < needed:
         release, features = _RELEASES[needed]

@@ -12,6 +12,7 @@ from flowplane_engine.core.paging.page_rows import add_pages
 from flowplane_engine.core.records.events import ControlsChanged, RemoteSubscribed
 from flowplane_engine.core.state.state import State
 from flowplane_engine.core.tables import snapshot_rows as rows
+from flowplane_engine.core.tables.cluster_variables import ClusterVariables
 from flowplane_engine.core.tables.instances import FEW_CHILDREN, ElementInstance
 from flowplane_engine.core.tables.outbox import Outbox
 
@@ -61,6 +62,8 @@ def list_memory(state: State) -> rows.Tables:
         pieces=rows.pack(state.attachments.pieces.values()),
         starts_after=dict(sorted(state.starts_after.items())),
         backlogs=list(state.backlogs.values()),
+        job_shares=state.job_shares,
+        cluster_variables=state.cluster_variables.rows,
     )
 
 
@@ -99,6 +102,8 @@ def _load_definitions(tables: rows.Tables) -> State:
     state.last_key = state.last_rank = tables.last_key
     state.freeze = tables.freeze
     state.start_keys = tables.start_keys
+    state.cluster_variables = ClusterVariables(tables.cluster_variables)
+    state.restore_shares(tables.job_shares)
     state.signals.extend(tables.signals)
     state.apply_all([ControlsChanged(tables.controls), *tables.backlogs])
     for resource in tables.resources:

@@ -82,7 +82,14 @@ def _list_wait_events(row: rows.WaitRow) -> Iterator[e.Event]:
     match row:
         case rows.JobRow():
             yield e.JobCreated(
-                row.key, row.owner_key, row.type, row.retries, row.headers, row.job_kind, row.listener_event
+                row.key,
+                row.owner_key,
+                row.type,
+                row.retries,
+                row.headers,
+                row.job_kind,
+                row.listener_event,
+                row.priority,
             )
             if row.is_active:
                 yield e.JobActivated(row.key, row.due)

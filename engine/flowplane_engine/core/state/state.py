@@ -67,8 +67,6 @@ class State(WaitTables):
         self.partitions = self.message_partitions = partitions
         # In ms since 1970. Set by the node before a command, and from the records when these are read again.
         self.now = 1
-        # The lowest data format that can hold this state, apart from the layout.
-        self.format = 1
         self.freeze = NO_FREEZE
         # The node resets this when it begins a snapshot.
         self.wants_snapshot = False
@@ -299,6 +297,7 @@ class State(WaitTables):
 
     def _set_clock_back(self, event: e.ClockSetBack) -> None:
         self.due.bring_forward(event.milliseconds)
+        self.job_shares.set_clock_back(event.milliseconds)
         if self.start_keys.counts:
             self.start_keys.shift += event.milliseconds
 
@@ -434,7 +433,7 @@ class State(WaitTables):
 
     def list_definitions(self) -> Iterator[PartitionRequest]:
         """Yield what every other partition needs from the first one."""
-        yield self.controls
+        yield from self.list_settings()
         yield from self.resources.by_key.values()
         yield from self.processes.list_packed()
         yield from map(DeleteResource, self.catalogue.deleted)

@@ -5,8 +5,10 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Any
 
 from flowplane_engine.core.records import events as e
-from flowplane_engine.core.records.requests import Controls
+from flowplane_engine.core.records.requests import NO_JOBS, Controls, JobAmount, PartitionRequest, SetClusterVariables
 from flowplane_engine.core.state.due_times import DueTimes
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT
+from flowplane_engine.core.tables.cluster_variables import ClusterVariables
 from flowplane_engine.core.tables.instances import (
     ConditionSubscription,
     ElementInstance,
@@ -19,14 +21,15 @@ from flowplane_engine.core.tables.instances import (
     Wait,
     element_of,
 )
-from flowplane_engine.core.tables.job_queue import JobQueue
+from flowplane_engine.core.tables.job_queue import JobQueue, rank_priority, read_priority
+from flowplane_engine.core.tables.job_shares import JobShare, JobShares
 from flowplane_engine.core.tables.message_buffer import MessageBuffer
 from flowplane_engine.core.tables.topics import Subscriptions, discard
 from flowplane_engine.core.variables.scopes import ancestors_of
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable, Iterable, Iterator
 
     from flowplane_engine.core.paging.pages import Pages
     from flowplane_engine.languages.bpmn.graph import Condition
@@ -38,12 +41,18 @@ class WaitTables:
     def __init__(self, last_key: int, pages: Pages) -> None:
         self.pages = pages
         self.last_key = last_key
+        # The lowest data format that can hold this state, apart from the layout.
+        self.format = 1
         self.controls = Controls()
         self.instances: dict[int, ElementInstance] = {}
         self.waits: dict[int, Wait] = {}
         self.messages = MessageBuffer()
         self.last_rank = 0
         self.ready_jobs: dict[str, JobQueue] = {}
+        self.cluster_variables = ClusterVariables()
+        self.job_shares = JobShares()
+        # For each job type with a limit: the keys of the activated jobs in memory.
+        self.limited_jobs: dict[str, set[int]] = {}
         self.user_tasks: dict[int, Job] = {}
         self.message_subscriptions: Subscriptions[MessageSubscription] = Subscriptions(is_by_key=True)
         self.signal_subscriptions: dict[str, dict[int, SignalSubscription]] = {}
@@ -63,6 +72,11 @@ class WaitTables:
             e.JobRetriesUpdated: self._update_retries,
             e.JobDeadlineUpdated: self._update_deadline,
             e.JobHeadersChanged: self._change_headers,
+            e.ShareReceived: self._receive_share,
+            e.ShareReported: self.job_shares.note_report,
+            e.ShareUsed: self.job_shares.note_use,
+            e.ShareRecorded: self.job_shares.record,
+            e.ClusterVariablesSet: self._set_cluster_variables,
             e.TimerStarted: self._start_timer,
             e.TimerRepeated: self._repeat_timer,
             e.MessageSubscribed: self._subscribe_to_message,
@@ -102,6 +116,8 @@ class WaitTables:
         if type(wait) is Job:
             if not wait.is_active:
                 self._hide_job(wait)
+            elif self.limited_jobs:
+                self._uncount_job(wait)
             self.user_tasks.pop(wait.key, None)
             return
         match wait:
@@ -121,7 +137,9 @@ class WaitTables:
 
     def _create_job(self, event: e.JobCreated) -> None:
         owner = self.instances[event.owner_key]
-        job = Job(event.key, owner, event.type, event.retries, event.headers, event.kind, event.listener_event)
+        job = Job(
+            event.key, owner, event.type, event.retries, event.headers, event.kind, event.listener_event, event.priority
+        )
         self.add_wait(job)
         self._offer_job(job)
         if job.type == NATIVE_USER_TASK_TYPE:
@@ -131,10 +149,13 @@ class WaitTables:
         job = self._job(event.key)
         self._hide_job(job)
         job.is_active = True
+        if job.type in self.limited_jobs:
+            self.limited_jobs[job.type].add(job.key)
         self.due.schedule(job, event.deadline)
 
     def _release_job(self, event: e.JobReleased) -> None:
         job = self._job(event.key)
+        self._uncount_job(job)
         job.is_active = False
         job.is_blocked = False
         job.due = 0
@@ -143,6 +164,7 @@ class WaitTables:
     def _fail_job(self, event: e.JobFailed) -> None:
         job = self._job(event.key)
         self._hide_job(job)
+        self._uncount_job(job)
         job.is_active = False
         job.is_blocked = event.retries < 1
         job.retries = event.retries
@@ -167,6 +189,10 @@ class WaitTables:
         return job
 
     def _offer_job(self, job: Job) -> None:
+        if job.priority:
+            job.rank = rank_priority(job.priority)
+            self._offer_again(job)
+            return
         # A snapshot has no ranks, and its jobs get their keys instead.
         if job.key > self.last_rank:
             self.last_rank = job.key
@@ -174,7 +200,11 @@ class WaitTables:
             self.last_rank += 1
         job.rank = self.last_rank
         if not ((self.paused or self.stopped) and self.is_held(job.owner)):
-            self._find_queue(job.type)[job.key] = job
+            queue = self._find_queue(job.type)
+            if queue.heap is None:
+                queue[job.key] = job
+            else:
+                queue.insert(job)
 
     def _offer_again(self, job: Job) -> None:
         if not self.is_held(job.owner):
@@ -194,6 +224,7 @@ class WaitTables:
         """Note how many ready jobs of a type are on disk."""
         queue = self._find_queue(job_type)
         queue.paged = count
+        queue.paged_rank = None
         if not count and not queue:
             del self.ready_jobs[job_type]
 
@@ -256,6 +287,10 @@ class WaitTables:
         match wait:
             case Job():
                 wait.rank = rank or wait.key
+                if wait.priority:
+                    wait.rank = rank_priority(wait.priority)
+                if wait.is_active and wait.type in self.limited_jobs:
+                    self.limited_jobs[wait.type].add(wait.key)
                 if wait.is_ready:
                     self._offer_again(wait)
                 if wait.type == NATIVE_USER_TASK_TYPE:
@@ -266,6 +301,81 @@ class WaitTables:
                 self.signal_subscriptions.setdefault(wait.name, {})[wait.key] = wait
             case ConditionSubscription():
                 self._index_condition(wait)
+
+    # Priorities, job limits and cluster variables ---------------------------------------------------------------------
+
+    def list_settings(self) -> Iterator[PartitionRequest]:
+        """Yield what people have set for the whole cluster, for a partition that lacks it."""
+        yield self.controls
+        if self.format >= FLOW_CONTROL_FORMAT:
+            yield SetClusterVariables(self.cluster_variables.rows, is_complete=True)
+            yield from self.job_shares.list_empty_grants()
+
+    def find_top_priority(self, job_type: str) -> int:
+        """Return the highest priority among a type's ready jobs, or 0 without any."""
+        queue = self.ready_jobs.get(job_type)
+        if queue is None or (queue.heap is None and not queue.paged):
+            return 0
+        priorities = [job.priority for job in queue.list_first(1)]
+        if queue.paged:
+            if queue.paged_rank is None:
+                queue.paged_rank = self.pages.find_first_rank(job_type)
+            priorities.append(read_priority(queue.paged_rank))
+        return max(priorities)
+
+    def measure_share(self, job_type: str, now: int) -> JobAmount:
+        """Return how much of a job type's limit this partition uses. A kind without a limit counts as 0."""
+        share = self.job_shares.own[job_type]
+        concurrent = 0
+        per_second = 0
+        if share.grant.limit.concurrent:
+            concurrent = self._count_active(job_type)
+        if share.grant.limit.per_second:
+            per_second = share.count_starts(now)
+        return JobAmount(concurrent, per_second)
+
+    def count_available(self, job_type: str, now: int) -> int:
+        """Count the ready jobs that can be activated now, within their type's limit."""
+        queue = self.ready_jobs.get(job_type)
+        if queue is None:
+            return 0
+        count = queue.total
+        if share := self.job_shares.own.get(job_type):
+            if share.grant.limit.concurrent:
+                count = min(count, share.grant.allowed.concurrent - self._count_active(job_type))
+            if share.grant.limit.per_second:
+                count = min(count, share.count_free_starts(now))
+        return max(count, 0)
+
+    def _count_active(self, job_type: str) -> int:
+        return len(self.limited_jobs[job_type]) + self.pages.count("active jobs").get((job_type,), 0)
+
+    def _uncount_job(self, job: Job) -> None:
+        if job.type in self.limited_jobs:
+            self.limited_jobs[job.type].discard(job.key)
+
+    def _receive_share(self, event: e.ShareReceived) -> None:
+        job_type = event.grant.job_type
+        shares = self.job_shares
+        if event.grant.limit == NO_JOBS:
+            shares.own.pop(job_type, None)
+            shares.ledger.pop(job_type, None)
+            self.limited_jobs.pop(job_type, None)
+        elif job_type in shares.own:
+            shares.own[job_type].grant = event.grant
+        else:
+            shares.own[job_type] = JobShare(event.grant)
+            jobs = (wait for wait in self.waits.values() if type(wait) is Job and wait.type == job_type)
+            self.limited_jobs[job_type] = {job.key for job in jobs if job.is_active}
+
+    def restore_shares(self, shares: JobShares) -> None:
+        """Take the job limits of a snapshot, before its jobs."""
+        self.job_shares.own = shares.own
+        self.job_shares.ledger = shares.ledger
+        self.limited_jobs = {job_type: set() for job_type in shares.own}
+
+    def _set_cluster_variables(self, event: e.ClusterVariablesSet) -> None:
+        self.cluster_variables = self.cluster_variables.apply(event.change)
 
     # Paused processes and stopped trees -------------------------------------------------------------------------------
 

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 from collections import OrderedDict
 from sys import intern
-from typing import TYPE_CHECKING, Any, Generic, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from flowplane_engine.core.records.listening import Listening
 from flowplane_engine.core.tables.loop_progress import ITEM_BYTES, LoopProgress
+from flowplane_engine.core.tables.rare_field import RareField
 from flowplane_engine.core.tables.topics import discard
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
 from flowplane_engine.languages.bpmn.reading.activities import NATIVE_USER_TASK_TYPE
@@ -20,8 +21,6 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.graph import Condition, Element, Process
 
 
-T = TypeVar("T")
-
 # Roughly the memory of a row with its index entries, besides its texts.
 ELEMENT_BYTES = 280
 _WAIT_BYTES = 280
@@ -29,25 +28,6 @@ _WAIT_BYTES = 280
 FEW_CHILDREN = 16
 # Shared by all instances that keep nothing, and never written to.
 NO_INSTANCES: dict[int, ElementInstance] = {}
-
-
-class _RareField(Generic[T]):
-    """An attribute that few element instances set. Such attributes share one slot, so the others are smaller."""
-
-    def __init__(self, default: T) -> None:
-        self._default = default
-
-    def __get__(self, instance: ElementInstance, _: type) -> T:
-        fields: dict[object, T] | None = instance.rare_fields
-        if fields is None:
-            return self._default
-        return fields.get(self, self._default)
-
-    def __set__(self, instance: ElementInstance, value: T) -> None:
-        if instance.rare_fields is not None:
-            instance.rare_fields[self] = value
-        elif value is not self._default:
-            instance.rare_fields = {self: value}
 
 
 class ElementInstance:
@@ -91,18 +71,18 @@ class ElementInstance:
         "waits",
     )
 
-    arrived_flows = _RareField[tuple[int, ...]](())
-    loop = _RareField[LoopProgress | None](None)
-    listening = _RareField[Listening | None](None)
-    kept = _RareField(NO_INSTANCES)
-    correlation_key = _RareField("")
-    traceparent = _RareField("")
-    business_id = _RareField("")
-    ends_after = _RareField[tuple[str, ...]](())
-    tags = _RareField[tuple[str, ...]](())
-    types = _RareField[dict[str, str]]({})
-    open_joins: _RareField[dict[tuple[Element, int], list[int]] | None] = _RareField(None)
-    child_index: _RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = _RareField(None)
+    arrived_flows = RareField[tuple[int, ...]](())
+    loop = RareField[LoopProgress | None](None)
+    listening = RareField[Listening | None](None)
+    kept = RareField(NO_INSTANCES)
+    correlation_key = RareField("")
+    traceparent = RareField("")
+    business_id = RareField("")
+    ends_after = RareField[tuple[str, ...]](())
+    tags = RareField[tuple[str, ...]](())
+    types = RareField[dict[str, str]]({})
+    open_joins: RareField[dict[tuple[Element, int], list[int]] | None] = RareField(None)
+    child_index: RareField[dict[Element, OrderedDict[int, ElementInstance]] | None] = RareField(None)
 
     def __init__(self, key: int, element: Element, parent: ElementInstance | None) -> None:
         self.key = key
@@ -299,7 +279,17 @@ class Job(_Wait):
     the order of their `rank`, in memory and on disk.
     """
 
-    __slots__ = ("is_active", "is_blocked", "kind", "listener_event", "own_headers", "rank", "retries", "type")
+    __slots__ = (
+        "is_active",
+        "is_blocked",
+        "kind",
+        "listener_event",
+        "own_headers",
+        "priority",
+        "rank",
+        "retries",
+        "type",
+    )
 
     def __init__(
         self,
@@ -310,6 +300,7 @@ class Job(_Wait):
         own_headers: bytes,
         kind: JobKind,
         listener_event: ListenerEvent,
+        priority: int,
     ) -> None:
         super().__init__(key, owner)
         # All jobs of a type share one string, even after a replay.
@@ -318,6 +309,7 @@ class Job(_Wait):
         self.listener_event = listener_event
         self.retries = retries
         self.own_headers = own_headers
+        self.priority = priority
         self.rank = key
         self.is_active = False
         self.is_blocked = False

@@ -18,7 +18,8 @@ from flowplane_engine.core.records.attachment_rows import Attachment, Attachment
 from flowplane_engine.core.records.events import BacklogPostponed, IncidentReason, SignalPostponed, Step
 from flowplane_engine.core.records.freeze import NO_FREEZE, Freeze
 from flowplane_engine.core.records.listening import Listening
-from flowplane_engine.core.records.requests import AddResource, Controls, PartitionRequest, Subscribe
+from flowplane_engine.core.records.requests import AddResource, ClusterVariable, Controls, PartitionRequest, Subscribe
+from flowplane_engine.core.tables.job_shares import JobShares
 from flowplane_engine.core.tables.start_keys import StartKeys
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.languages.bpmn.job_kinds import JobKind, ListenerEvent
@@ -92,6 +93,7 @@ class JobRow(_Row, tag_field="kind", tag=1):
     headers: bytes = b""
     job_kind: JobKind = JobKind.BPMN_ELEMENT
     listener_event: ListenerEvent = ListenerEvent.UNSPECIFIED
+    priority: int = 0
 
 
 class TimerRow(_Row, tag_field="kind", tag=2):
@@ -207,6 +209,8 @@ class Tables(_Row):
     pieces: list[memoryview] = []
     starts_after: dict[str, dict[str, int]] = {}
     backlogs: list[BacklogPostponed] = []
+    job_shares: JobShares = msgspec.field(default_factory=JobShares)
+    cluster_variables: list[ClusterVariable] = []
 
 
 _encoder = msgspec.msgpack.Encoder()

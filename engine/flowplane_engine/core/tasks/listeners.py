@@ -6,7 +6,7 @@ from typing import TYPE_CHECKING
 
 from flowplane_engine.core.flow.cancelling import end_cancelled
 from flowplane_engine.core.flow.command_limits import require_room
-from flowplane_engine.core.flow.mappings import apply_mappings, read_job_type, read_retries
+from flowplane_engine.core.flow.mappings import apply_mappings, read_job_priority, read_job_type, read_retries
 from flowplane_engine.core.flow.tokens import CannotContinue
 from flowplane_engine.core.records.events import (
     IncidentReason,
@@ -102,10 +102,11 @@ def create_job(
     context = tokens.context_of(instance)
     type_ = read_job_type(job.type, context)
     retries = read_retries(job.retries, context)
+    priority = read_job_priority(job.priority, context)
     if type_ == NATIVE_USER_TASK_TYPE:
         raise CannotContinue(IncidentReason.EVALUATION, f"The job type {type_!r} is reserved for user tasks.")
     tokens.written_bytes += len(type_) + len(headers)
-    tokens.emit(JobCreated(tokens.state.next_key(), instance.key, type_, retries, headers, kind, event))
+    tokens.emit(JobCreated(tokens.state.next_key(), instance.key, type_, retries, headers, kind, event, priority))
 
 
 def complete_listener(tokens: Tokens, job: Job, variables: bytes) -> None:

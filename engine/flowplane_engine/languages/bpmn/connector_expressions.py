@@ -59,10 +59,16 @@ def compile_expression(text: str, fill: Callable[[str], str] = str) -> Evaluate:
         raise EvaluationError(str(error)) from None
 
 
-def evaluate(text: str, variables: Mapping[str, Any], now: int, fill: Callable[[str], str] = str) -> Any:
+def evaluate(
+    text: str,
+    variables: Mapping[str, Any],
+    now: int,
+    fill: Callable[[str], str] = str,
+    platform: Mapping[str, Any] | None = None,
+) -> Any:
     """Return an expression's value, which is null for an empty one. Raises `EvaluationError`."""
     try:
-        return compile_expression(text, fill)(Context(variables, now))
+        return compile_expression(text, fill)(Context(variables, now, platform))
     except RecursionError:
         raise EvaluationError("it is nested too deeply") from None
 

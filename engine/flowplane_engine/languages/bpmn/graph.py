@@ -142,6 +142,7 @@ class Job:
     form_id: str = ""
     form_binding: Binding | None = None
     name: str = ""
+    priority: Expression | None = None
 
 
 @dataclass(slots=True, eq=False)
@@ -338,6 +339,12 @@ class Process:
     resource_name: str = ""
     start_messages: dict[str, int] = field(default_factory=dict)
     is_camunda7: bool = False
+
+    @property
+    def has_job_priorities(self) -> bool:
+        """Whether any of its jobs has a priority."""
+        jobs = (it.ad_hoc.worker if it.ad_hoc else it.job for it in self.elements if it is not None)
+        return any(job is not None and job.priority is not None for job in jobs)
 
     def __repr__(self) -> str:
         return f"<Process {self.id} version {self.version}>"

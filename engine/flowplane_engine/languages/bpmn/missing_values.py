@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Any, Final
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.connector_expressions import list_secrets
@@ -11,18 +11,22 @@ from flowplane_engine.languages.bpmn.http_settings import REST_TYPE, WEBHOOK_TYP
 from flowplane_engine.languages.bpmn.problems import shorten
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable, Iterator
+    from collections.abc import Iterable, Iterator, Mapping
 
     from flowplane_engine.languages.bpmn.document import XmlElement
+    from flowplane_engine.languages.bpmn.warnings import ModelWarning
 
 # Patterns, unlike the parser, also work for a decision table's tests and for expressions with a mistake.
 _STRING_OR_COMMENT: Final = re.compile(r'"(?:[^"\\]|\\.)*"?|//[^\n]*|/\*.*?(?:\*/|\Z)', re.DOTALL)
 _PATH: Final = re.compile(r"\w+(?:\s*\.\s*\w+)*")
+_QUOTED_PATH: Final = re.compile(r"(?:\w+|`[^`]*`)(?:\s*\.\s*(?:\w+|`[^`]*`))*")
+_READ_VARIABLE: Final = re.compile(r" reads camunda\.vars(\S*), which is null because ")
+_MAX_PATH_LENGTH: Final = 300
 _OWN_NAME: Final = re.compile(r"\b(camunda|secrets)\s*(?::|\bin\b)")
 _OTHER_PLACEHOLDER: Final = re.compile(r"\{\{\s*camunda\.(?:secrets|vars)\.[\w.-]+\s*\}\}")
 _USE_PLACEHOLDER: Final = 'write "{{secrets.NAME}}" in the input of a connector'
 _REASONS: Final = {
-    "camunda.vars.": "this engine has no cluster variables: pass the value as a variable of the instance",
+    "camunda.vars.": "the cluster has no such variable yet: create it before it is needed",
     "camunda.secrets.": f"expressions cannot read secrets: {_USE_PLACEHOLDER}",
     "camunda.processInstance.": "expressions cannot read an instance's properties: let a worker set a variable",
 }
@@ -37,13 +41,27 @@ def list_missing_names(expression: str, *, is_connector: bool = False) -> Iterat
     """Describe the platform's names that a FEEL text reads. Each text follows the element's name."""
     if "camunda" not in expression and not is_connector:
         return
-    code = _STRING_OR_COMMENT.sub('""', expression).replace("`", "")
-    own_names = set(_OWN_NAME.findall(code))
-    for written in _PATH.findall(code):
-        path = "".join(written.split())
+    code = _STRING_OR_COMMENT.sub('""', expression)
+    own_names = set(_OWN_NAME.findall(code.replace("`", "")))
+    for written in _QUOTED_PATH.findall(code):
+        path = "".join(written.replace("`", "").split())
         for start, reason in (_CONNECTOR_REASONS if is_connector else _REASONS).items():
             if f"{path}.".startswith(start) and "." in path and path.partition(".")[0] not in own_names:
-                yield f"reads {shorten(path)}, which is null because {reason}"
+                yield f"reads {shorten(path, _MAX_PATH_LENGTH)}, which is null because {reason}"
+
+
+def drop_provided(warnings: Iterable[ModelWarning], platform: Mapping[str, Any] | None) -> list[ModelWarning]:
+    """Leave out the warnings about cluster variables that exist. The reader of a file does not know the cluster."""
+    if platform is None:
+        return list(warnings)
+    scopes = {"", *(f".{scope}" for scope in platform["vars"])}
+    paths = tuple(f".{scope}.{name}." for scope, values in platform["vars"].items() for name in values)
+
+    def is_provided(warning: ModelWarning) -> bool:
+        found = _READ_VARIABLE.search(warning.message)
+        return found is not None and (found[1] in scopes or f"{found[1]}.".startswith(paths))
+
+    return [warning for warning in warnings if not is_provided(warning)]
 
 
 def list_missing_values(owner: XmlElement, parts: Iterable[XmlElement]) -> Iterator[str]:

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 from flowplane_engine.languages.dmn import model as m
 from flowplane_engine.languages.dmn.evaluation import list_result_names
 from flowplane_engine.languages.feel import Expression
+from flowplane_engine.languages.feel.compiler import PLATFORM_NAME
 from flowplane_engine.languages.feel.names import find_tested_variables, find_variables
 from flowplane_engine.languages.feel.plain_cells import PLAIN_RESULT
 
@@ -35,7 +36,7 @@ def list_variables(decisions: list[m.Decision]) -> list[str]:
         names += (it for it in _find_names(decision.logic) if it not in given)
     for model in list_knowledge(decisions):
         names += (it for it in _find_names(model.function) if it not in model.knowledge)
-    return list(dict.fromkeys(names))
+    return [name for name in dict.fromkeys(names) if name != PLATFORM_NAME]
 
 
 def _find_names(logic: m.Logic | None) -> Iterator[str]:

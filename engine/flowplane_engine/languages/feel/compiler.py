@@ -100,6 +100,8 @@ class Compiler:
         name = node.name
         if name == "partial":
             self._uses_partial = True
+        if name == PLATFORM_NAME:
+            return _read_platform
         if not self._defined:
 
             def read_variable(frame: Frame) -> Any:
@@ -318,6 +320,7 @@ class Compiler:
         )
 
 
+PLATFORM_NAME = "camunda"
 _NOTHING = object()
 
 
@@ -329,6 +332,13 @@ def _look_up(frame: Frame, name: str) -> Any:
             return scope.variables[name]
         scope = scope.outer
     return _NOTHING
+
+
+def _read_platform(frame: Frame) -> Any:
+    value = _look_up(frame, PLATFORM_NAME)
+    if value is not _NOTHING:
+        return value
+    return frame.context.platform or frame.context.null(f"there is no variable {PLATFORM_NAME!r}")
 
 
 def _compile_own_call(function: Evaluate, arguments: list[Evaluate], names: list[str], location: str) -> Evaluate:

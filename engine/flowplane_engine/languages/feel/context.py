@@ -19,13 +19,14 @@ class Context:
     Args:
         variables: The variables by name, with values as `decode_json` makes them.
         now_ms: The time that `now()` gives, in milliseconds since 1970.
+        platform: The value of the name `camunda`, unless a variable has that name.
         steps: How many items, loop iterations and calls are allowed.
         size: How many bytes of text and lists may be created, roughly.
         depth: How deeply functions may call each other.
         pattern_seconds: How long regular expressions may take, all together.
     """
 
-    __slots__ = ("depth", "host", "notes", "now_ms", "pattern_seconds", "size", "steps", "variables")
+    __slots__ = ("depth", "host", "notes", "now_ms", "pattern_seconds", "platform", "size", "steps", "variables")
 
     outer = None
 
@@ -33,6 +34,7 @@ class Context:
         self,
         variables: Mapping[str, Any],
         now_ms: int,
+        platform: Mapping[str, Any] | None = None,
         *,
         steps: int = _STEPS,
         size: int = _SIZE,
@@ -41,6 +43,7 @@ class Context:
     ) -> None:
         self.variables = variables
         self.now_ms = now_ms
+        self.platform = platform
         self.steps = steps
         self.size = size
         self.depth = depth

@@ -33,6 +33,7 @@ ADDED_FIELDS: Final = {
         AddedField("rootProcessInstanceKey", 1001, "string"),
         # This holds a `ListenerEvent`, because `listenerEventType` has no value for two of the events.
         AddedField("exactListenerEvent", 1002, "int32"),
+        AddedField("jobPriority", 1010, "int32"),
     ],
     "CompleteJobRequest": [
         # These are the parts of one `JobResult`. Protocol buffers merge a message that is sent several times.

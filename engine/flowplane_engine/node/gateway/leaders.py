@@ -30,6 +30,7 @@ _RESPONSE_SECONDS: Final = 45.0
 _DEPLOYMENT_SECONDS: Final = 10.0
 _PAUSE_SECONDS: Final = 0.02
 _DEPLOYMENTS: Final = frozenset({"DeployResource", "DeployProcess", "DeployPreviewed"})
+_SETTINGS: Final = frozenset({"SetJobLimit", "ChangeClusterVariable"})
 _TYPES: Final[dict[str, tuple[Any, Any]]] = {
     method.name: (getattr(gateway, method.input_type.name), getattr(gateway, method.output_type.name))
     for method in GATEWAY_SERVICE.methods
@@ -123,4 +124,6 @@ class Leaders:
         # The client's next instance may start on any partition. Deploying the same files again changes nothing.
         if name in _DEPLOYMENTS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
             raise Refused("The deployment is stored, but not on all partitions yet. Try again.", RpcStatus.UNAVAILABLE)
+        if name in _SETTINGS and relay and not await relay.wait_for_delivery(partition, _DEPLOYMENT_SECONDS):
+            raise Refused("The change is stored, but has not reached all partitions yet.", RpcStatus.UNAVAILABLE)
         return response

@@ -15,6 +15,7 @@ class ActivatedJob(gateway_pb2.ActivatedJob):  # type: ignore[misc]
     businessId: bytes
     rootProcessInstanceKey: str
     exactListenerEvent: int
+    jobPriority: int
     def __init__(self, **fields: Any) -> None: ...
 
 class CompleteJobRequest(gateway_pb2.CompleteJobRequest):  # type: ignore[misc]

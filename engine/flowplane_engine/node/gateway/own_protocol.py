@@ -12,6 +12,7 @@ import msgspec
 from flowplane_engine.core.commands.modification import Modification
 from flowplane_engine.core.commands.task_work import TaskWork
 from flowplane_engine.core.records.attachment_rows import Attachment
+from flowplane_engine.core.records.requests import ClusterVariable, JobAmount
 from flowplane_engine.languages.bpmn.dialects import DialectChoice
 from flowplane_engine.languages.bpmn.graph import ResourceKind
 from flowplane_engine.node.gateway.search import Search
@@ -284,6 +285,32 @@ class NewLimits(OwnMessage):
     limits: dict[str, int]
 
 
+class NewJobLimit(OwnMessage):
+    """A job type's limit, or `NO_JOBS` to remove it."""
+
+    job_type: str
+    limit: JobAmount
+
+
+class JobLimitList(OwnMessage):
+    """The limits by their job types."""
+
+    limits: dict[str, JobAmount]
+
+
+class ClusterVariableChange(OwnMessage):
+    """See `core.commands.cluster_variables`."""
+
+    variable: ClusterVariable
+    expected_version: str
+
+
+class ClusterVariableList(OwnMessage):
+    """All cluster variables, or the one that was changed."""
+
+    variables: list[ClusterVariable]
+
+
 class Removal(OwnMessage):
     """A partition's instances of a process, or its messages with a name and perhaps a correlation key, up to a key."""
 
@@ -350,6 +377,10 @@ OWN_CALLS: Final[dict[str, tuple[type[OwnMessage], type[OwnMessage]]]] = {
     "EvaluateConditions": (ConditionEvaluation, StartedInstances),
     "ActivateAdHocElements": (AdHocActivation, Done),
     "PauseProcess": (ProcessPause, Done),
+    "SetJobLimit": (NewJobLimit, Done),
+    "ListJobLimits": (Done, JobLimitList),
+    "ChangeClusterVariable": (ClusterVariableChange, ClusterVariableList),
+    "ListClusterVariables": (Done, ClusterVariableList),
     "SetLimits": (NewLimits, NewLimits),
     "CancelInstances": (Removal, Removed),
     "DeleteMessages": (Removal, Removed),

@@ -64,6 +64,8 @@ class Router:
             "DeployProcess": lambda _: FIRST_PARTITION,
             "DeployPreviewed": self._choose_for_deployment,
             "PauseProcess": lambda _: FIRST_PARTITION,
+            **dict.fromkeys(("SetJobLimit", "ListJobLimits"), lambda _: FIRST_PARTITION),
+            **dict.fromkeys(("ChangeClusterVariable", "ListClusterVariables"), lambda _: FIRST_PARTITION),
             "SetLimits": lambda _: FIRST_PARTITION,
             "CreateProcessInstance": self._choose_for_start,
             "CreateProcessInstanceWithResult": self._choose_for_start,

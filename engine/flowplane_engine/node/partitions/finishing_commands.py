@@ -10,6 +10,7 @@ FINISHING_COMMANDS = frozenset(
     for command in (
         Engine.cancel_instance,
         Engine.cancel_instances,
+        Engine.change_cluster_variable,
         Engine.change_user_task,
         Engine.complete_job,
         Engine.complete_user_task,
@@ -22,6 +23,7 @@ FINISHING_COMMANDS = frozenset(
         Engine.migrate_instance,
         Engine.pause_process,
         Engine.resolve_incident,
+        Engine.set_job_limit,
         Engine.set_limits,
         Engine.set_variables,
         Engine.throw_error,

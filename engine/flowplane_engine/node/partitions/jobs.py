@@ -105,7 +105,13 @@ class JobDispatcher:
 
     def can_serve(self, job_type: str) -> bool:
         """See `JobSource`."""
-        return self._host.accepts_commands and job_type in self._host.engine.state.ready_jobs
+        return self._host.accepts_commands and self._has_available(job_type)
+
+    def _has_available(self, job_type: str) -> bool:
+        state = self._host.engine.state
+        if job_type in state.limited_jobs:
+            return state.count_available(job_type, self._host.read_ms()) > 0
+        return job_type in state.ready_jobs
 
     def find_waited_seconds(self, job_type: str) -> float:
         """Return the age of the first job of a type that has ready ones."""
@@ -127,7 +133,7 @@ class JobDispatcher:
                 ]
                 has_served = False
                 for place, waiter in enumerate(line):
-                    if job_type not in ready:
+                    if not self._has_available(job_type):
                         break
                     if has_served and ready[job_type].paged and self._loading_seconds > _LOADING_SECONDS:
                         self._host.request_commit()
@@ -141,6 +147,10 @@ class JobDispatcher:
                         limit = min(free_slots, share)
                     self._hand_out_to(waiter, limit, waiters)
                     has_served |= free_slots > 0
+        engine = self._host.engine
+        if engine.state.limited_jobs and self._host.execute(engine.settle_job_limits):
+            # The first partition may have granted a share to itself.
+            self._host.request_commit()
 
     def take_activations(self) -> list[JobActivation]:
         """Return what was handed out in the open batch; `deliver` it once the batch is on disk."""

@@ -81,12 +81,12 @@ class ReadyJobs:
         return frozenset([*self._polled_at, *waiting[:_MAX_SERVED_TYPES]])
 
     def rotate(self, job_type: str) -> list[int]:
-        """Return all partitions, beginning after the one that was asked last, so that none of them starves."""
+        """Return all partitions, by priority and then beginning after the one asked last, so that none starves."""
         last = self._last_asked.pop(job_type, 0)
         order = sorted(self._replicas, key=lambda partition: partition <= last)
         if ready := [partition for partition in order if job_type in self._replicas[partition].state.ready_jobs]:
             self._last_asked[job_type] = ready[0]
-        return order
+        return sorted(order, key=lambda partition: -self._replicas[partition].state.find_top_priority(job_type))
 
     def end_waits(self) -> None:
         """End all waits, now and from now on."""
@@ -114,6 +114,8 @@ class ReadyJobs:
             self._last_asked.pop(job_type, None)
             return
         self._offer_again_soon()
+        if ready[0].state.limited_jobs:
+            ready = [replica for replica in ready if _count_available(job_type, replica)]
         own = [replica for replica in ready if replica.partition.accepts_commands]
         for replica in own:
             replica.partition.request_commit()
@@ -127,7 +129,7 @@ class ReadyJobs:
     def _serve(self, waiter: Waiter, replicas: list[Replica]) -> None:
         job_type = waiter.request.type
         last = self._last_asked.get(job_type, 0)
-        for replica in sorted(replicas, key=lambda replica: (replica.id <= last, replica.id)):
+        for replica in sorted(replicas, key=lambda it: (-it.state.find_top_priority(job_type), it.id <= last, it.id)):
             free_slots = waiter.count_free_slots(replica.partition.jobs.find_waited_seconds(job_type))
             if free_slots <= 0:
                 continue
@@ -149,7 +151,7 @@ class ReadyJobs:
         is_served = _digest(job_type) in self.served_at_leaders.get(replica.id, ())
         if is_served and replica.partition.jobs.find_waited_seconds(job_type) < _HEAD_START_SECONDS:
             return 0
-        return replica.state.ready_jobs[job_type].total - self._asked[job_type, replica.id]
+        return _count_available(job_type, replica) - self._asked[job_type, replica.id]
 
     async def _fetch(self, waiter: Waiter, partition: int, count: int) -> None:
         """Fetch jobs from another node. The answer is read even if the worker leaves, or its jobs would stay locked."""
@@ -185,6 +187,13 @@ class ReadyJobs:
             job_types.clear()
         for job_type in list(self.waiters.by_type):
             self._offer(job_type)
+
+
+def _count_available(job_type: str, replica: Replica) -> int:
+    """This only saves asking in vain. The partition's leader enforces the limit."""
+    if job_type in replica.state.limited_jobs:
+        return replica.state.count_available(job_type, replica.partition.read_ms())
+    return replica.state.ready_jobs[job_type].total
 
 
 def _digest(job_type: str) -> int:

@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 _CONSTANT_MEMBERS: Final = {
     "tenantId": DEFAULT_TENANT,
     "physicalTenantId": "default",
-    "priority": 0,
     "jobLeaseToken": None,
 }
 
@@ -138,6 +137,7 @@ def _describe(job: gateway.ActivatedJob) -> dict[str, Any]:
         "customHeaders": msgspec.Raw(job.customHeaders),
         "worker": job.worker,
         "retries": job.retries,
+        "priority": job.jobPriority,
         "deadline": job.deadline,
         "variables": msgspec.Raw(job.variables),
         **describe_kind(job),

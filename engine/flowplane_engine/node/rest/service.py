@@ -15,6 +15,7 @@ from flowplane_engine.node.gateway.scopes import Authorize
 from flowplane_engine.node.rest import (
     attachments,
     cluster,
+    cluster_variables,
     decisions,
     deployments,
     events,
@@ -50,6 +51,7 @@ _T = TypeVar("_T")
 _ROUTERS: Final = (
     attachments.route,
     cluster.route,
+    cluster_variables.route,
     deployments.route,
     instances.route,
     variables.route,

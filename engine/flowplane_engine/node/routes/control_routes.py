@@ -16,8 +16,8 @@ from flowplane_engine.core.partitioning import FIRST_PARTITION, partition_of_key
 from flowplane_engine.node.gateway.calls.controls import MAX_SAMPLES
 from flowplane_engine.node.gateway.own_protocol import AttachmentRemoval, NewLimits, ProcessPause, Removal, Removed
 from flowplane_engine.node.rest.problems import describe_error
+from flowplane_engine.node.routes import cluster_variable_routes, job_limit_routes, model_routes, upload_routes
 from flowplane_engine.node.routes import control_schemas as schemas
-from flowplane_engine.node.routes import model_routes, upload_routes
 from flowplane_engine.node.routes.cancellation_reports import CancellationReporter
 from flowplane_engine.node.routes.node_requests import GatewayRequest
 from flowplane_engine.node.server.http import FileResponder, HttpResponse, describe_refusal
@@ -49,7 +49,13 @@ route = Router[GatewayRequest](
 
 def list_routes() -> list[Route[GatewayRequest]]:
     """Return the routes of the contract that a node answers itself."""
-    return [*route.routes, *model_routes.route.routes, *upload_routes.route.routes]
+    return [
+        *route.routes,
+        *model_routes.route.routes,
+        *upload_routes.route.routes,
+        *job_limit_routes.route.routes,
+        *cluster_variable_routes.route.routes,
+    ]
 
 
 class ControlRoutes:

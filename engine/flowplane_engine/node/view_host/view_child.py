@@ -17,6 +17,7 @@ from flowplane_engine.node.errors import Unavailable
 from flowplane_engine.node.partitions.snapshotting import SnapshotFailed
 from flowplane_engine.node.server.http import HttpHead, describe_refusal
 from flowplane_engine.node.view_host.connector_support import ConnectorDefault, read_models, stamp_models
+from flowplane_engine.node.view_host.reached_limits import ReachedLimits
 from flowplane_engine.protocol import messages
 from flowplane_engine.protocol.connectors import ReadModels
 from flowplane_engine.protocol.event_log import Appended, AppendEvents
@@ -40,6 +41,7 @@ from flowplane_engine.support.process_use import count_child
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from flowplane_engine.core.records.requests import ClusterVariable
     from flowplane_engine.node.backup.erasures import ErasureCopy
     from flowplane_engine.node.partitions.entries import EntryStore
     from flowplane_engine.node.partitions.event_log import EventLog
@@ -115,6 +117,8 @@ class ViewChild:
         self._channel: Channel | None = None
         self._is_connected = asyncio.Event()
         self._asked_at: float | None = None
+        self._reached_limits = ReachedLimits()
+        self._sent_variables: list[ClusterVariable] | None = None
         self._timeline = node.freeze.timeline
         node.freeze.listeners.append(self._follow_freeze)
 
@@ -170,6 +174,7 @@ class ViewChild:
 
     async def run(self, generation: int) -> None:
         """Run the process until `stop`. Raises `ChannelClosed` if it dies, and `TimeoutError` if it hangs."""
+        self._sent_variables = None
         ours, theirs = socket.socketpair()
         with ours, theirs:
             process = self._launch(theirs, generation)
@@ -275,6 +280,10 @@ class ViewChild:
         else:
             progress.use = None
         progress.paused = states[0].controls.paused
+        progress.at_limit = self._reached_limits.list_types(states, progress.now)
+        # A node that loads its state has no variables for a moment, and the view must keep the last ones.
+        if node.is_ready and states[0].cluster_variables.rows is not self._sent_variables:
+            progress.cluster_variables = states[0].cluster_variables.rows
         progress.stopped = {}
         for state in states:
             for key in state.stopped:
@@ -301,6 +310,8 @@ class ViewChild:
     async def _report_once(self, channel: Channel) -> Progress:
         progress = self._describe_progress()
         self.stored = messages.read_stored(await channel.request(messages.encode(progress)))
+        if progress.cluster_variables is not None:
+            self._sent_variables = progress.cluster_variables
         if self.is_active and self.stored != Stored():
             self._node.tracing.follow(self.stored.tracing)
         return progress

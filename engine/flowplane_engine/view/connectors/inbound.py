@@ -143,7 +143,8 @@ class InboundHooks:
         refusals = []
         vault = Vault(secrets, self._state.settings.list_marked_settings())
         for hook in (it for it in hooks if _read_method(it) in ("ANY", request.method)):
-            call = HookCall(request, hook, vault, self._state.follower.estimate_now())
+            follower = self._state.follower
+            call = HookCall(request, hook, vault, follower.estimate_now(), follower.cluster_variables.platform)
             if hook.fault or not hook.secret_names <= secrets.keys():
                 refusals.append(Refused(_NOT_USABLE, HTTPStatus.SERVICE_UNAVAILABLE))
                 continue

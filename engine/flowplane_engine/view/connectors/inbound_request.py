@@ -28,7 +28,10 @@ _MAX_PARTS: Final = 50
 class HookCall:
     """One request to one webhook. The body is parsed only when it is needed, so mostly after the authentication."""
 
-    def __init__(self, request: InboundRequest, hook: InboundHook, vault: Vault, now: int) -> None:
+    def __init__(
+        self, request: InboundRequest, hook: InboundHook, vault: Vault, now: int, platform: Json | None
+    ) -> None:
+        self._platform = platform
         self.request = request
         self.hook = hook
         self.vault = vault
@@ -85,7 +88,7 @@ class HookCall:
         text = self.hook.settings.get(name, "")
         try:
             if text[:1] == "=":
-                return evaluate(text, {}, self._now, self.vault.fill_text)
+                return evaluate(text, {}, self._now, self.vault.fill_text, self._platform)
             return self.vault.fill_text(text)
         except EvaluationError:
             raise Unusable(f"The value of {name} cannot be evaluated.") from None
@@ -94,7 +97,7 @@ class HookCall:
         """Return the value of one of the webhook's expressions. Raises `Refused`."""
         fill = self.vault.fill_text if has_secrets else str
         try:
-            return evaluate(self.hook.settings.get(name, ""), variables, self._now, fill)
+            return evaluate(self.hook.settings.get(name, ""), variables, self._now, fill, self._platform)
         except EvaluationError:
             # The reason quotes the model, which the caller may not read.
             raise Refused(f"The webhook's {name} fails for this request.", HTTPStatus.UNPROCESSABLE_ENTITY) from None

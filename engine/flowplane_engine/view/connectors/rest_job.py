@@ -86,6 +86,7 @@ class RestJob:
         self._vault = Vault(self._secrets, state.settings.list_marked_settings())
         self._maskings = state.maskings
         self._read_clock = state.follower.estimate_now
+        self._follower = state.follower
         self._retry_after_ms = 0
 
     def find_host(self) -> str:
@@ -216,8 +217,9 @@ class RestJob:
         raise Unusable("The errorExpression must give null, ignoreError, bpmnError with a code, or a valid jobError.")
 
     def _evaluate(self, name: str, variables: Json) -> Any:
+        platform = self._follower.cluster_variables.platform
         try:
-            return evaluate(self._headers.get(name, ""), variables, self._read_clock())
+            return evaluate(self._headers.get(name, ""), variables, self._read_clock(), platform=platform)
         except EvaluationError as error:
             raise Unusable(f"The {name} has failed: {error}") from None
 

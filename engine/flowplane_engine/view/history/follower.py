@@ -10,6 +10,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.core.tables.cluster_variables import ClusterVariables
 from flowplane_engine.protocol.losses import LossCause, LossKind
 from flowplane_engine.storage.log import frames
 from flowplane_engine.storage.log.client import LogClient, RequestFailed, make_tls_context
@@ -74,6 +75,7 @@ class Follower:
     def __init__(self, database: sqlite3.Connection, progress: Progress, *, was_damaged: bool = False) -> None:
         """With `was_damaged`, an empty file has replaced a damaged one."""
         self.progress = progress
+        self.cluster_variables = ClusterVariables()
         self.as_of = 0
         self.steady_as_of = 0.0
         self.rebuilt_at = 0
@@ -128,6 +130,8 @@ class Follower:
     def follow(self, progress: Progress) -> None:
         """Read up to the positions in this report."""
         self.progress = progress
+        if progress.cluster_variables is not None and progress.cluster_variables != self.cluster_variables.rows:
+            self.cluster_variables = ClusterVariables(progress.cluster_variables)
         self._reported_at = time.monotonic()
         self._reports += 1
         self._has_news.set()

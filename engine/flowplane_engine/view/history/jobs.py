@@ -68,7 +68,8 @@ class JobHistory:
         owner = event.owner_key
         distance = event.key - event.owner_key
         is_as_modelled = step and step.job_type == event.type and step.retries == event.retries and not event.headers
-        if is_as_modelled and not event.kind and distance <= MAX_DISTANCE and owner > self.last_key_before:
+        is_plain = is_as_modelled and not event.kind and not event.priority
+        if is_plain and distance <= MAX_DISTANCE and owner > self.last_key_before:
             if (row := self._buffer.elements.get(owner)) is not None:
                 row.job = distance
             else:
@@ -76,6 +77,8 @@ class JobHistory:
         elif event.type != NATIVE_USER_TASK_TYPE:
             details = event.kind.name, event.listener_event.name, event.headers.decode() or None
             self._execute(_ADD, (event.key, owner, instance, event.type, event.retries, now, *details))
+            if event.priority:
+                self._execute("INSERT OR IGNORE INTO job_priorities VALUES (?, ?)", (event.key, event.priority))
             if event.listener_event:
                 self._last_listener = max(self._last_listener, event.key)
 

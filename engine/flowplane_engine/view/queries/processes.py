@@ -6,6 +6,7 @@ import math
 from functools import lru_cache
 from typing import TYPE_CHECKING, Final
 
+from flowplane_engine.languages.bpmn.missing_values import drop_provided
 from flowplane_engine.languages.bpmn.reader import find_warnings
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.support.times import DAY, HOUR
@@ -127,7 +128,6 @@ def get_process(request: ViewRequest, query: parameters.ProcessQuery) -> schemas
 
 def _list_warnings(request: ViewRequest, key: int) -> list[schemas.ProcessWarning]:
     model = request.database.execute("SELECT xml, process_id FROM definitions WHERE key = ?", (key,)).fetchone()
-    return [
-        {"element_id": it.element_id, "code": it.code, "message": it.message}
-        for it in _find_warnings(*model, is_camunda7(request.database, key))
-    ]
+    found = _find_warnings(*model, is_camunda7(request.database, key))
+    warnings = drop_provided(found, request.view.follower.cluster_variables.platform)
+    return [{"element_id": it.element_id, "code": it.code, "message": it.message} for it in warnings]

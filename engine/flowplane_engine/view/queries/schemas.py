@@ -118,6 +118,7 @@ class Wait(TypedDict):
     name: str
     correlation_key: str | None
     state: str | None
+    waits_for_limit: NotRequired[bool]
     retries: int | None
     due_at: datetime | None
     element_id: str
@@ -288,6 +289,7 @@ class Job(_AtElement):
     since_at: datetime
     type: str
     state: str
+    waits_for_limit: NotRequired[bool]
     retries: int
     due_at: datetime | None
     worker: str | None
@@ -338,6 +340,7 @@ class JobType(TypedDict):
     """The open jobs of a type, and its workers."""
 
     type: str
+    is_at_limit: NotRequired[bool]
     ready_count: int
     activated_count: int
     retrying_count: int

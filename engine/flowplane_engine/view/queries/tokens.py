@@ -60,6 +60,9 @@ def describe_tokens(request: ViewRequest, instance_key: int, limit: int) -> list
         for listener in read_rows(database, _LISTENER, (key,)):
             token.update(listener)
         token["waits"] = read_rows(database, _WAITS, (key, step))
+        for wait in token["waits"]:
+            if wait["state"] == "ready" and wait["name"] in request.view.follower.progress.at_limit:
+                wait["waits_for_limit"] = True
         token["incidents"] = read_rows(database, _INCIDENTS, (key,))
         stall = request.view.stalls.find_for_token(key, step)
         token["stall_id"] = stall.id if stall else None

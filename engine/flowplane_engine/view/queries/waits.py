@@ -83,7 +83,11 @@ def list_jobs(request: ViewRequest, query: parameters.JobQuery) -> Page[schemas.
     listing.filter_any("state", query.state)
     listing.filter(f"(SELECT worker FROM {_OF_JOB}) = ?", query.worker)
     listing.filter(f"contains_text((SELECT failure FROM {_OF_JOB}), ?)", query.message)
-    return _read(request, listing, query, _JOB)
+    page = _read(request, listing, query, _JOB)
+    for job in page["items"]:
+        if job["state"] == "ready" and job["type"] in request.view.follower.progress.at_limit:
+            job["waits_for_limit"] = True
+    return page
 
 
 @route("GET", "timers")
@@ -128,5 +132,7 @@ def list_job_types(request: ViewRequest) -> schemas.JobTypes:
         found = {state: rest for state, *rest in database.execute(by_state, (name,))}
         item: Json = {"type": name, **{f"{state}_count": found.get(state, (0,))[0] for state in _JOB_STATES}}
         item["oldest_ready_at"] = convert("oldest_ready_at", found.get("ready", (0, None))[1])
+        if name in request.view.follower.progress.at_limit:
+            item["is_at_limit"] = True
         items.append(item | {"workers": read_rows(database, _WORKERS, (request.now - PRESENCE_MS, name))})
     return {"items": items}

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
-from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, find_place
+from flowplane_engine.support.times import MINUTE
+from flowplane_engine.view.stalls.stall import Reason, Stall, Tokens, count_of, find_place
 
 if TYPE_CHECKING:
     import sqlite3
@@ -13,10 +15,16 @@ if TYPE_CHECKING:
 
     from flowplane_engine.protocol.messages import Progress
 
+_MOVING_MS: Final = 15 * MINUTE
 _RUNS: Final = """
 SELECT 1 FROM ({}) LEFT JOIN instances i ON i.key = instance LEFT JOIN instances top ON top.key = i.root
 WHERE coalesce(i.root, i.key, 0) NOT IN (SELECT value FROM json_each(?))
     AND coalesce(top.process_id, '') NOT IN (SELECT value FROM json_each(?))"""
+_HAS_LIMITED: Final = """
+SELECT 1 FROM waits WHERE kind = 'job' AND name IN (SELECT value FROM json_each(?))
+    AND state = 'ready' AND step IN {}"""
+_IS_NOT_LIMITED: Final = """ AND NOT EXISTS (SELECT 1 FROM waits w WHERE w.owner = elements.key
+    AND +w.kind = 'job' AND +w.state = 'ready' AND +w.name IN (SELECT value FROM json_each(?)))"""
 _WITH_ROOT: Final = (
     "SELECT key, process_id FROM instances WHERE key IN (?1, (SELECT root FROM instances WHERE key = ?1))"
 )
@@ -38,7 +46,33 @@ class Holds:
     def explain(self, stalls: list[Stall], progress: Progress) -> list[Stall]:
         """Return the stalls without those that only follow from a hold, and with one for each paused process."""
         self._since = {process_id: self._since.get(process_id, progress.now) for process_id in progress.paused}
+        if progress.at_limit:
+            stalls = list(filter(None, (self._skip_limited(stall, progress) for stall in stalls)))
         return [*(stall for stall in stalls if not self._follows(stall, progress)), *self._find_pauses()]
+
+    def _skip_limited(self, stall: Stall, progress: Progress) -> Stall | None:
+        """Jobs that wait for a limit are no problem. Those that a worker keeps for too long still are."""
+        if stall.reason is Reason.NO_WORKER and stall.subject in progress.at_limit:
+            return None
+        held = stall.tokens
+        if stall.reason is not Reason.LONG_WAIT or held is None or held.table != "elements" or stall.place is None:
+            return stall
+        steps = stall.place.step_list
+        types = json.dumps(progress.at_limit)
+        if not self._database.execute(_HAS_LIMITED.format(steps), (types,)).fetchone():
+            return stall
+        condition = held.condition + _IS_NOT_LIMITED
+        held = held._replace(condition=condition, values=(*held.values, types))
+        count, since = held.summarize(self._database)
+        # A job that a worker has just got looks late too, because of its time in the queue.
+        if not count or self._is_moving(steps, progress.now):
+            return None
+        explanation = f"Workers have not finished {count_of(count, 'job')} here. Further jobs wait for the job limit."
+        return replace(stall, tokens=held, count=count, since=since, explanation=explanation)
+
+    def _is_moving(self, steps: str, now: int) -> bool:
+        query = f"SELECT 1 FROM pace WHERE step IN {steps} AND slot >= ?"
+        return bool(self._database.execute(query, (now - _MOVING_MS,)).fetchone())
 
     def _follows(self, stall: Stall, progress: Progress) -> bool:
         if stall.reason is Reason.INCIDENT or stall.place is None or (held := stall.tokens) is None:

@@ -310,3 +310,8 @@ def _join(path):
             xml += tag("sequenceFlow", condition, id=flow_id, sourceRef=source, targetRef=target)
         source, between = target, Flow()
     return xml
+
+
+def job_priority(priority):
+    """Return the extension that gives a priority to the jobs of a task or of a process."""
+    return tag("zeebe:jobPriorityDefinition", priority=priority)

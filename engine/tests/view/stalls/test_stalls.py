@@ -139,3 +139,20 @@ def test_a_view_that_lags_says_so():
     assert [stall.summary for stall in find_own_lag(follower)] == ["The history is 6 min behind"]
     follower.progress.stopped = {1: "loop"}
     assert "“loop”" in find_own_lag(follower)[0].explanation
+
+
+def test_jobs_that_wait_for_a_limit_are_no_problem_but_the_job_that_blocks_them_is():
+    scenario = ViewScenario(PAYMENT)
+    run_for_a_while(scenario)
+    keys = [scenario.start() for _ in range(5)]
+    scenario.wait(3600)
+    assert scenario.stalls() == [("no_worker", "pay", 5)]
+    scenario.view.follower.progress.at_limit = ("pay",)
+    scenario.complete("pay")
+    scenario.do(scenario.engine.activate_jobs, "pay", 1, 99 * HOUR)
+    scenario.wait(60)
+    assert scenario.stalls() == []
+    assert [job.get("waits_for_limit") for job in scenario.ask("jobs")["items"]] == [None, True, True, True]
+    scenario.wait(12 * 3600)
+    assert scenario.stalls() == [("long_wait", "pay", 1)]
+    assert scenario.keys(state="stuck") == [keys[1]]

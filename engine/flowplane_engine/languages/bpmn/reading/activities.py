@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.bpmn.reading.source import Source
 
 DEFAULT_RETRIES = "3"
+JOB_PRIORITIES = range(-(2**31), 2**31)
 MAX_TARGET_PARTS = 100
 USER_TASK_TYPE = "io.camunda.zeebe:userTask"
 # These are meant for a task interface, so ordinary user task workers do not receive them.
@@ -73,7 +74,25 @@ def read_task_definition(source: Source, xml: XmlElement) -> Job:
     job_type = "" if definition is None else document.attribute(definition, "type")
     if not job_type:
         source.problems.add(xml, "has no job type")
-    return _read_job(source, xml, source.read_value(xml, "a job type", job_type))
+    job = _read_job(source, xml, source.read_value(xml, "a job type", job_type))
+    job.priority = _read_priority(source, xml)
+    return job
+
+
+def _read_priority(source: Source, xml: XmlElement) -> Expression | None:
+    """Return the priority of an element's jobs. Its process has the default."""
+    for owner in (xml, *xml.iterancestors("{*}process")):
+        definition = document.extension(owner, "jobPriorityDefinition")
+        if definition is None or not (text := document.attribute(definition, "priority")):
+            continue
+        is_number = re.fullmatch("[+-]?[0-9]{1,10}", text) and int(text) in JOB_PRIORITIES
+        if not source.is_new and not is_number and (text[0] != "=" or Expression(text).error):
+            # Releases before 1.8.0 have deployed any text here, and ignored it.
+            return None
+        if not is_number and text[0] != "=":
+            source.problems.add(owner, f"has the job priority {text[:100]!r}, which is not a 32-bit whole number")
+        return source.read_value(owner, "a job priority", text)
+    return None
 
 
 def read_business_rule_task(source: Source, xml: XmlElement, element: Element) -> None:

@@ -40,6 +40,7 @@ _EXTENSIONS: Final[dict[str, tuple[str, Collection[str]]]] = {
     "header": ("id key value", {"taskHeaders"}),
     "input": ("source target", {"ioMapping"}),
     "ioMapping": ("", BEHAVIORS),
+    "jobPriorityDefinition": ("priority", {"process", *_JOBS}),
     "linkedResources": ("", ()),
     "loopCharacteristics": (
         "inputCollection inputElement outputCollection outputElement",

@@ -77,6 +77,8 @@ def _reads_variables(element: Element) -> bool:
     if element.job is not None:
         job = element.job
         expressions = [job.type, job.retries, *job.computed_headers.values()]
+        if job.priority is not None:
+            expressions.append(job.priority)
         if not all(expression.is_constant for expression in expressions):
             return True
     used = [*element.catches, element] if element.behavior is Behavior.THROW else element.catches

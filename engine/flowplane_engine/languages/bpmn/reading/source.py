@@ -27,8 +27,8 @@ class Source:
 
     def __init__(self, root: XmlElement, *, is_new: bool, is_camunda7: bool = False) -> None:
         """Accept the file's root element. A file that is not new already passed the limits when it was deployed."""
-        self._is_new = is_new
         self.is_camunda7 = is_camunda7
+        self.is_new = is_new
         product = document.find_other_product(root)
         hint = f"The file was made for {product}, whose settings are not read: change it to Camunda 8 in a modeller."
         self.problems = Problems(hint if product and not is_camunda7 else "", is_report=is_camunda7)
@@ -54,7 +54,7 @@ class Source:
         if self.is_camunda7:
             return self.read_juel(owner, purpose, text)
         is_constant = not text.lstrip().startswith("=")
-        if self._is_new and not is_constant and len(text) > MAX_EXPRESSION_LENGTH:
+        if self.is_new and not is_constant and len(text) > MAX_EXPRESSION_LENGTH:
             length = f"{len(text):,} characters; at most {MAX_EXPRESSION_LENGTH:,} are allowed"
             self.problems.add(owner, f"has {purpose} of {length}")
             return NULL
@@ -80,7 +80,7 @@ class Source:
         self, owner: XmlElement, purpose: str, text: str, *, can_write: bool = False, has_task: bool = False
     ) -> JuelExpression:
         """Return a text of a Camunda 7 model."""
-        if self._is_new and len(text) > MAX_EXPRESSION_LENGTH and ("${" in text or "#{" in text):
+        if self.is_new and len(text) > MAX_EXPRESSION_LENGTH and ("${" in text or "#{" in text):
             self.problems.add(owner, f"has {purpose} of over {MAX_EXPRESSION_LENGTH:,} characters: shorten it")
             text = "${null}"
         expression = JuelExpression(text, has_task=has_task, can_write=can_write, unsupported=_UNSUPPORTED_JUEL)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Final
 from flowplane_engine.core.limits.memory_limits import Limits
 from flowplane_engine.core.rejections import CommandRejected, RejectionCode
 from flowplane_engine.core.state.listings import list_instance_keys, list_message_keys
-from flowplane_engine.node.gateway.own_protocol import Done, NewLimits, Removed
+from flowplane_engine.node.gateway.own_protocol import ClusterVariableList, Done, JobLimitList, NewLimits, Removed
 from flowplane_engine.storage.log.stream import PADDING_BYTES, PADDING_RECORDS
 
 if TYPE_CHECKING:
@@ -18,7 +18,13 @@ if TYPE_CHECKING:
 
     from flowplane_engine.core.state.state import State
     from flowplane_engine.core.tables.snapshot_rows import MessageRow
-    from flowplane_engine.node.gateway.own_protocol import PartitionPurge, ProcessPause, Removal
+    from flowplane_engine.node.gateway.own_protocol import (
+        ClusterVariableChange,
+        NewJobLimit,
+        PartitionPurge,
+        ProcessPause,
+        Removal,
+    )
     from flowplane_engine.node.partitions.partition import Partition
 
 MAX_SAMPLES: Final = 5
@@ -48,6 +54,32 @@ class ControlCalls:
         engine = partition.engine
         await partition.submit(engine.set_limits, request.limits, partition.memory_limits.find_common_format())
         return NewLimits({name: getattr(engine.state.controls, name) for name in Limits._fields})
+
+    async def set_job_limit(self, request: NewJobLimit) -> Done:
+        """Set or remove a job type's limit."""
+        partition = self._partition
+        max_format = partition.memory_limits.find_common_format()
+        await partition.submit(partition.engine.set_job_limit, request.job_type, request.limit, max_format)
+        return Done()
+
+    async def list_job_limits(self, _: Done) -> JobLimitList:
+        """Return all job limits."""
+        async with self._partition.reading() as state:
+            return JobLimitList({job_type: share.grant.limit for job_type, share in state.job_shares.own.items()})
+
+    async def change_cluster_variable(self, request: ClusterVariableChange) -> ClusterVariableList:
+        """Set or delete a cluster variable."""
+        partition = self._partition
+        command = partition.engine.change_cluster_variable
+        max_format = partition.memory_limits.find_common_format()
+        return ClusterVariableList(
+            [await partition.submit(command, request.variable, request.expected_version, max_format)]
+        )
+
+    async def list_cluster_variables(self, _: Done) -> ClusterVariableList:
+        """Return all cluster variables."""
+        async with self._partition.reading() as state:
+            return ClusterVariableList(state.cluster_variables.rows)
 
     async def cancel_instances(self, request: Removal) -> Removed:
         """Cancel the top-level instances of a process that run now."""

@@ -31,8 +31,9 @@ class ExpressionCalls:
         if request.key:
             async with self._partition.reading() as state:
                 variables = merge(visible_json(find_element_instance(state, request.key)), variables)
+        platform = self._partition.engine.state.cluster_variables.platform
         try:
-            context = Context(decode_json(variables), self._partition.read_ms())
+            context = Context(decode_json(variables), self._partition.read_ms(), platform)
             value = Expression(request.text, is_cached=False).evaluate(context)
             check_size([value], context)
             result = encode_json(value)

@@ -161,6 +161,8 @@ def read_request(
             tenantId=DEFAULT_TENANT,
             listenerEventType=NO_EVENT,
         )
+        if job.priority:
+            activated.jobPriority = job.priority
         if job.kind:
             add_kind(activated, job)
         if instance.rare_fields or instance.top:

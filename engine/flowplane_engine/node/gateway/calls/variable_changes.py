@@ -69,6 +69,7 @@ class _Plan:
     def __init__(self, state: State, change: VariableChange, now_ms: int) -> None:
         self._change = change
         self._problem: str | None = None
+        self._platform = state.cluster_variables.platform
         # By the key of the scope that has the variable, and its name.
         self._old: dict[tuple[int, str], bytes] = {}
         self._new: dict[tuple[int, str], bytes] = {}
@@ -119,7 +120,7 @@ class _Plan:
             variables = {}
             if results:
                 variables = decode_json(visible_json(instance))
-            context = Context(variables, now_ms, steps=_MAX_STEPS, pattern_seconds=_PATTERN_SECONDS)
+            context = Context(variables, now_ms, self._platform, steps=_MAX_STEPS, pattern_seconds=_PATTERN_SECONDS)
             for name, text in self._change.expressions.items():
                 results[name] = _evaluate(text, context)
         except EvaluationError as error:

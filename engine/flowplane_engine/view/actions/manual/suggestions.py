@@ -11,6 +11,7 @@ from flowplane_engine.languages.dmn.evaluation import list_in_order
 from flowplane_engine.languages.dmn.outline import list_variables
 from flowplane_engine.languages.dmn.reader import restore_file
 from flowplane_engine.languages.feel import Expression
+from flowplane_engine.languages.feel.compiler import PLATFORM_NAME
 from flowplane_engine.languages.feel.names import find_variables
 from flowplane_engine.languages.juel import JuelExpression
 from flowplane_engine.protocol.refusals import Refused
@@ -51,7 +52,7 @@ async def suggest_names(request: ViewRequest, process: Process) -> list[str]:
         :_MAX_DECISIONS
     ]:
         read += await _read_decision(request, decision_id)
-    written = set(_PROVIDED)
+    written = {PLATFORM_NAME, *_PROVIDED}
     language: type[Expression] = Expression
     if process.is_camunda7:
         language = JuelExpression

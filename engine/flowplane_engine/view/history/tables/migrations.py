@@ -130,6 +130,13 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM variable_types WHERE instance = old.key; END""",
         ),
     ),
+    24: Migration(
+        tables={"job_priorities": "(job INTEGER PRIMARY KEY, priority INT)"},
+        statements=(
+            """CREATE TRIGGER IF NOT EXISTS delete_job_priority AFTER DELETE ON jobs
+                BEGIN DELETE FROM job_priorities WHERE job = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

@@ -70,7 +70,8 @@ async def try_decision(request: ViewRequest, body: schemas.DecisionInputs) -> sc
     if not isinstance(variables, dict):
         raise Refused("The variables must be a JSON object.")
     _, decision = await _load(request)
-    record = EvaluationRecorder().record(0, decision, evaluate(decision, Context(variables, request.now)))
+    context = Context(variables, request.now, request.view.follower.cluster_variables.platform)
+    record = EvaluationRecorder().record(0, decision, evaluate(decision, context))
     return describe_outcome(record.decisions, record.failure)
 
 

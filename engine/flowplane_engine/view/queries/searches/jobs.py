@@ -93,7 +93,7 @@ JOBS: Final = Searchable(
         "listenerEventType": word("x.listener_event", _LISTENER_EVENTS),
         "worker": column("x.worker"),
         "retries": column("x.retries", NUMBER),
-        "priority": column("0", NUMBER),
+        "priority": column("coalesce((SELECT priority FROM job_priorities WHERE job = x.key), 0)", NUMBER),
         "customHeaders": json_value("coalesce(x.headers, (SELECT headers FROM step_details WHERE id = x.step))"),
         "hasFailedWithRetriesLeft": flag("x.is_open AND x.state = 'FAILED' AND x.retries > 0"),
         "errorCode": column("x.error_code"),

@@ -1,0 +1,85 @@
+"""Sets and removes the limit of a job type. The page of jobs shows the limits."""
+
+from __future__ import annotations
+
+from django import forms
+from django.contrib import messages
+from django.http import HttpResponse
+from django.shortcuts import redirect
+from django.views.decorators.http import require_http_methods
+
+from common.errors import ControlPlaneError
+from console.views.common import status_of
+from console.workflows.controls import CountField
+from console.workflows.page import Json, ViewPage, view_page
+from provisioning.domain.releases import Feature
+from provisioning.workflows.contract import max_length, members_of
+from tenants.roles import Permission
+
+_MEMBERS = members_of("JobLimitInput")
+_NO_JOBS = dict.fromkeys(("ready_count", "activated_count", "retrying_count", "blocked_count"), 0)
+
+
+class JobLimitForm(forms.Form):
+    """An empty number is not limited."""
+
+    type = forms.CharField(
+        label="Job type",
+        max_length=max_length("JobLimitInput", "type"),
+        help_text="Write it exactly as the model does.",
+        widget=forms.TextInput(attrs={"autocomplete": "off", "spellcheck": "false"}),
+    )
+    concurrent_jobs = CountField(
+        _MEMBERS["concurrent_jobs"],
+        "jobs?",
+        label="Concurrent jobs",
+        help_text="All workers together have at most this many jobs at once. Leave it empty for any number.",
+        required=False,
+    )
+    jobs_per_second = CountField(
+        _MEMBERS["jobs_per_second"],
+        "jobs?|/s",
+        label="Jobs a second",
+        help_text="All workers together get at most this many jobs within any second. Leave it empty for any number.",
+        required=False,
+    )
+
+
+def add_limits(page: ViewPage, types: list[Json]) -> Json:
+    """Return the context for the job types with their limits. A limit without jobs or workers gets a row too."""
+    if not page.can_use(Feature.JOB_LIMITS):
+        return {"types": types}
+    found = page.query_part("job-limits")
+    rows = {it["type"]: it for it in types}
+    for limit in found["items"]:
+        rows.setdefault(limit["type"], {"type": limit["type"], "workers": [], **_NO_JOBS})["limit"] = limit
+    return {
+        "types": [rows[name] for name in sorted(rows)],
+        "shows_limits": "problem" not in found,
+        "limits_problem": found.get("problem"),
+    }
+
+
+@require_http_methods(["GET", "POST"])
+@view_page(Permission.WORKFLOWS_WRITE)
+def edit(page: ViewPage) -> HttpResponse:
+    """Show or save a job type's limit, or remove it."""
+    request = page.request
+    job_type = request.GET.get("type", "")
+    stored = next((it for it in page.query("job-limits")["items"] if it["type"] == job_type), None)
+    if "remove" in request.POST:
+        page.change("delete_job_limit", body={"type": job_type})
+        messages.success(request, "The job limit was removed.")
+        return redirect(page.url("jobs"))
+    form = JobLimitForm(request.POST if request.method == "POST" else None, initial=stored or {"type": job_type})
+    form.fields["type"].disabled = bool(job_type)
+    if form.is_valid():
+        try:
+            # The field strips spaces, which may belong to a type that came from a link.
+            page.change("set_job_limit", body=form.cleaned_data | {"type": job_type or form.cleaned_data["type"]})
+        except ControlPlaneError as error:
+            form.add_error(None, error.message)
+        else:
+            messages.success(request, "The job limit was saved.")
+            return redirect(page.url("jobs"))
+    return page.render("job_limit", {"form": form, "stored": stored}, status_of(form))

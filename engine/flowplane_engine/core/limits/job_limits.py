@@ -1,0 +1,192 @@
+"""Keeps the limits of job types for a whole cluster, by requests between partitions alone.
+
+A partition activates jobs only within its share. The first partition grants the shares, and grants a part again only
+after its holder has reported it as free. So the limit holds however late a request arrives.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from flowplane_engine.core.limits.share_division import count_room, plan_shares, subtract, take_larger, take_smaller
+from flowplane_engine.core.partitioning import ALL_OTHERS, FIRST_PARTITION
+from flowplane_engine.core.records.events import ShareReceived, ShareRecorded, ShareReported, ShareUsed
+from flowplane_engine.core.records.requests import NO_JOBS, GrantShare, JobAmount, ReportShare
+from flowplane_engine.core.rejections import CommandRejected, RejectionCode
+from flowplane_engine.core.state.formats import FLOW_CONTROL_FORMAT, require_format
+
+if TYPE_CHECKING:
+    from flowplane_engine.core.flow.tokens import Tokens
+    from flowplane_engine.core.tables.job_shares import JobShare
+
+MAX_LIMITED_TYPES: Final = 100
+# A share is idle while it moves, so a partition with waiting jobs keeps its place in the line for this long.
+TURN_MS: Final = 2000
+
+
+@dataclass(slots=True)
+class _Turn:
+    """Only fairness depends on these times, so a new leader can begin without them."""
+
+    began_at: int = 0
+    served_at: int = 0
+
+
+class JobLimits:
+    """Both sides: the share of each partition, and the first partition's ledger."""
+
+    def __init__(self, tokens: Tokens) -> None:
+        self._tokens = tokens
+        self._state = tokens.state
+        self._turns: dict[str, _Turn] = {}
+        self._woken_at = 0
+
+    # Each partition ---------------------------------------------------------------------------------------------------
+
+    def adopt(self, grant: GrantShare) -> None:
+        """Take a new share. `settle` confirms it."""
+        require_format(self._tokens, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
+        share = self._state.job_shares.own.get(grant.job_type)
+        if grant.limit == NO_JOBS:
+            self._turns.pop(grant.job_type, None)
+        elif share is not None and not count_room(grant.limit, share.grant.allowed):
+            self._find_turn(grant.job_type).began_at = self._state.now
+        self._tokens.emit(ShareReceived(grant))
+
+    def note_activation(self, job_type: str, count: int) -> None:
+        """Count jobs of a limited type that were just activated."""
+        self._find_turn(job_type).served_at = self._state.now
+        if self._state.job_shares.own[job_type].grant.limit.per_second:
+            self._tokens.emit(ShareUsed(job_type, self._state.now, count))
+
+    def settle(self, *, repeats: bool = False) -> bool:
+        """Report on the shares whose use has changed, or on all. Return whether there were any."""
+        has_reported = False
+        for job_type, share in self._state.job_shares.own.items():
+            if job_type not in self._state.ready_jobs and _is_at_rest(share) and not repeats:
+                continue
+            report = self._describe(job_type, share)
+            if repeats or report != share.report:
+                has_reported = True
+                self._tokens.emit(ShareReported(report))
+                if self._state.partition == FIRST_PARTITION:
+                    self.take_report(report)
+                else:
+                    self._tokens.send(FIRST_PARTITION, report)
+        return has_reported
+
+    def find_next(self) -> int | None:
+        """Return when time alone frees a part of a share that jobs wait for, here or elsewhere."""
+        after = min(self._woken_at, self._state.now)
+        times = [
+            share.find_expiry(after)
+            for job_type, share in self._state.job_shares.own.items()
+            if job_type in self._state.ready_jobs or not _is_at_rest(share)
+        ]
+        return min(filter(None, times), default=None)
+
+    def note_wakeup(self) -> None:
+        """Note that the node is about to hand out jobs, and to call `settle`."""
+        self._woken_at = self._state.now
+
+    def _find_turn(self, job_type: str) -> _Turn:
+        return self._turns.setdefault(job_type, _Turn())
+
+    def _describe(self, job_type: str, share: JobShare) -> ReportShare:
+        state = self._state
+        grant = share.grant
+        turn = self._find_turn(job_type)
+        used = state.measure_share(job_type, state.now)
+        last = share.report or ReportShare(job_type, state.partition, 0, NO_JOBS)
+        report = replace(last, number=grant.number, held=take_larger(used, grant.allowed), wanted=0, priority=0)
+        queue = state.ready_jobs.get(job_type)
+        is_turn_over = bool(last.wanted)
+        if queue is not None and (
+            last.wanted or queue.total > count_room(grant.limit, subtract(grant.allowed, [used]))
+        ):
+            # The number is rounded up and never falls, so that a changing queue causes few reports.
+            needed = max(used.concurrent, used.per_second) + queue.total
+            rounded = max(1 << (needed - 1).bit_length(), last.wanted)
+            report.wanted = min(rounded, count_room(grant.limit, grant.limit))
+            report.priority = state.find_top_priority(job_type)
+            is_turn_over = not last.wanted or abs(state.now - turn.began_at) >= TURN_MS
+            if not is_turn_over:
+                report.priority = max(report.priority, last.priority)
+        if is_turn_over:
+            report.served_at = turn.served_at or last.served_at
+            if report.served_at != last.served_at or report.priority != last.priority:
+                turn.began_at = state.now
+        return report
+
+    # The first partition ----------------------------------------------------------------------------------------------
+
+    def set_limit(self, job_type: str, limit: JobAmount, max_format: int) -> None:
+        """Set a job type's limit, or remove it with `NO_JOBS`. Raises `CommandRejected`."""
+        shares = self._state.job_shares.own
+        if job_type not in shares:
+            if limit == NO_JOBS:
+                raise CommandRejected(RejectionCode.NOT_FOUND, f"The job type {job_type!r} has no limit.")
+            if len(shares) >= MAX_LIMITED_TYPES:
+                reason = f"At most {MAX_LIMITED_TYPES} job types can have a limit. Remove another limit first."
+                raise CommandRejected(RejectionCode.INVALID_STATE, reason)
+        elif shares[job_type].grant.limit == limit:
+            return
+        require_format(self._tokens, FLOW_CONTROL_FORMAT, max_format, "Job limits")
+        if limit == NO_JOBS:
+            self.adopt(GrantShare(job_type, limit))
+            self._tokens.send(ALL_OTHERS, GrantShare(job_type, limit))
+            return
+        for partition in range(FIRST_PARTITION, self._state.partitions + 1):
+            # Until a partition has counted its active jobs, it may hold the whole limit.
+            self._grant(ReportShare(job_type, partition, 0, limit), limit, NO_JOBS)
+        self.settle()
+
+    def take_report(self, report: ReportShare) -> None:
+        """Record a partition's report, and grant what has become free."""
+        ledger = self._state.job_shares.ledger.get(report.job_type)
+        if ledger is None:
+            self._tokens.send(report.partition, GrantShare(report.job_type, NO_JOBS))
+            return
+        limit = ledger[FIRST_PARTITION].grant.limit
+        entry = ledger.get(report.partition)
+        if entry is None or not 0 < report.number <= entry.grant.number:
+            # The partition is new, or a salvage has discarded records on either side.
+            self._grant(replace(report, held=limit), limit, NO_JOBS)
+        elif report.number == entry.grant.number:
+            self._tokens.emit(ShareRecorded(entry.grant, report))
+            self._rebalance(ledger, limit)
+
+    def _rebalance(self, ledger: dict[int, ShareRecorded], limit: JobAmount) -> None:
+        for partition, planned in plan_shares(limit, [entry.report for entry in ledger.values()]).items():
+            entry = ledger[partition]
+            # Only one grant is on its way to a partition, so its next report says exactly what it holds.
+            if entry.report.number == entry.grant.number:
+                free = subtract(limit, (other.report.held for other in ledger.values() if other is not entry))
+                allowed = take_smaller(planned, free)
+                if allowed != entry.grant.allowed:
+                    self._grant(entry.report, limit, allowed)
+
+    def _grant(self, report: ReportShare, limit: JobAmount, allowed: JobAmount) -> None:
+        state = self._state
+        number = report.number
+        if entry := state.job_shares.ledger.get(report.job_type, {}).get(report.partition):
+            number = max(number, entry.grant.number)
+        if report.partition != FIRST_PARTITION:
+            # A late report on a limit that was removed and set again must not fit the new grant.
+            number = max(number, state.outboxes[report.partition].sent)
+        grant = GrantShare(report.job_type, limit, allowed, number + 1)
+        self._tokens.emit(ShareRecorded(grant, replace(report, held=take_larger(report.held, allowed))))
+        if report.partition == FIRST_PARTITION:
+            self.adopt(grant)
+        else:
+            self._tokens.send(report.partition, grant)
+
+
+def _is_at_rest(share: JobShare) -> bool:
+    """Return whether the first partition knows that this one neither needs more, nor owes anything."""
+    report = share.report
+    grant = share.grant
+    return report is not None and report.number == grant.number and report.held == grant.allowed and not report.wanted
