@@ -10,6 +10,7 @@ from console.context import reader_zone
 from console.workflows.gaps import HistoryGaps
 from console.workflows.page import Json, ViewPage, view_page
 from console.workflows.plots import plot_activity
+from console.workflows.stall_groups import present_stalls
 from provisioning.domain.releases import is_at_least
 from provisioning.workflows.contract import members_of
 from tenants.roles import Permission
@@ -59,7 +60,9 @@ def attention(page: ViewPage) -> HttpResponse:
     _add_links(page, stalls["items"])
     filters = {name: page.request.GET.get(name, "") for name in ("process", "element", "message", "cursor")}
     incidents = page.query_part("incidents", **filters)
-    return page.render_list("attention", {"stalls": stalls, "incidents": incidents}, stalls, incidents)
+    wanted = {name: page.request.GET.get(name, "") for name in ("process", "reason", "search")}
+    context = {"stalls": stalls, "incidents": incidents, **present_stalls(stalls["items"], wanted)}
+    return page.render_list("attention", context, stalls, incidents)
 
 
 @require_GET
@@ -88,6 +91,9 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
             stall["url"] = page.url("instances", **held)
             if stall["reason"] == "incident" and not stall.get("is_mixed"):
                 stall["retry_url"] = page.url("repair_new", "retry", element=stall["element_id"], **held)
+            if stall["reason"] == "overdue_task" and Permission.TASKS_MANAGE in page.actor.permissions:
+                place = {"process": stall["process_id"], "element": stall["element_id"]}
+                stall["url"] = page.url("tasks", list="all", due="overdue", sort="due", **place)
         elif stall["reason"] == "unmatched_message":
             stall["url"] = page.url("messages", name=stall["subject"])
     return stalls

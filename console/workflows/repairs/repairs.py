@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import suppress
 from datetime import datetime
 
 from django.http import HttpResponse
@@ -100,6 +101,7 @@ def repair_new(page: ViewPage, action: str) -> HttpResponse:
         "title": form.title.format("this instance" if instance else count_of(count, "instance")),
         "preview": preview,
         "review": review,
+        "missing_workers": _list_missing_workers(page, preview, selection) if action == "retry" and count else [],
         "variable_names": [it for it in list_names(page, **whose) if "." not in it] if "name" in form.fields else [],
         "conditions": wanted.describe(_find_names(page, wanted.query, preview))
         if "filter" in selection
@@ -198,6 +200,14 @@ def _find_names(page: ViewPage, wanted: Json, preview: Json) -> Json:
     if name := steps.get(wanted.get("element")):
         names["element"] = name
     return names
+
+
+def _list_missing_workers(page: ViewPage, preview: Json, selection: Json) -> list[Json]:
+    if "samples" not in preview:
+        # The page for one instance has needed no dry run so far, and must still open while the history lags.
+        with suppress(ControlPlaneError):
+            preview = _preview(page, "retry", selection)
+    return list(preview.get("missing_workers", ()))
 
 
 def _find_stall(page: ViewPage, stall_id: str | None) -> Json | None:

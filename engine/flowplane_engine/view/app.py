@@ -37,6 +37,7 @@ from flowplane_engine.view.stalls.finder import StallFinder
 from flowplane_engine.view.stalls.holds import Holds
 from flowplane_engine.view.stalls.missing_nodes import find_missing_nodes
 from flowplane_engine.view.stalls.own_lag import find_own_lag
+from flowplane_engine.view.stalls.ranking import rank
 from flowplane_engine.view.stalls.shortages import Shortages
 
 if TYPE_CHECKING:
@@ -147,7 +148,7 @@ class View:
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]
         unreadable = [stall for it in (self.store, self.events, self._replicator) if it for stall in it.find_stalls()]
         deletions = find_early_deletions(self.database, progress.now)
-        return [*of_nodes, *in_workflows, *lags, *deletions, *self.sender_keys.find_stalls(), *unreadable]
+        return [*of_nodes, *rank(in_workflows), *lags, *deletions, *self.sender_keys.find_stalls(), *unreadable]
 
     def _forget_copies(self) -> None:
         self.stalls.forget()

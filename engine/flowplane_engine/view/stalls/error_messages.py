@@ -29,6 +29,11 @@ _VALUE: Final = re.compile(
 )
 # Short names and codes, such as S3, DB2 and AC04.
 _NAME: Final = re.compile(r"[A-Z]{1,3}\d\d?")
+# A cause often follows one of these, so the text after it needs a common beginning of its own.
+_BEFORE_CAUSE: Final = re.compile(r"([:;] | [-–] | \(| because | due to )")
+_MIN_BEGINNING_WORDS: Final = 4
+_MIN_BEGINNING_LENGTH: Final = 24
+_NAMES_AN_ERROR: Final = re.compile(r"\d|_|Error|Exception")
 
 
 def strip_frames(message: str) -> str:
@@ -44,6 +49,22 @@ def mask_values(text: str) -> str:
     if _VARIES.search(text):
         return _WORD.sub(_mask, text)
     return text
+
+
+def keep_beginnings(masked: str) -> str:
+    """Replace the end of each long clause with "…", because it may be a name. A clause that ends in a code stays."""
+    return "".join(map(_keep_beginning, _BEFORE_CAUSE.split(masked)))
+
+
+def _keep_beginning(clause: str) -> str:
+    words = clause.split(" ")
+    for count in range(_MIN_BEGINNING_WORDS, len(words)):
+        beginning = " ".join(words[:count])
+        if len(beginning) >= _MIN_BEGINNING_LENGTH:
+            if _NAMES_AN_ERROR.search(clause, len(beginning)):
+                return clause
+            return f"{beginning} …"
+    return clause
 
 
 def _mask(found: re.Match[str]) -> str:

@@ -11,6 +11,8 @@ from flowplane_engine.view.stalls.baselines import Baselines
 from flowplane_engine.view.stalls.callers import add_callers
 from flowplane_engine.view.stalls.incidents import IncidentGroups
 from flowplane_engine.view.stalls.messages import find_unmatched_messages
+from flowplane_engine.view.stalls.overdue_tasks import find_overdue_tasks
+from flowplane_engine.view.stalls.ranking import count_held, rank
 from flowplane_engine.view.stalls.rules import RULES
 from flowplane_engine.view.stalls.stall import Reason
 from flowplane_engine.view.stalls.waits import find_long_waits
@@ -45,7 +47,7 @@ class StallFinder:
         self._rest_ms = 0.0
 
     def find(self, now: int) -> list[Stall]:
-        """Return the stalls, the most urgent first."""
+        """Return the stalls, the heaviest first."""
         database = self._database
         lifetime = self._rest_ms or (_FRESH_MS if self._changes == database.total_changes else 0)
         if not 0 <= now - self._found_at < lifetime:
@@ -56,10 +58,12 @@ class StallFinder:
                 *self._incidents.find(),
                 *explained,
                 *find_unmatched_messages(database, now),
+                # These explain no long wait, because other tasks of the element may have no due date.
+                *find_overdue_tasks(database, now),
                 *find_long_waits(database, now, self._baselines, explained),
             ]
             stalls = self._explain(stalls)
-            stalls.sort(key=lambda stall: (list(Reason).index(stall.reason), -stall.count))
+            stalls = rank(count_held(database, stall, now) for stall in stalls)
             self._stalls = add_callers(database, stalls[:MAX_STALLS])
             self._found_at = now
             self._changes = database.total_changes
@@ -78,7 +82,9 @@ class StallFinder:
 
     def find_for_token(self, key: int, step: int) -> Stall | None:
         """Return the stall that holds a token, among those of the last search."""
-        here = (it for it in self._stalls if it.place and step in it.place.steps)
+        here = [it for it in self._stalls if it.place and step in it.place.steps]
+        # A token's incident says more about it than its long wait, however many others wait.
+        here.sort(key=lambda stall: list(Reason).index(stall.reason))
         return next((it for it in here if it.tokens and it.tokens.include(self._database, key)), None)
 
     def select_instances(self, now: int, stall_id: str = "", *, include_callers: bool = True) -> tuple[str, list[Any]]:

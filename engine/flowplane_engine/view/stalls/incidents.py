@@ -8,7 +8,7 @@ from itertools import groupby
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from flowplane_engine.view.history.tables.database import count_rebuilds
-from flowplane_engine.view.stalls.error_messages import mask_values, strip_frames
+from flowplane_engine.view.stalls.error_messages import keep_beginnings, mask_values, strip_frames
 from flowplane_engine.view.stalls.incident_advice import advise
 from flowplane_engine.view.stalls.stall import MIXED, Reason, Stall, Tokens, find_place
 
@@ -25,21 +25,26 @@ _MAX_GROUPS: Final = 200
 # A search reads so many new messages. After a flood or a restart, the others wait in the mixed stall.
 _READ_AT_ONCE: Final = 5000
 _UNREAD: Final = -1
+# A family is the errors that begin alike. Two of them may well have two causes, but more suggest a name in the message.
+_MIN_FAMILY_SIZE: Final = 3
 # Each message is read once. The table is temporary, so the file stays as earlier releases know it.
-_TABLE: Final = "CREATE TEMP TABLE IF NOT EXISTS incident_errors (incident INTEGER PRIMARY KEY, error INT, wording INT)"
+_TABLE: Final = """
+CREATE TEMP TABLE IF NOT EXISTS incident_errors (incident INTEGER PRIMARY KEY, error INT, wording INT, family INT)"""
 _ADD: Final = """
-INSERT INTO incident_errors SELECT key, error_of(message), wording_of(message) FROM incidents
+INSERT INTO incident_errors SELECT key, error_of(message), wording_of(message), family_of(message) FROM incidents
 WHERE ended_at IS NULL AND key NOT IN (SELECT incident FROM incident_errors) LIMIT ?"""
 _HAS_ENDED_ONES: Final = """
 SELECT (SELECT count(*) FROM incident_errors) > 2 * (SELECT count(*) FROM incidents WHERE ended_at IS NULL)"""
 _FORGET: Final = "DELETE FROM incident_errors WHERE incident NOT IN (SELECT key FROM incidents WHERE ended_at IS NULL)"
-_ERROR: Final = "coalesce((SELECT error FROM incident_errors WHERE incident = key), {})"
+_ERROR: Final = "coalesce((SELECT iif(family IN ({}), family, error) FROM incident_errors WHERE incident = key), {})"
+_NEW_ERROR: Final = "iif(family_of(message) IN ({}), family_of(message), error_of(message))"
 _GROUPS: Final = f"""
-SELECT s.process_id, s.element_id, reason, error, sum(size), min(since), max(newest), min(low) != max(high) FROM (
+SELECT s.process_id, s.element_id, reason, error, sum(size), min(since), max(newest), min(low) != max(high), min(family)
+FROM (
     SELECT step, reason, coalesce(error, {_UNREAD}) AS error, count(*) AS size, min(raised_at) AS since,
-        max(key) AS newest, min(wording) AS low, max(wording) AS high
+        max(key) AS newest, min(wording) AS low, max(wording) AS high, min(family) AS family
     FROM incidents LEFT JOIN incident_errors ON incident = key WHERE ended_at IS NULL GROUP BY 1, 2, 3
-) CROSS JOIN steps s ON s.id = step GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 5 DESC, 6, 7"""
+) CROSS JOIN steps s ON s.id = step GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3"""
 
 
 class _Group(NamedTuple):
@@ -48,6 +53,8 @@ class _Group(NamedTuple):
     since: int
     newest: int
     has_several_wordings: bool
+    family: int
+    error_count: int = 1
 
 
 class IncidentGroups:
@@ -56,6 +63,7 @@ class IncidentGroups:
     def __init__(self, database: sqlite3.Connection) -> None:
         database.create_function("error_of", 1, lambda message: _identify(message)[0], deterministic=True)
         database.create_function("wording_of", 1, lambda message: _identify(message)[1], deterministic=True)
+        database.create_function("family_of", 1, lambda message: _identify(message)[2], deterministic=True)
         database.execute(_TABLE)
         self._database = database
         self._rebuilds = -1
@@ -64,7 +72,7 @@ class IncidentGroups:
         """Yield the stalls."""
         self._read_new_messages()
         by_place = {
-            where: [_Group(*row[3:]) for row in rows]
+            where: _merge_families([_Group(*row[3:]) for row in rows])
             for where, rows in groupby(self._database.execute(_GROUPS), lambda row: row[:3])
         }
         limit = _MAX_GROUPS_AT_ELEMENT
@@ -77,7 +85,8 @@ class IncidentGroups:
                 named = read
             else:
                 named = read[: limit - 1]
-            error = _ERROR.format("error_of(message)" if len(read) == len(groups) else _UNREAD)
+            families = ", ".join(str(group.family) for group in named if group.error_count > 1)
+            error = _ERROR.format(families, _NEW_ERROR.format(families) if len(read) == len(groups) else _UNREAD)
             for group in named:
                 yield self._describe(place, kind, group, _select(place, kind, f"{error} IN", [group]))
             if rest := [group for group in groups if group not in named]:
@@ -98,14 +107,36 @@ class IncidentGroups:
         text = strip_frames(message) or "An incident"
         if group.has_several_wordings:
             text = mask_values(text)
+        advice = advise(kind, message)
+        if group.error_count > 1:
+            text = keep_beginnings(text)
+            advice += f" These are {group.error_count:,} messages that begin alike. Check that they have one cause."
         if len(text) <= _MAX_SUMMARY_LENGTH:
             summary = text
         else:
             summary = f"{text[:_MAX_SUMMARY_LENGTH]}…"
-        advice = advise(kind, message)
         return Stall(
             Reason.INCIDENT, summary, message, advice, group.size, group.since, kind, place, tokens, str(group.error)
         )
+
+
+def _merge_families(groups: list[_Group]) -> list[_Group]:
+    """Return the groups with one for each large family, the largest group first."""
+    families: dict[int, list[_Group]] = {}
+    for group in groups:
+        families.setdefault(group.family, []).append(group)
+    merged = []
+    for family, members in families.items():
+        if len(members) < _MIN_FAMILY_SIZE:
+            merged += members
+            continue
+        size = sum(it.size for it in members)
+        since = min(it.since for it in members)
+        newest = max(it.newest for it in members)
+        merged.append(
+            _Group(family, size, since, newest, has_several_wordings=True, family=family, error_count=len(members))
+        )
+    return sorted(merged, key=lambda group: (-group.size, group.since, group.newest))
 
 
 def _describe_rest(place: Place, kind: str, rest: list[_Group], tokens: Tokens) -> Stall:
@@ -128,6 +159,9 @@ def _select(place: Place, kind: str, test: str, groups: list[_Group]) -> Tokens:
 
 @lru_cache(maxsize=64)
 def _identify(message: str) -> tuple[int, ...]:
-    """Return a number for a message's error, and one for its exact words."""
+    """Return a number for a message's error, one for its exact words, and one for its family."""
     text = strip_frames(message)
-    return tuple(int.from_bytes(hashlib.sha256(it.encode()).digest()[:6]) for it in (mask_values(text), text))
+    masked = mask_values(text)
+    # No error has a line break, so no family has the number of an error.
+    family = f"{keep_beginnings(masked)}\n"
+    return tuple(int.from_bytes(hashlib.sha256(it.encode()).digest()[:6]) for it in (masked, text, family))

@@ -22,6 +22,12 @@ class Stall(TypedDict):
     element_id: str | None
     element_name: str | None
     is_mixed: NotRequired[Annotated[bool, about("It holds incidents with different errors.")]]
+    recent_count: NotRequired[
+        Annotated[int, about("The instances that it has gained in the last 15 minutes. From engine 1.8.0 on.")]
+    ]
+    weight: NotRequired[
+        Annotated[int, about("Its instances, messages or cases, plus `recent_count`. From engine 1.8.0 on.")]
+    ]
     caller_process_ids: NotRequired[
         Annotated[
             list[str], about("The processes that it holds through call activities, if any. From engine 1.8.0 on.")

@@ -21,7 +21,7 @@ _OWN_ROWS = {"incidents": "AND ended_at IS NULL"}
 
 
 class Reason(StrEnum):
-    """Why something is stuck, in the order of urgency. People choose a webhook's reasons by their labels."""
+    """Why something is stuck. The order decides between stalls of equal weight. People see the labels."""
 
     label: str
 
@@ -39,6 +39,7 @@ class Reason(StrEnum):
     OVERDUE_TIMER = "overdue_timer", "Overdue timers"
     NO_WORKER = "no_worker", "Jobs without a worker"
     UNMATCHED_MESSAGE = "unmatched_message", "Messages that reach no instance"
+    OVERDUE_TASK = "overdue_task", "Overdue tasks"
     LONG_WAIT = "long_wait", "Unusually long waits"
     WAITING_CASE = "waiting_case", "Stuck cases of monitors"
     LAGGING_EXPORT = "lagging_export", "An export that lags"
@@ -100,6 +101,8 @@ class Stall:
         count: the tokens that it holds, or the messages or cases.
         variant: tells apart the stalls of one subject at one place, such as different errors.
         caller_process_ids: the other processes whose instances wait for those that it holds.
+        threshold_ms: how long a token waits before this stall holds it.
+        instance_count, recent_count: the instances that it holds, and those that it has gained lately.
     """
 
     reason: Reason
@@ -113,6 +116,14 @@ class Stall:
     tokens: Tokens | None = field(default=None, repr=False)
     variant: str = ""
     caller_process_ids: tuple[str, ...] = ()
+    threshold_ms: int = 0
+    instance_count: int = 0
+    recent_count: int = 0
+
+    @property
+    def weight(self) -> int:
+        """How much it affects. Recent instances count twice, so that a growing stall passes one that has stopped."""
+        return (self.instance_count or self.count) + self.recent_count
 
     @property
     def id(self) -> str:
@@ -131,6 +142,8 @@ class Stall:
             "advice": self.advice,
             "subject": self.subject,
             "count": self.count,
+            "recent_count": self.recent_count,
+            "weight": self.weight,
             "is_mixed": self.variant == MIXED,
             "since_at": to_datetime(self.since),
             "process_id": place.process_id if place else None,

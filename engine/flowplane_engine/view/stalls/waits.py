@@ -48,7 +48,18 @@ def find_long_waits(
                 baseline, count, now - since, now - baseline.last_ended_at if stands_still else 0
             )
             advice = _advise(database, tokens) or _ADVICE[role]
-            yield Stall(Reason.LONG_WAIT, summary, explanation, advice, count, since, "", place, tokens)
+            yield Stall(
+                Reason.LONG_WAIT,
+                summary,
+                explanation,
+                advice,
+                count,
+                since,
+                "",
+                place,
+                tokens,
+                threshold_ms=now - cutoff,
+            )
 
 
 def _advise(database: sqlite3.Connection, tokens: Tokens) -> str:

@@ -88,6 +88,16 @@ def find_missing_workers(
             yield Stall(Reason.NO_WORKER, summary, explanation, advice, count, since, job_type, place, tokens)
 
 
+def has_worker(database: sqlite3.Connection, job_type: str, now: int, *, runs_connectors: bool) -> bool:
+    """Return whether a worker has asked for a job type within the last minute, or is busy with one of its jobs."""
+    if job_type == REST_TYPE and runs_connectors:
+        return True
+    query = "SELECT 1 FROM presence WHERE job_type = ? AND until >= ?"
+    if database.execute(query, (job_type, now - PRESENCE_MS)).fetchone():
+        return True
+    return bool(database.execute(_IS_BUSY, (job_type, now)).fetchone())
+
+
 def _is_absence_unusual(periods: list[tuple[int, int]], now: int, gaps: list[Gap]) -> bool:
     gone_at = periods[-1][1]
     absences = [(earlier[1], later[0]) for earlier, later in pairwise(periods)]

@@ -3,23 +3,11 @@
 import json
 
 import pytest
-from flowplane_engine.core.commands.task_work import TaskAction, TaskWork
 from flowplane_engine.core.rejections import CommandRejected
-from flowplane_engine.core.tasks.task_access import TaskCaller, name_digest
 from tests.core.scenario import Scenario
 from tests.languages.bpmn.build import end, process, start, user_task
 from tests.view.scenario import ViewScenario
-
-ASSIGNMENT = {"assignee": "=owner", "candidateGroups": "=groups", "candidateUsers": "=users"}
-
-
-def member(address, *groups, manages_all=False):
-    digests = {name_digest("user", address), *(name_digest("group", it) for it in groups)}
-    return TaskCaller(address, frozenset(digests), manages_all)
-
-
-ADA, BEN, CY = member("ada@x.test", "sales", "Büro"), member("ben@x.test", "sales"), member("cy@x.test")
-BOSS, CREDENTIAL = member("boss@x.test", manages_all=True), TaskCaller(manages_all=True)
+from tests.view.tasks.members import ADA, ASSIGNMENT, BEN, BOSS, CREDENTIAL, CY, listed, open_task, scopes_of, work
 
 
 @pytest.fixture(params=[True, False], ids=["native", "job"])
@@ -30,24 +18,6 @@ def model(request):
 @pytest.fixture
 def scenario(model):
     return ViewScenario(model)
-
-
-def open_task(scenario, **variables):
-    scenario.start(variables)
-    return max(scenario.engine.state.waits)
-
-
-def work(scenario, key, caller, action, expected=None, **changes):
-    command = TaskWork(caller, TaskAction(action), changes, expected_assignee=expected)
-    scenario.do(scenario.engine.work_on_task, key, command)
-
-
-def scopes_of(caller):
-    return caller.digests | {"tasks:work", f"address:{caller.address}", "tasks:manage" * caller.manages_all}
-
-
-def listed(scenario, caller, name, **parameters):
-    return scenario.keys("tasks", scopes=scopes_of(caller), list=name, **parameters)
 
 
 def test_each_list_has_only_the_callers_tasks_once_and_names_match_in_any_case(scenario):

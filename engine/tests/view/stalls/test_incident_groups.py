@@ -25,6 +25,10 @@ def fail(messages):
         ([f"Card declined{JAVA}", f"Timeout at bank{JAVA}"] * 2, {"Card declined": 2, "Timeout at bank": 2}),
         ([f"{PYTHON}KeyError: 'a'", f"{PYTHON}TimeoutError"], {"KeyError: 'a'": 1, "TimeoutError": 1}),
         (["Order A-1 of a@b.de took 1.5s", "Order 404 of c@d.de took 20ms"], {"Order … of … took …": 2}),
+        (
+            [*(f"Card declined for customer {it}" for it in ("Ada", "Ben Okri", "Cy", "Cy")), "Timeout"],
+            {"Card declined for customer …": 4, "Timeout": 1},
+        ),
         (["HTTP 402", "HTTP 503"], {"HTTP 402": 1, "HTTP 503": 1}),
         (["Failed:\nno card", "Failed:\nno bank"], {"Failed: no card": 1, "Failed: no bank": 1}),
     ],
@@ -34,6 +38,19 @@ def test_incidents_are_grouped_by_their_error(messages, groups):
     stalls = shop.ask("stalls")["items"]
     assert {it["summary"]: it["count"] for it in stalls} == groups
     assert {it["summary"]: len(shop.keys(stall=it["id"])) for it in stalls} == groups
+
+
+@pytest.mark.parametrize(
+    ("beginning", "ends"),
+    [
+        ("The request has failed with the status", ["402", "404", "503"]),
+        ("The payment could not be made:", ["no card", "no bank", "no money"]),
+        ("The payment was rejected because", ["it is late", "it is large", "it is odd"]),
+        ("The worker could not connect to the", ["bank", "database"]),
+    ],
+)
+def test_a_common_beginning_does_not_merge_codes_causes_or_just_two_errors(beginning, ends):
+    assert len(fail([f"{beginning} {it}" for it in ends]).stalls()) == len(ends)
 
 
 def test_the_rarest_errors_share_a_stall():

@@ -27,6 +27,7 @@ from flowplane_engine.view.actions.repairs.actions import (
 from flowplane_engine.view.actions.repairs.called_incidents import follow_calls
 from flowplane_engine.view.actions.repairs.dry_runs import describe_preview
 from flowplane_engine.view.actions.repairs.migration_previews import preview_migration
+from flowplane_engine.view.actions.repairs.retry_previews import list_missing_workers
 from flowplane_engine.view.actions.repairs.runner import UNFINISHED
 from flowplane_engine.view.actions.repairs.schemas import MAX_INSTANCES
 from flowplane_engine.view.actions.repairs.variable_previews import preview_changes, refuse_stale_change
@@ -111,6 +112,8 @@ async def _preview(request: RepairRequest, body: schemas.NewRepair, instances: l
     may_read = request.may(Scope.READ) and request.may(Scope.READ_VARIABLES)
     if may_read and isinstance(action, VariableAction) and action.sets_variables:
         preview["changes"] = await preview_changes(request, action, instances)
+    if isinstance(action, Retry) and request.may(Scope.READ):
+        preview["missing_workers"] = list_missing_workers(request, action, instances)
     if isinstance(action, Migrate) and request.may(Scope.READ):
         preview["migration"] = await preview_migration(request, action, instances)
     return preview

@@ -146,6 +146,13 @@ class BatchMigrationPreview(MigrationPreview):
     has_more_changes: bool
 
 
+class MissingWorker(TypedDict):
+    """A job type for which no worker has asked in the last minute."""
+
+    job_type: str
+    job_count: int
+
+
 class DryRun(TypedDict):
     """What a repair would do."""
 
@@ -154,6 +161,7 @@ class DryRun(TypedDict):
     conditions: list[Condition]
     warnings: NotRequired[list[str]]
     samples: list[Sample]
+    missing_workers: NotRequired[Annotated[list[MissingWorker], about("For `retry`, since the engine 1.8.0.")]]
     migration: NotRequired[Annotated[BatchMigrationPreview, about("For `migrate`, since the engine 1.8.0.")]]
     changes: NotRequired[
         Annotated[

@@ -1,0 +1,38 @@
+"""Tells before a retry which of its jobs no worker would take."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.languages.bpmn.reading.activities import TASK_TYPES
+from flowplane_engine.view.actions.repairs.called_incidents import follow_calls
+from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.stalls.workers import has_worker
+
+if TYPE_CHECKING:
+    from flowplane_engine.view.actions.repairs.actions import Retry
+    from flowplane_engine.view.actions.repairs.schemas import MissingWorker
+    from flowplane_engine.view.queries.request import ViewRequest
+
+_MAX_TYPES: Final = 20
+_BLOCKED_JOBS: Final = """
+SELECT n.key, w.name FROM json_each(?) chosen
+CROSS JOIN incidents n ON n.instance = chosen.value AND +n.ended_at IS NULL
+CROSS JOIN waits w ON w.owner = n.owner AND +w.kind = 'job' AND +w.state = 'blocked'
+WHERE ? IN ('', (SELECT element_id FROM steps WHERE id = n.step))"""
+
+
+def list_missing_workers(request: ViewRequest, action: Retry, instances: list[int]) -> list[MissingWorker]:
+    """Return the types of the jobs that would be retried and have no worker, the most frequent first."""
+    database = request.database
+    action, instances = follow_calls(database, action, instances)
+    rows = database.execute(_BLOCKED_JOBS, (to_json(instances), action.element))
+    counts = Counter(name for incident, name in rows if action.includes(incident) and name not in TASK_TYPES)
+    runs_connectors = request.view.stalls.runs_connectors()
+    missing: list[MissingWorker] = [
+        {"job_type": job_type, "job_count": count}
+        for job_type, count in counts.most_common()
+        if not has_worker(database, job_type, request.now, runs_connectors=runs_connectors)
+    ]
+    return missing[:_MAX_TYPES]
