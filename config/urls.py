@@ -9,6 +9,7 @@ from billing.api.events import stripe_event
 from billing.entitlements import count_free_organizations, plan_of
 from config.monitoring import health, metrics
 from provisioning.api.moves import placement
+from provisioning.api.view.task_members import task_counter
 from tenants.api.scim.view import scim
 from tenants.api.views import PlanLookup
 
@@ -17,6 +18,7 @@ urlpatterns = [
     path("readyz", health.readyz, name="readyz"),
     path("metrics", metrics.metrics, name="metrics"),
     path("placement", placement, name="placement"),
+    path("task-counter", task_counter, name="task_counter"),
     path("api/v1/", include("config.web.api_urls")),
     path("", include("tenants.api.token_urls")),
     *(

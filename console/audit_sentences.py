@@ -95,6 +95,8 @@ SENTENCES: dict[str, str] = {
     "cluster.downgrade_withdrawn": "Rolled back a failed downgrade",
     "cluster.setting_changed": "Changed a setting at the engine",
     "cluster.workflows_downloaded": "Downloaded a cluster’s workflow data",
+    "cluster.task_mails_started": "Subscribed to a cluster’s task mails",
+    "cluster.task_mails_stopped": "Unsubscribed from a cluster’s task mails",
     "cluster.alert_mails_started": "Subscribed to a cluster’s alert mails",
     "cluster.alert_mails_stopped": "Unsubscribed from a cluster’s alert mails",
     "coupon.redeemed": "Redeemed a coupon",

@@ -11,9 +11,11 @@ class ProvisioningConfig(AppConfig):
         from provisioning.services.maintenance import mails  # noqa: PLC0415 - as above
         from provisioning.services.notifications import alert_mails, notice_mails  # noqa: PLC0415 - as above
         from provisioning.services.operator import actions  # noqa: PLC0415 - as above
+        from provisioning.workflows import task_mails  # noqa: PLC0415 - as above
         from tenants.services import closures  # noqa: PLC0415 - as above
 
         alert_mails.register_topics()
+        task_mails.register_topic()
         notice_mails.register_topic()
         mails.register_topic()
         actions.register_topic()

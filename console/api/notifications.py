@@ -15,7 +15,7 @@ from console.notifications.notification import Notification
 from console.notifications.sources import notifications_for
 from provisioning.api.base import ActorView
 from tenants import selectors, services
-from tenants.actor import PrincipalKind
+from tenants.actor import Actor, PrincipalKind
 from tenants.api.base import StrictSerializer, page_response, page_serializer, read_body
 from tenants.api.fields import one_of
 from tenants.api.idempotency import idempotent
@@ -54,7 +54,7 @@ class NotificationsView(ActorView):
     @accepts(PageQuery)
     def get(self, request: Request) -> Response:
         """List what still lasts, and then what has happened in the last days, as far as the caller may read it."""
-        self.actor.require(Permission.ORGANIZATION_READ)
+        _require_reader(self.actor)
         read = selectors.read_notifications(self.actor)
         items = slice_list(notifications_for(self.actor), self.page, lambda it: it.id)
         return page_response(items, lambda it: _serialize(it) | {"is_read": it.id in read})
@@ -67,13 +67,18 @@ class ReadNotificationsView(ActorView):
     @idempotent()
     def post(self, request: Request) -> Response:
         """Mark notifications as read, for the calling member only. Those that have ended are skipped."""
-        self.actor.require(Permission.ORGANIZATION_READ)
+        _require_reader(self.actor)
         if self.actor.kind is not PrincipalKind.PERSON:
             raise NotPermitted("Only a member can mark notifications as read. Use a login instead of a credential.")
         wanted = read_body(ReadNotificationsBody, request)["ids"]
         ids = [it.id for it in notifications_for(self.actor) if it.id in wanted]
         services.mark_notifications_read(actor=self.actor, notification_ids=ids)
         return Response(status=status.HTTP_204_NO_CONTENT)
+
+
+def _require_reader(actor: Actor) -> None:
+    if not (actor.sees_only_tasks and actor.kind is PrincipalKind.PERSON):
+        actor.require(Permission.ORGANIZATION_READ)
 
 
 def _serialize(it: Notification) -> dict[str, object]:

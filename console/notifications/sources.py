@@ -16,6 +16,7 @@ from provisioning.domain.enums import BackupState, OperationState
 from provisioning.domain.operator_notes import without_notes
 from provisioning.domain.verdicts import Verdict
 from provisioning.selectors import OperationDetail, notices
+from provisioning.selectors.alerts import list_subscriptions_with_work
 from provisioning.selectors.maintenance import list_announced
 from provisioning.selectors.service_notices import current_notices
 from tenants.actor import Actor
@@ -35,6 +36,15 @@ def _clusters_with_alerts(actor: Actor) -> Iterator[Notification]:
     for row in notices.clusters_with_alerts(actor):
         url = reverse("console:view_attention", args=[row.pk])
         yield Notification(f"attention/{row.pk}/{row.attention}", f"{row.name} has a problem", "waits", url)
+
+
+def waiting_tasks(actor: Actor) -> Iterator[Notification]:
+    """Yield the clusters that have work for a subscriber. It is the only source that reaches a task worker."""
+    for row in list_subscriptions_with_work(actor):
+        url = reverse("console:view_tasks", args=[row.cluster_id])
+        yield Notification(
+            f"tasks/{row.cluster_id}/{row.counter}", f"{row.cluster.name} has tasks for you", "waits", url
+        )
 
 
 def _operations(actor: Actor) -> Iterator[Notification]:
@@ -91,6 +101,7 @@ def _expiring_credentials(actor: Actor) -> Iterator[Notification]:
 SOURCES: tuple[tuple[Source, Permission], ...] = (
     (_service_notices, Permission.ORGANIZATION_READ),
     (_clusters_with_alerts, Permission.WORKFLOWS_READ),
+    (waiting_tasks, Permission.TASKS_WORK),
     (_operations, Permission.CLUSTERS_READ),
     (_failed_backups, Permission.CLUSTERS_READ),
     (_pending_maintenance, Permission.CLUSTERS_READ),

@@ -52,12 +52,17 @@ def session(request: HttpRequest) -> HttpResponse:
     return JsonResponse({"user": str(request.user.pk), "token": get_token(request)})
 
 
+def is_from_script(page: ViewPage) -> bool:
+    """Return whether forms.js has sent the request."""
+    return _SCRIPT_HEADER in page.request.headers
+
+
 def answers_script(view: Callable[..., HttpResponse]) -> Callable[..., HttpResponse]:
     """Decorate a view so that forms.js gets its redirect or its error as JSON, and can keep the page open."""
 
     @wraps(view)
     def wrapper(page: ViewPage, **arguments: Any) -> HttpResponse:
-        if _SCRIPT_HEADER not in page.request.headers:
+        if not is_from_script(page):
             return view(page, **arguments)
         try:
             response = view(page, **arguments)
@@ -76,7 +81,7 @@ def ask_for_validation(page: ViewPage) -> dict[str, bool]:
 
 def refuse_script(page: ViewPage, form: BaseForm) -> None:
     """Raise a form's errors as `InvalidRequest` if forms.js has sent it."""
-    if _SCRIPT_HEADER in page.request.headers and form.errors:
+    if is_from_script(page) and form.errors:
         raise InvalidRequest(" ".join(str(it) for errors in form.errors.values() for it in errors))
 
 

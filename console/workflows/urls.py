@@ -35,6 +35,7 @@ urlpatterns = [
     path(f"{_VIEW}/alerts/webhooks/<slug:webhook_id>/delete", alerts.webhook_delete, name="view_webhook_delete"),
     path(f"{_VIEW}/alerts/deliveries/<int:delivery_id>/replay", alerts.replay, name="view_delivery_replay"),
     path(f"{_VIEW}/tasks", task_lists.task_list, name="view_tasks"),
+    path(f"{_VIEW}/task-mails", task_lists.task_mails, name="view_task_mails"),
     path(f"{_VIEW}/tasks/waiting", task_lists.waiting_tasks, name="view_tasks_waiting"),
     path(f"{_VIEW}/tasks/<int:key>", task_page.task, name="view_task"),
     path(f"{_VIEW}/tasks/<int:key>/documents", model_forms.task_documents, name="view_task_documents"),

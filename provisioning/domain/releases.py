@@ -49,6 +49,7 @@ class Feature(Enum):
     IDEMPOTENCY_KEYS = auto()  # the view reads the header, and refuses a used key with another request
     HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
     JOB_LIMITS = auto()
+    TASK_SEARCH = auto()  # task lists have filters and columns, and a counter announces new work
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
 
@@ -125,6 +126,7 @@ TABLE = (
             Feature.IDEMPOTENCY_KEYS,
             Feature.HTTP_BASIC,
             Feature.JOB_LIMITS,
+            Feature.TASK_SEARCH,
             Feature.FORM_RULES,
             Feature.CHECKED_VARIABLES,
         ),

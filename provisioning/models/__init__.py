@@ -1,6 +1,6 @@
 """Models for the catalogue, clusters, operations, backups and orphans."""
 
-from provisioning.models.alerts import AlertSubscription
+from provisioning.models.alerts import AlertSubscription, TaskSubscription
 from provisioning.models.catalogue import BACKEND_NAMES, Channel, Region, Release, Size
 from provisioning.models.clusters import (
     IS_MANAGED,
@@ -53,5 +53,6 @@ __all__ = [
     "SleepCalendar",
     "SleepState",
     "StoredFolder",
+    "TaskSubscription",
     "WaveMember",
 ]

@@ -107,6 +107,9 @@ RULES = {
     "assign_task": Rule("cluster.task_assigned", "Handed a task over"),
     "change_task": Rule("cluster.task_changed", "Changed a task’s due date or priority"),
     "complete_task": Rule("cluster.task_completed", "Completed a task"),
+    "choose_task_columns": Rule(
+        "cluster.task_columns_chosen", "Chose the columns of their task lists", once_within=timedelta(hours=1)
+    ),
     "create_source": Rule("cluster.source_created", "Added a Kafka source", of_response=_id_of("source")),
     "change_source": Rule("cluster.source_changed", "Changed a Kafka source", _id_of("source")),
     "delete_source": Rule("cluster.source_deleted", "Removed a Kafka source", _id_of("source")),

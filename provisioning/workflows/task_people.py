@@ -3,20 +3,23 @@
 from __future__ import annotations
 
 import hashlib
+from functools import cache
 from urllib.parse import quote
 from uuid import UUID
 
 from allauth.account.models import EmailAddress
+from django.db.models import F
 
 from common.errors import InvalidRequest
 from provisioning.selectors.clusters import is_within
 from tenants.actor import Actor, PrincipalKind
-from tenants.models import MemberGroup, Membership
+from tenants.models import GroupMember, MemberGroup, Membership
 from tenants.naming import fold_name
-from tenants.roles import TASK_ROLES
+from tenants.roles import TASK_ROLES, Permission
 
 # With the most groups that a member can have, a token stays within an engine's 8,192 characters.
 MAX_ADDRESSES = 10
+MAX_COLLEAGUES = 500
 
 
 def identify(actor: Actor) -> list[str]:
@@ -50,6 +53,27 @@ def check_assignee(actor: Actor, cluster_id: UUID, address: str) -> str:
     if member is None or not is_within(member.effective_limits, cluster_id):
         raise InvalidRequest("This member’s limits do not include this cluster.", field="assignee")
     return str(owner.email).lower()
+
+
+def list_colleagues(actor: Actor, cluster_id: UUID) -> list[str]:
+    """Return the addresses of the first members who can get a task. A task worker learns only their own groups'."""
+    actor.require(Permission.TASKS_WORK)
+    members = Membership.objects.for_organization(actor.organization).filter(
+        role__in=TASK_ROLES,
+        user__is_active=True,
+        user__closes_at=None,
+        user__emailaddress__email__iexact=F("user__email"),
+        user__emailaddress__verified=True,
+    )
+    if Permission.MEMBERS_READ not in actor.permissions:
+        if actor.kind is not PrincipalKind.PERSON:
+            return []
+        places = GroupMember.objects.for_organization(actor.organization)
+        shared = places.filter(group__places__membership__user=UUID(actor.principal_id))
+        members = members.filter(pk__in=shared.values("membership"))
+    admits = cache(is_within)
+    first = members.select_related("user").order_by("user__email")[:MAX_COLLEAGUES]
+    return [it.user.email for it in first if admits(it.effective_limits, cluster_id)]
 
 
 def _list_addresses(user_id: UUID | str) -> list[str]:

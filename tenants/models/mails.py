@@ -25,6 +25,7 @@ class MailKind(models.TextChoices):
     SECURITY_NOTICE = "security_notice"
     NEEDS_ATTENTION = "needs_attention"
     WELL_AGAIN = "well_again"
+    TASKS_WAITING = "tasks_waiting"
     MAINTENANCE = "maintenance"
     BUDGET_THRESHOLD = "budget_threshold"
     DRAFTS_HELD = "drafts_held"

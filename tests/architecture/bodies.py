@@ -71,6 +71,8 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/cluster-variables"): {"name": "A", "value": "1"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/cluster-variables/deletion"): {"name": "orders"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/messages/deletion"): {"name": "paid"},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/task-columns"): {"columns": ["total"]},
+    ("post", "/api/v1/clusters/<uuid:cluster_id>/view/task-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/alert-mails"): {"is_subscribed": True},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/webhooks"): {"url": "https://receiver.test"},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/maintenance-window"): OFFICE_HOURS,

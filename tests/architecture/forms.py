@@ -74,6 +74,8 @@ FORMS: dict[str, dict[str, Any]] = {
     "/clusters/<uuid:cluster_id>/maintenance": OFFICE_HOURS,
     "/clusters/<uuid:cluster_id>/sleep-calendar": OFFICE_HOURS | {"ends": "20:00"},
     "/billing/prices": {"code": "WELCOME20"},
+    "/clusters/<uuid:cluster_id>/view/task-mails": {"is_subscribed": "true"},
+    "/clusters/<uuid:cluster_id>/view/tasks": {"column": "total"},
     "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/change": {"priority": 70},
     "/clusters/<uuid:cluster_id>/view/tasks/<int:key>/documents": {"file": SimpleUploadedFile("a.txt", b"a")},
     "/clusters/<uuid:cluster_id>/view/start/documents": {"file": SimpleUploadedFile("a.txt", b"a")},

@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from console.notifications.sources import SOURCES
+from console.notifications.sources import SOURCES, waiting_tasks
 from provisioning.models import Cluster
 from provisioning.services.closing.requests import close
 from tenants.models import Organization, OutgoingMail
@@ -34,7 +34,7 @@ def test_no_page_links_to_one_that_refuses_and_a_worker_can_leave(worker, browse
 
 
 def test_no_notification_mail_or_reason_of_the_organization_reaches_a_worker(alice, worker, browser):
-    assert not worker.actor.permissions & {permission for _, permission in SOURCES}
+    assert [source for source, permission in SOURCES if permission in worker.actor.permissions] == [waiting_tasks]
     with rolled_back():
         Organization.objects.update(suspension_reason="Unpaid")
         text = browser(worker).get("/", follow=True).text

@@ -26,7 +26,7 @@ def work_through_a_group(ada, cluster_id, checker):
     ada.open(groups_tasks := f"/clusters/{cluster_id}/view/tasks?list=groups")
     page.get_by_role("button", name="Claim Approve the refund").first.click()
     expect(page.get_by_text("The task is yours.")).to_be_visible()
-    page.goto(f"{page.url}/change")
+    page.get_by_role("link", name="Hand over or change").click()
     checker.check()
     page.get_by_label("Due").fill("2020-01-31T09:30")
     page.get_by_label("Priority").fill("80")

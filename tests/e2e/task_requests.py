@@ -1,5 +1,7 @@
 """Sends canaries through the task lists, and through each change of a task."""
 
+from urllib.parse import quote
+
 from embedded.http_client import wait_for
 from tests.views import TASK_MODEL
 
@@ -25,6 +27,23 @@ def work_on_task(view, customer, cluster_id, shop, text):
     assert view.submit(f"{task}/change", priority="70")
     assert view.submit(f"{task}/change", assignee=customer.api("GET", "/me")["label"])
     view.expect(200, "POST", f"{task}/claim")
+    _search_and_subscribe(view, customer, pages, text)
     view.expect(200, "POST", f"{task}/completion", {"variables": {text: text}})
     wait_for(lambda: text in customer.page(f"{pages}tasks?list=done") or None, seconds=60, what="The task's end")
     assert text in view.expect(200, "GET", task).text
+
+
+def _search_and_subscribe(view, customer, pages, text):
+    view.expect(200, "POST", "task-columns", {"columns": [text]})
+    assert not view.submit("tasks", column=f"{text}..")
+    assert view.submit("tasks", column=text)
+    assert text in view.expect(200, "GET", "task-options").text
+    assert text in view.expect(200, "GET", f"tasks?search={quote(text)}&column=groups").text
+    assert text in customer.page(f"{pages}tasks?search={quote(text)}&process={quote(text)}&due=week")
+    customer.page(f"{pages}attention?search={quote(text)}")
+    for path in ("task-colleagues", "task-counter", "task-mails"):
+        view.expect(200, "GET", path)
+    view.expect(200, "POST", "task-mails", {"is_subscribed": True})
+    assert view.submit("task-mails", is_subscribed="true")
+    # The clock process has then read the counter, and queued the mail.
+    wait_for(lambda: "has tasks for you" in customer.page("/notifications") or None, seconds=300, what="The counter")

@@ -61,8 +61,6 @@ def finish_first_order(ada: BrowserUser) -> None:
     follow("Open task")
     page.frame_locator("main iframe").get_by_label("Approve this order").check()
     press("Complete task")
-    page.locator("nav.tabs").get_by_role("link", name="Instances", exact=True).click()
-    follow("B-1")
     for action in ("Publish message", "Complete job"):
         follow(action)
         press(action)

@@ -144,8 +144,18 @@
     event.stopPropagation();
   }, true);
 
+  // The mark of form-js must stay on top, so it moves below an open calendar instead of covering a day.
+  const moveMark = () => {
+    const bottomOf = (selector) => container.querySelector(selector)?.getBoundingClientRect().bottom ?? 0;
+    const overhang = Math.max(bottomOf(".flatpickr-calendar.open") - bottomOf(".fjs-form > .fjs-element"), 0);
+    document.documentElement.style.setProperty("--calendar-overhang", `${overhang}px`);
+  };
+
   // An open list or calendar reaches beyond the form.
-  const tellHeight = () => tell("resized", { height: container.scrollHeight });
+  const tellHeight = () => {
+    moveMark();
+    tell("resized", { height: container.scrollHeight });
+  };
   new ResizeObserver(tellHeight).observe(container);
   new MutationObserver(tellHeight).observe(container, { subtree: true, childList: true, attributes: true });
   tell("ready");

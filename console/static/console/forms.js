@@ -39,6 +39,20 @@
   }
   addEventListener("beforeunload", (event) => isKept || event.preventDefault());
 
+  // What was typed stays on the page, so that it can be copied.
+  let hasEnded = false;
+  const showEnd = () => {
+    hasEnded = true;
+    keep(null);
+    for (const part of document.querySelectorAll("[data-while-open]")) part.remove();
+    for (const part of document.querySelectorAll("[data-after-end]")) part.hidden = false;
+  };
+  const otherTabs = form.querySelector("[data-after-end]") && new BroadcastChannel(draftName);
+  otherTabs?.addEventListener("message", () => {
+    showEnd();
+    say("You have completed this task in another tab. The entries on this page were not submitted.");
+  });
+
   class Refusal extends Error {}
   class SignedOut extends Refusal {}
   const explain = (error) => say(
@@ -51,7 +65,8 @@
     const response = await fetch(url, { redirect: "manual", headers: { "Form-Script": "1" }, ...options });
     if (response.type === "opaqueredirect") throw new SignedOut("Your session has ended. Your entries are kept.");
     if (response.ok) return response;
-    const { problem } = await response.json().catch(() => ({}));
+    const { problem, has_ended: isOver } = await response.json().catch(() => ({}));
+    if (isOver) showEnd();
     throw new Refusal(problem ?? `The request has failed with the HTTP status ${response.status}. Your entries are kept.`);
   };
 
@@ -64,14 +79,18 @@
   };
 
   let isSending = false;
+  // A form's own submit button does the same as the last one pressed, or else as the main one.
+  let pressed = form.querySelector("button.main");
   const send = async (json) => {
-    if (isSending || isReadOnly) return;
+    if (isSending || isReadOnly || hasEnded) return;
     isSending = true;
     const body = new FormData(form);
+    if (pressed?.name === "open_next") body.set("open_next", "");
     if (json) body.set("form_data", json);
     try {
       const { next } = await post(form.getAttribute("action") ?? location.href, body);
       keep(null);
+      otherTabs?.postMessage("completed");
       location.assign(next);
     } catch (error) {
       isSending = false;
@@ -82,6 +101,7 @@
   addEventListener("pageshow", ({ persisted }) => persisted && isSending && location.reload());
   form.addEventListener("submit", (event) => {
     event.preventDefault();
+    pressed = event.submitter;
     if (!frame || event.submitter?.name === "without_form") send();
     else if ("shown" in host.dataset) tell("submit");
   });
@@ -98,6 +118,7 @@
     invalid: () => say(INVALID),
     valid: () => note.textContent.startsWith(INVALID) && say(""),
     submitted({ json }) {
+      if (hasEnded) return;
       say("");
       send(json);
     },

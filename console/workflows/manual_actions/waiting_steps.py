@@ -85,13 +85,14 @@ def list_waiting_steps(page: ViewPage, instance: Json) -> Json:
         return {}
     found = page.query_part("instances", instance["key"], "waits")
     for step in found["items"]:
-        step["actions"] = _link_actions(page, step)
+        step["actions"] = _link_actions(page, step, instance["key"])
     return found
 
 
-def _link_actions(page: ViewPage, step: Json) -> list[tuple[str, str]]:
+def _link_actions(page: ViewPage, step: Json, shown_instance: str) -> list[tuple[str, str]]:
     if step["kind"] == "user_task":
-        return [("Open task", page.url("task", step["key"]))] if Permission.TASKS_WORK in page.actor.permissions else []
+        url = page.url("task", step["key"], instance=shown_instance)
+        return [("Open task", url)] if Permission.TASKS_WORK in page.actor.permissions else []
     if step["kind"] == "condition":
         return [("Set a variable", page.url("repair_new", "set_variables", instance=step["instance_key"]))]
     return [(ACTIONS[name].label, page.url("step_action", step["key"], name)) for name in _list_actions(step)]

@@ -4,19 +4,29 @@ from __future__ import annotations
 
 import json
 import re
+from http import HTTPStatus
 
 from django import forms
 from django.contrib import messages
-from django.http import HttpResponse
+from django.http import HttpResponse, JsonResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_http_methods
 
+from common.errors import ControlPlaneError, NotFound
 from console.views.common import call_service, status_of
-from console.workflows.model_forms import answers_script, ask_for_validation, refuse_script
+from console.workflows.model_forms import answers_script, ask_for_validation, is_from_script, refuse_script
 from console.workflows.page import ViewPage, view_page
+from console.workflows.tasks.task_filters import link_origin, read_origin, to_query
 from console.workflows.typed_variables import VariablesField
 from console.workflows.values import present_value
 from tenants.roles import Permission
+
+# Where the next task comes from, for each list. A list with colleagues' tasks may begin with many of those.
+_NEXT_LISTS = {
+    "mine": ("mine", "unassigned"),
+    "groups": ("groups", "waiting"),
+    "unassigned": ("unassigned",),
+}
 
 
 class TaskResultForm(forms.Form):
@@ -31,11 +41,21 @@ class TaskResultForm(forms.Form):
 @answers_script
 def task(page: ViewPage, key: int) -> HttpResponse:
     """Show a task, and complete it."""
+    origin = read_origin(page)
     form = TaskResultForm(page.request.POST if page.request.method == "POST" else None)
     body = form.cleaned_data | ask_for_validation(page) if form.is_valid() else None
-    if body and call_service(form, lambda: page.change("complete_task", key, body=body)) is not None:
+    try:
+        is_completed = body and call_service(form, lambda: page.change("complete_task", key, body=body)) is not None
+    except NotFound:
+        if not (is_from_script(page) and (reason := _explain_absence(page, key))):
+            raise
+        problem = f"{reason} The entries on this page were not submitted."
+        return JsonResponse({"problem": problem, "has_ended": True}, status=HTTPStatus.NOT_FOUND)
+    if is_completed:
+        if "open_next" in page.request.POST:
+            return _open_next(page, key, origin)
         messages.success(page.request, "Task completed.")
-        return redirect(page.url("tasks"))
+        return redirect(link_origin(page, origin))
     refuse_script(page, form)
     found = page.query("tasks", key, "form")
     shown, variables = found["form"], found["variables"]
@@ -43,6 +63,8 @@ def task(page: ViewPage, key: int) -> HttpResponse:
     context = {
         **found,
         "form": form,
+        "origin": origin,
+        "back_url": link_origin(page, origin),
         "model_form": shown | {"variables": f"{{{','.join(members)}}}"},
         "variables": [] if shown["schema"] else list(map(present_value, variables)),
         "documents_url": page.url("task_documents", key),
@@ -52,3 +74,31 @@ def task(page: ViewPage, key: int) -> HttpResponse:
         "may_read": Permission.WORKFLOWS_READ in page.actor.permissions,
     }
     return page.render("forms/task", context, status_of(form))
+
+
+def _open_next(page: ViewPage, completed: int, origin: dict[str, str]) -> HttpResponse:
+    """Go to the first task of the list that the member can complete."""
+    wanted = {"list": "mine"} | origin
+    try:
+        for name in _NEXT_LISTS.get(wanted["list"], ("waiting",)):
+            for found in page.query("tasks", **to_query(page, wanted, name))["items"]:
+                # A history that lags still lists the completed task.
+                if found["may_complete"] and found["key"] != str(completed):
+                    messages.success(page.request, "Task completed. This is the next one.")
+                    return redirect(page.url("task", found["key"], **wanted))
+    except ControlPlaneError:
+        messages.success(page.request, "Task completed. The next one could not be looked up.")
+    else:
+        messages.success(page.request, "Task completed. No other task in this list waits for you.")
+    return redirect(link_origin(page, origin))
+
+
+def _explain_absence(page: ViewPage, key: int) -> str:
+    """Return why a task can no longer be completed, or "" if it is still open."""
+    try:
+        state = page.query("tasks", key, "form")["task"]["state"]
+    except NotFound:
+        return "This task has ended, or was handed over to another person."
+    if state == "open":
+        return ""
+    return f"This task was already {state}."

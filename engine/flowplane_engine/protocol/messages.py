@@ -47,6 +47,7 @@ class Section(StrEnum):
     CONNECTORS = "connectors"
     SECRETS = "secrets"
     BUSINESS_KEYS = "business_keys"
+    TASK_COLUMNS = "task_columns"
     SENDER_KEYS = "sender_keys"
     RETIRED_CHANNELS = "retired_channels"
 

@@ -39,6 +39,8 @@ from flowplane_engine.view.stalls.missing_nodes import find_missing_nodes
 from flowplane_engine.view.stalls.own_lag import find_own_lag
 from flowplane_engine.view.stalls.ranking import rank
 from flowplane_engine.view.stalls.shortages import Shortages
+from flowplane_engine.view.tasks.counters import TaskCounters
+from flowplane_engine.view.tasks.options import ChosenColumns
 
 if TYPE_CHECKING:
     import sqlite3
@@ -114,6 +116,8 @@ class View:
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
         self.drafts = DraftStore(store)
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
+        self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
+        self.task_counters = TaskCounters()
         self.comparisons = Comparisons(store)
         self.alerts = Alerts(database, self.follower, settings, store, self.find_stalls, self.monitors.list_unevaluated)
         self.alerts.deliveries.replicate = replicator.confirm if replicator else None
@@ -131,6 +135,7 @@ class View:
             part.reload()
         self.connectors.settings.reload()
         self.drafts.reload()
+        self.task_columns = self.store.open(Section.TASK_COLUMNS, ChosenColumns)
         self.sender_keys.reload()
         self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
 

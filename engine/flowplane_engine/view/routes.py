@@ -29,9 +29,6 @@ from flowplane_engine.view.queries import (
     overview,
     processes,
     resources,
-    task_commands,
-    task_forms,
-    tasks,
     variable_names,
     waits,
 )
@@ -50,6 +47,11 @@ from flowplane_engine.view.queries.searches import wait_states as wait_state_sea
 from flowplane_engine.view.queries.step_details import routes as step_details
 from flowplane_engine.view.sender_keys import routes as sender_keys
 from flowplane_engine.view.sources import routes as sources
+from flowplane_engine.view.tasks import changes as task_changes
+from flowplane_engine.view.tasks import counters as task_counters
+from flowplane_engine.view.tasks import forms as task_forms
+from flowplane_engine.view.tasks import lists as task_lists
+from flowplane_engine.view.tasks import options as task_options
 
 if TYPE_CHECKING:
     from flowplane_engine.protocol.routes.declaration import Router
@@ -69,8 +71,10 @@ _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     variable_names.route,
     key_routes.route,
     waits.route,
-    tasks.route,
-    task_commands.route,
+    task_lists.route,
+    task_options.route,
+    task_counters.route,
+    task_changes.route,
     task_forms.route,
     attachments.route,
     events.route,

@@ -9,6 +9,7 @@ from provisioning.api.view.download import InstanceDownloadView, WorkflowDownloa
 from provisioning.api.view.metrics import MetricsView
 from provisioning.api.view.promotions import PromotionView
 from provisioning.api.view.proxy import make_proxy
+from provisioning.api.view.task_members import TaskColleaguesView, TaskMailsView
 from provisioning.workflows.contract import ROUTES
 
 urlpatterns = [
@@ -17,6 +18,8 @@ urlpatterns = [
     path("instances.csv", InstanceDownloadView.as_view()),
     path("metrics", MetricsView.as_view(), name="cluster-metrics"),
     path("resources/<str:resource_key>/promotion", PromotionView.as_view()),
+    path("task-colleagues", TaskColleaguesView.as_view()),
+    path("task-mails", TaskMailsView.as_view()),
     *(
         path(pattern.replace("{", "<str:").replace("}", ">"), make_proxy(pattern).as_view())
         for pattern in dict.fromkeys(route.path for route in ROUTES.values())

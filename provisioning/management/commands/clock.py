@@ -40,6 +40,7 @@ from provisioning.services.operator import draining, lost_regions
 from provisioning.services.releases import release_checks
 from provisioning.services.stores import backup_damage, store_cleanup, store_keys, store_sites, store_upkeep
 from provisioning.sql import is_unavailable
+from provisioning.workflows import task_mails
 from tenants import idempotency, mail
 from tenants import services as tenancy
 from tenants.db_time import database_now
@@ -70,6 +71,7 @@ BACKUP_CHECKS_EVERY_SECONDS = 60.0
 # This lists whole objects, while the inventory lists only metadata.
 VOLUMES_EVERY_SECONDS = 300.0
 ALERTS_EVERY_SECONDS = 30.0
+TASK_MAILS_EVERY_SECONDS = 10.0
 INVOICES_EVERY_SECONDS = 60.0
 EXCHANGE_RATES_EVERY_SECONDS = 900.0
 RECEIVABLES_EVERY_SECONDS = 30.0
@@ -127,6 +129,7 @@ class Command(BaseCommand):
             (SCHEDULES_EVERY_SECONDS, schedules.start_due_drills),
             (ALERTS_EVERY_SECONDS, alert_mails.enqueue_unobserved),
             (ALERTS_EVERY_SECONDS, alert_mails.queue_due_mails),
+            (TASK_MAILS_EVERY_SECONDS, BackgroundTask(task_mails.check_due, is_due=task_mails.has_due)),
             (SLEEP_EVERY_SECONDS, BackgroundTask(sleep.run_due, is_due=sleep.has_due)),
             (MAINTENANCE_EVERY_SECONDS, BackgroundTask(run_maintenance)),
             (MAINTENANCE_EVERY_SECONDS, BackgroundTask(release_checks.verify_due, is_due=release_checks.has_due)),

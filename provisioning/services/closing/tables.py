@@ -67,6 +67,7 @@ ORGANIZATION_TABLES = (
     OwnedTable("provisioning.StoredFolder", "", "cluster__organization"),
     OwnedTable("provisioning.ClusterReading", "", "cluster__organization"),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions"),
+    OwnedTable("provisioning.TaskSubscription", "task subscriptions"),
     OwnedTable("provisioning.WaveMember", "", "cluster__organization"),
     OwnedTable("provisioning.MaintenanceWindow", "maintenance windows"),
     OwnedTable("provisioning.PendingMaintenance", "pending maintenance"),
@@ -126,6 +127,7 @@ ORGANIZATION_TABLES = (
 ACCOUNT_TABLES = (
     OwnedTable("tenants.Login", "logins", "membership__user", hidden=_LOGIN_DIGESTS),
     OwnedTable("provisioning.AlertSubscription", "alert subscriptions", "membership__user"),
+    OwnedTable("provisioning.TaskSubscription", "task subscriptions", "membership__user"),
     OwnedTable("tenants.GroupMember", "group members", "membership__user"),
     OwnedTable("tenants.Membership", "memberships", "user", hidden=("subject_digest",)),
     OwnedTable("tenants.ScimUser", "directory users", "user"),

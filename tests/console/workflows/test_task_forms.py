@@ -144,3 +144,23 @@ def test_the_cluster_checks_the_rules_of_a_start_form(browser, alice, view, view
     start = f"{view}/start?definition={deployed['processDefinition']['processDefinitionKey']}"
     assert "must be at most 10" in browser(alice).post(start, {"form_data": '{"amount": 11}'}).text
     assert browser(alice).post(start, {"form_data": '{"amount": 10}'}).status_code == 302
+
+
+@pytest.mark.parametrize("is_native", [True, False])
+def test_a_workers_columns_show_only_what_each_form_uses(browser, api, alice, worker, view, open_task, is_native):
+    form_id = unique("form")
+    old, new = (
+        [("a.form", write_form([{"type": "textfield", "key": it}], form_id))] for it in ("order.note", "salary")
+    )
+    variables = {"order": {"note": "<b>shown"}, "salary": "hidden-sum"}
+    open_task(f'formId="{form_id}" bindingType="deployment"', is_native=is_native, deployments=[old, new], **variables)
+    for form in (EMBEDDED, 'formId="absent"'):
+        open_task(form, is_native=is_native, **variables)
+    tasks = f"{view}/tasks?list=all&sort=newest"
+    assert browser(worker).post(tasks, {"column": "a..b"}).status_code == 422
+    for person in (worker, alice):
+        assert browser(person).post(tasks, {"column": ["order.note", "", "salary"]}).url == tasks
+    shown = text_of(browser(worker), tasks)
+    assert (shown.count("<bdi>&lt;b&gt;shown</bdi>"), "hidden-sum" in shown) == (2, False)
+    assert api(worker).get(f"/api/v1{view}/task-options").json()["variable_names"] == ["order", "order.note"]
+    assert "hidden-sum" in text_of(browser(alice), tasks)

@@ -2,15 +2,21 @@
 
 import re
 from concurrent.futures import ThreadPoolExecutor
+from datetime import timedelta
 
 import pytest
 from allauth.account.models import EmailAddress
+from django.db.models import F
+from django.db.models.functions import Now
 
+from provisioning.models import Cluster, TaskSubscription
+from provisioning.workflows import task_counters, task_mails
 from provisioning.workflows.task_people import MAX_ADDRESSES, identify
-from tenants import tokens
-from tenants.models import GroupMember, MemberGroup
+from tenants import mail, tokens
+from tenants.models import GroupMember, MemberGroup, OutgoingMail
 from tenants.roles import Role
 from tenants.services import groups
+from tests.conftest import WebClient
 from tests.console.pages import page, text_of
 from tests.factories import make_membership, make_person, unique
 from tests.provisioning.rows import make_healthy
@@ -48,7 +54,7 @@ def workers(alice, sales):
 
 
 def listed(session, address):
-    return set(re.findall(r'/view/tasks/(\d+)"', text_of(session, address)))
+    return set(re.findall(r'/view/tasks/(\d+)["?]', text_of(session, address)))
 
 
 @both_kinds
@@ -128,3 +134,86 @@ def test_credentials_keep_their_access_and_gain_none(bearer, alice, tasks, view_
     outcomes = [bearer(alice, *it).post(f"/api/v1{tasks}/{first}/completion", {}, format="json") for it in scopes]
     assert [it.status_code for it in outcomes] == [403, 404, 200]
     view_engine.command(f"user-tasks/{second}/completion")
+
+
+def test_completing_leads_to_the_next_task_of_the_filter_or_back_to_the_instance(
+    browser, api, alice, tasks, sales, workers, view_engine
+):
+    first, other, second = (view_engine.add_task(it, groups=[sales.name]) for it in ("Refund", "Order", "Refund"))
+    ann = browser(workers[0])
+    origin = "?list=mine&search=refund"
+    assert listed(ann, tasks + origin) == {first, second}
+    assert listed(ann, f"{tasks}?due=overdue") == set()
+    assert ann.post(f"{tasks}/{first}{origin}", {"open_next": ""}).url == f"{tasks}/{second}{origin}"
+    assert ann.post(f"{tasks}/{second}{origin}", {"open_next": ""}).url == tasks + origin
+    for session, reason in ((ann, "was already completed"), (browser(workers[1]), "has ended")):
+        refusal = session.post(f"{tasks}/{first}", headers={"Form-Script": "1"}).json()
+        assert (refusal["has_ended"], reason in refusal["problem"]) == (True, True)
+
+    instance = tasks.replace("tasks", f"instances/{api(alice).get(f'/api/v1{tasks}/{other}').json()['instance_key']}")
+    (link,) = re.findall(rf'href="({tasks}/{other}[^"]*)"', text_of(browser(alice), instance))
+    assert browser(alice).post(link).url == instance
+
+
+def test_a_worker_chooses_among_the_members_of_their_groups(browser, api, alice, tasks, sales, workers, view_engine):
+    colleagues = f"/api/v1{tasks.removesuffix('s')}-colleagues"
+    addresses = [it.user.email for it in workers]
+    assert set(api(workers[0]).get(colleagues).json()["addresses"]) == set(addresses[:2])
+    assert set(api(alice).get(colleagues).json()["addresses"]) == {alice.user.email, *addresses}
+    key = view_engine.add_task(groups=[sales.name])
+    ann = browser(workers[0])
+    assert ann.post(f"{tasks}/{key}/change", {"colleague": addresses[1], "assignee": addresses[2]}).status_code == 422
+    assert ann.post(f"{tasks}/{key}/change", {"colleague": addresses[1], "assignee": ""}).status_code == 302
+    assert api(alice).get(f"/api/v1{tasks}/{key}").json()["assignee"] == addresses[1]
+
+
+def test_a_subscriber_hears_of_new_work_at_most_once_an_hour(
+    browser, api, alice, cluster, tasks, sales, workers, view_engine, mailoutbox
+):
+    def check(hours_later=0):
+        TaskSubscription.objects.update(check_at=Now(), mailed_at=F("mailed_at") - timedelta(hours=hours_later))
+        task_mails.check_due()
+        assert not task_mails.has_due()
+        mailoutbox.clear()
+        for row in OutgoingMail.objects.exclude(due_at=None):
+            mail.deliver(row.pk)
+        return [it.to[0] for it in mailoutbox]
+
+    ann = workers[0]
+    switch = page("view_task_mails", cluster.pk)
+    for person in (ann, workers[2], alice):
+        browser(person).post(switch, {"is_subscribed": "true"})
+    assert check() == []
+    view_engine.add_task("Hidden name", groups=[sales.name])
+    assert check() == [ann.user.email]
+    assert (tasks in mailoutbox[0].body, "Hidden" in mailoutbox[0].body) == (True, False)
+    assert [it["title"] for it in api(ann).get("/api/v1/notifications").json()["items"]] == ["orders has tasks for you"]
+    view_engine.add_task(groups=[sales.name])
+    assert [check(), check(1), check(1)] == [[], [ann.user.email], []]
+
+    view_engine.add_task(groups=[sales.name])
+    Cluster.objects.update(endpoint_grpc="")
+    assert check(1) == []
+    Cluster.objects.update(endpoint_grpc=cluster.endpoint_grpc)
+    api(ann).post(f"/api/v1{switch}", {"is_subscribed": False}, format="json")
+    assert check(1) == []
+
+
+def test_the_engine_1_7_has_its_lists_without_filters_and_mails(browser, alice, cluster, tasks):
+    Cluster.objects.update(release="1.7.0")
+    assert "Choose columns" not in text_of(browser(alice), tasks)
+    assert "1.8.0" in browser(alice).post(page("view_task_mails", cluster.pk), {"is_subscribed": "true"}).text
+    assert not TaskSubscription.objects.exists()
+
+
+def test_the_web_process_gives_a_counter_only_for_a_fresh_ticket(cluster, sales, workers, view_engine, monkeypatch):
+    def ask(ticket):
+        return WebClient().get("/task-counter", headers={task_counters.TICKET_HEADER: ticket})
+
+    task_mails.set_task_mails(actor=workers[0].actor, cluster_id=cluster.pk, is_subscribed=True)
+    view_engine.add_task(groups=[sales.name])
+    ticket = task_counters.issue_ticket(TaskSubscription.objects.get())
+    assert int(ask(ticket).text) > 0
+    assert [ask(it).status_code for it in ("", f"x{ticket}")] == [403, 403]
+    monkeypatch.setattr(task_counters, "_TICKET_SECONDS", -1)
+    assert ask(ticket).status_code == 403

@@ -100,7 +100,7 @@ def list_variable_names(request: ViewRequest, query: VariableNameQuery) -> Varia
         keys = [query.instance]
     else:
         keys = find_latest(database, query.process, _SAMPLED_INSTANCES)
-    names = {path for name, value in database.execute(_SAMPLES, (to_json(keys),)) for path in _list_paths(name, value)}
+    names = {path for name, value in database.execute(_SAMPLES, (to_json(keys),)) for path in list_paths(name, value)}
     if query.instance is None and (like or not query.process):
         used = f"SELECT 1 FROM variables WHERE name = ? AND {_IN_PROCESS} LIMIT 1"
         for (name,) in database.execute(_ALL_NAMES).fetchall():
@@ -140,20 +140,28 @@ def find_latest(database: sqlite3.Connection, process_id: str, count: int) -> li
     return [key for _, key in listing.find(database, PageQuery(), count)]
 
 
-def _list_paths(path: str, value: str | msgspec.Raw) -> Iterator[str]:
+def list_paths(path: str, value: str | msgspec.Raw) -> Iterator[str]:
+    """Yield a variable's name, and the paths of its first members."""
     yield path
     if path.count(".") < _MAX_DEPTH:
         with suppress(msgspec.DecodeError, RecursionError):
             for name, member in islice(_decode_object(value).items(), _MAX_MEMBERS):
                 if name.isidentifier():
-                    yield from _list_paths(f"{path}.{name}", member)
+                    yield from list_paths(f"{path}.{name}", member)
 
 
 def read_column(database: sqlite3.Connection, instance: int, path: str) -> VariableColumn:
+    """Return an instance's value at a clean path."""
+    name = str(split_path(path)[0])
+    found = database.execute(OWN_VALUE, (instance, name)).fetchone()
+    return pick_column({name: found[0]} if found else {}, path)
+
+
+def pick_column(variables: dict[str, str], path: str) -> VariableColumn:
     """Return the value at a clean path. It is not parsed, so numbers keep their digits."""
     name, *members = split_path(path)
     try:
-        value = msgspec.Raw(database.execute(OWN_VALUE, (instance, name)).fetchall()[0][0])
+        value = msgspec.Raw(variables[str(name)])
         for member in members:
             if isinstance(member, int):
                 value = _decode_list(value)[member]

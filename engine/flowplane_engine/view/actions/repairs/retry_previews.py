@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections import Counter
+from contextlib import suppress
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn.reading.activities import TASK_TYPES
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.view.actions.repairs.called_incidents import follow_calls
 from flowplane_engine.view.history.tables.rows import to_json
 from flowplane_engine.view.stalls.workers import has_worker
@@ -26,7 +28,9 @@ WHERE ? IN ('', (SELECT element_id FROM steps WHERE id = n.step))"""
 def list_missing_workers(request: ViewRequest, action: Retry, instances: list[int]) -> list[MissingWorker]:
     """Return the types of the jobs that would be retried and have no worker, the most frequent first."""
     database = request.database
-    action, instances = follow_calls(database, action, instances)
+    # A dry run also counts a selection whose called instances are too many for one retry.
+    with suppress(Refused):
+        action, instances = follow_calls(database, action, instances)
     rows = database.execute(_BLOCKED_JOBS, (to_json(instances), action.element))
     counts = Counter(name for incident, name in rows if action.includes(incident) and name not in TASK_TYPES)
     runs_connectors = request.view.stalls.runs_connectors()

@@ -40,7 +40,7 @@ STATEMENTS: Final = (
     "ALTER TABLE user_tasks ADD COLUMN follows_model INT",
 )
 # In ms, and after the year 9999.
-_NEVER: Final = 2**48
+NEVER: Final = 2**48
 _TASK: Final = """
 SELECT state, coalesce(ended, created), due, priority, assignee, candidate_groups, candidate_users
 FROM user_tasks WHERE key = ?"""
@@ -53,8 +53,8 @@ def file_task(database: sqlite3.Connection, key: int) -> int:
     if due:
         due_at = max(to_ms(datetime.fromisoformat(due)), 0)
     else:
-        due_at = _NEVER
-    orders = (MAX_PRIORITY - priority) * 2 * _NEVER + due_at, due_at, -to_ms(datetime.fromisoformat(time))
+        due_at = NEVER
+    orders = (MAX_PRIORITY - priority) * 2 * NEVER + due_at, due_at, -to_ms(datetime.fromisoformat(time))
     database.execute("DELETE FROM task_inboxes WHERE task = ?", (key,))
     database.executemany("INSERT INTO task_inboxes VALUES (?, ?, ?, ?, ?)", [(key, it, *orders) for it in inboxes])
     return len(inboxes)

@@ -1,7 +1,7 @@
-"""The tasks that a caller may see. `task_commands` changes them."""
+"""The tasks that a caller may see. `changes` has the routes that change them."""
 
 from datetime import datetime
-from typing import Annotated, Any, Final, Literal, TypedDict, cast
+from typing import Annotated, Any, Final, Literal, NotRequired, TypeAlias, TypedDict, cast
 
 import msgspec
 
@@ -10,12 +10,16 @@ from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
 from flowplane_engine.protocol.task_callers import read_caller
 from flowplane_engine.protocol.types import Page, PageQuery, about
+from flowplane_engine.support.key_paths import clean_path, split_path
 from flowplane_engine.support.times import to_datetime, to_ms
 from flowplane_engine.view.history.tables.rows import read_rows, to_json
-from flowplane_engine.view.history.tables.task_inboxes import Inbox
+from flowplane_engine.view.history.tables.task_inboxes import NEVER, Inbox
 from flowplane_engine.view.queries.business_keys import read_business_key
 from flowplane_engine.view.queries.listing import Listing
-from flowplane_engine.view.queries.request import ViewRequest, not_found
+from flowplane_engine.view.queries.request import ViewRequest, not_found, refusing_invalid
+from flowplane_engine.view.queries.schemas import VariableColumn
+from flowplane_engine.view.queries.variable_names import pick_column
+from flowplane_engine.view.tasks.variables import TaskVariables
 
 _ITEM: Final = """
 SELECT t.key, coalesce(nullif(sd.name, ''), sd.element_id) AS name, sd.element_id, t.owner AS element_key,
@@ -27,6 +31,17 @@ FROM user_tasks t CROSS JOIN steps s ON s.id = t.step CROSS JOIN step_details sd
 LEFT JOIN definition_details dd ON dd.key = s.definition WHERE t.key = ?"""
 _IN_USE: Final = """
 SELECT quote(value) FROM json_each(?) WHERE EXISTS (SELECT 1 FROM task_inboxes WHERE inbox = value)"""
+_STEP: Final = "(SELECT step FROM user_tasks WHERE key = task)"
+# The first value lists each process that has chosen a business key, with the key's variable and path.
+_HAS_TEXT: Final = """EXISTS (
+SELECT 1 FROM user_tasks t CROSS JOIN steps s ON s.id = t.step WHERE t.key = task AND (contains_text(coalesce(
+    (SELECT key_at(v.value, json_extract(chosen.value, '$[1]')) FROM json_each(?) chosen CROSS JOIN variables v
+        ON (v.instance, v.scope, v.name) = (t.instance, t.instance, json_extract(chosen.value, '$[0]'))
+        WHERE chosen.key = s.process_id),
+    (SELECT id FROM business_ids WHERE instance = t.instance)
+), ?) OR contains_text(s.name, ?) OR contains_text(t.assignee, ?)))"""
+
+Columns: TypeAlias = Annotated[list[Annotated[str, msgspec.Meta(max_length=200)]], msgspec.Meta(max_length=5)]
 
 route = Router[ViewRequest](FIRST_TASKS)
 
@@ -42,6 +57,19 @@ class TaskQuery(PageQuery, kw_only=True):
         Literal["", "priority", "due", "newest"],
         about("By default the highest priority and then the earliest due date; for `done`, the newest."),
     ] = ""
+    search: Annotated[
+        str,
+        msgspec.Meta(max_length=256),
+        about("A part of the business key, the task's name or the assignee, in any case.", since="1.8.0"),
+    ] = ""
+    process: Annotated[str, about("A process id.", since="1.8.0")] = ""
+    element: Annotated[str, about("An element id.", since="1.8.0")] = ""
+    due_after: Annotated[datetime, about("The task is due at this time or later.", since="1.8.0")] | None = None
+    due_before: Annotated[datetime, about("The task is due before this time.", since="1.8.0")] | None = None
+    column: Annotated[
+        Columns,
+        about("Variables to show. Without `variables:read`, only those that a task's form uses.", since="1.8.0"),
+    ] = []
 
 
 class Task(TypedDict):
@@ -70,6 +98,7 @@ class Task(TypedDict):
     may_claim: bool
     may_complete: bool
     may_change: bool
+    columns: NotRequired[Annotated[list[VariableColumn], about("Those that a list was asked for.")]]
 
 
 def find_task(request: ViewRequest) -> Task:
@@ -82,15 +111,25 @@ def find_task(request: ViewRequest) -> Task:
 
 
 @route("GET", "tasks", scopes=(Scope.WORK_TASKS,))
-def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
+async def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
     """List user tasks.
 
     Without `tasks:manage`, these are only those that name you or one of your groups.
     """
     caller = read_caller(request)
     order = query.sort or ("newest" if query.list == "done" else "priority")
-    page = _open_inboxes(request, _name_inboxes(caller, query.list), order).read(request.database, query, _ITEM)
+    with refusing_invalid():
+        paths = list(map(clean_path, query.column))
+    listing = open_list(request, query.list, order)
+    _add_filters(request, listing, query)
+    page = listing.read(request.database, query, _ITEM)
     page["items"] = [task for row in page["items"] if (task := _describe(request, row, caller))]
+    if paths:
+        variables = TaskVariables(request)
+        names = [str(split_path(path)[0]) for path in paths]
+        for item in page["items"]:
+            values = await variables.read(int(item["key"]), names)
+            item["columns"] = [pick_column(values, path) for path in paths]
     return page
 
 
@@ -98,6 +137,16 @@ def list_tasks(request: ViewRequest, query: TaskQuery) -> Page[Task]:
 def get_task(request: ViewRequest) -> Task:
     """Read a user task."""
     return find_task(request)
+
+
+def _add_filters(request: ViewRequest, listing: Listing, query: TaskQuery) -> None:
+    listing.filter_time("due", query.due_after, query.due_before)
+    if query.due_after:
+        listing.require("due < ?", NEVER)
+    listing.filter_place(_STEP, query.process, query.element)
+    if text := query.search.strip():
+        chosen = {it.id: (split_path(it.variable)[0], it.variable) for it in request.view.key_variables.values()}
+        listing.require(_HAS_TEXT, to_json(chosen), text, text, text)
 
 
 def _name_inboxes(caller: TaskCaller, wanted: str) -> list[str]:
@@ -109,7 +158,9 @@ def _name_inboxes(caller: TaskCaller, wanted: str) -> list[str]:
     return [kind + digest for kind in kinds for digest in caller.digests]
 
 
-def _open_inboxes(request: ViewRequest, inboxes: list[str], order: str) -> Listing:
+def open_list(request: ViewRequest, name: str, order: str) -> Listing:
+    """Return one of the caller's lists."""
+    inboxes = _name_inboxes(read_caller(request), name)
     variants = [f"inbox = {quoted}" for (quoted,) in request.database.execute(_IN_USE, (to_json(inboxes),))]
     return Listing("task_inboxes", (order, "task"), variants=variants, may_overlap=len(variants) > 1)
 

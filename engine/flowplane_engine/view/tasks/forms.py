@@ -1,7 +1,6 @@
 """A task's form, with the variables and files that it shows."""
 
-import asyncio
-from typing import Annotated, Final, TypedDict
+from typing import Annotated, TypedDict
 
 import msgspec
 
@@ -9,20 +8,14 @@ from flowplane_engine.languages.forms.results import FormFields
 from flowplane_engine.languages.variable_json import join, split
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import FIRST_TASKS, Router
-from flowplane_engine.protocol.task_forms import ModelForm, describe_unlinked, upload_prefix
+from flowplane_engine.protocol.task_forms import ModelForm, upload_prefix
 from flowplane_engine.protocol.types import about
 from flowplane_engine.support.references import find_references
-from flowplane_engine.view.node_client import commands
 from flowplane_engine.view.queries.attachments import DocumentPart, DocumentPartQuery, read_part
 from flowplane_engine.view.queries.request import ViewRequest, not_found
-from flowplane_engine.view.queries.searches.user_tasks import FORM_KEY
-from flowplane_engine.view.queries.step_details.variables import VariableHistory
-from flowplane_engine.view.queries.task_commands import read_open_task
-from flowplane_engine.view.queries.tasks import Task, find_task
-
-_ENDED: Final = f"""
-SELECT {FORM_KEY}, form_id, coalesce(external_form, form_key), (SELECT xml FROM definitions WHERE key = ?)
-FROM user_tasks t WHERE key = ?"""
+from flowplane_engine.view.tasks.changes import read_open_task
+from flowplane_engine.view.tasks.lists import Task, find_task
+from flowplane_engine.view.tasks.variables import StoredForms, read_last_variables
 
 route = Router[ViewRequest](FIRST_TASKS)
 
@@ -79,7 +72,7 @@ async def _read(request: ViewRequest) -> TaskForm:
         has_all = True
     else:
         variables, has_all = _read_last_values(request, task)
-        form = await _read_ended_form(request, task)
+        form = await StoredForms(request).read(request.key)
     if form.kind not in ("none", "external"):
         variables = FormFields(form.schema).select_used(variables)
     return {
@@ -92,16 +85,6 @@ async def _read(request: ViewRequest) -> TaskForm:
 
 
 def _read_last_values(request: ViewRequest, task: Task) -> tuple[bytes, bool]:
-    """Today's values would show what later steps have written."""
-    step = VariableHistory(request.database, int(task["instance_key"])).describe_step(int(task["element_key"]))
-    last = {it["name"]: it for it in (*step["inputs"], *step["client_changes"], *step["outputs"])}
+    last, is_complete = read_last_variables(request, int(task["instance_key"]), int(task["element_key"]))
     known = {name: msgspec.Raw(it["value"]) for name, it in last.items() if it["value"] and not it["is_cut_off"]}
-    return join(known), step["is_complete"] and not step["omitted_count"] and len(known) == len(last)
-
-
-async def _read_ended_form(request: ViewRequest, task: Task) -> ModelForm:
-    key, form_id, reference, xml = request.database.execute(_ENDED, (task["definition_key"], request.key)).fetchone()
-    if key:
-        found = await request.view.node.call(commands.read_form(key))
-        return ModelForm("linked", found["formId"], found["schema"])
-    return await asyncio.to_thread(describe_unlinked, xml, task["element_id"], form_id, reference)
+    return join(known), is_complete and len(known) == len(last)

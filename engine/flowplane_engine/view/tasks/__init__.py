@@ -1,0 +1,1 @@
+"""The routes with which members find their user tasks and work on them."""

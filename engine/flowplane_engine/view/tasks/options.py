@@ -1,0 +1,109 @@
+"""What a member can choose for their lists of tasks, and the columns that they have chosen."""
+
+from typing import Annotated, Final, Protocol, TypeAlias, TypedDict
+
+import msgspec
+
+from flowplane_engine.protocol.requests import Scope
+from flowplane_engine.protocol.routes.declaration import Router, Since
+from flowplane_engine.protocol.types import Input, PageQuery, about
+from flowplane_engine.support.key_paths import clean_path
+from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.history.tables.task_inboxes import Inbox
+from flowplane_engine.view.queries.request import FeatureRequest, ReadSide, refusing_invalid, writing
+from flowplane_engine.view.queries.variable_names import list_paths
+from flowplane_engine.view.settings.store import Entries
+from flowplane_engine.view.tasks.lists import Columns, open_list
+from flowplane_engine.view.tasks.variables import TaskVariables
+
+MAX_MEMBERS: Final = 1000
+_SAMPLED_TASKS: Final = 2000
+_SAMPLED_STEPS: Final = 10
+_MAX_NAMES: Final = 200
+_MAX_NAME_LENGTH: Final = 200
+_STEPS: Final = """
+SELECT max(t.key), s.process_id, d.name FROM json_each(?) it CROSS JOIN user_tasks t ON t.key = it.value
+CROSS JOIN steps s ON s.id = t.step CROSS JOIN definitions d ON d.key = s.definition
+GROUP BY s.process_id, s.element_id ORDER BY count(*) DESC"""
+
+
+class ChosenColumns(msgspec.Struct, frozen=True):
+    """The setting of one member or credential. Names of variables are workflow state, so the cluster keeps it."""
+
+    id: str
+    columns: tuple[str, ...]
+    changed_at: int
+
+
+class TaskColumnChoice(Input, kw_only=True):
+    """The variables that the console shows in your lists of tasks."""
+
+    columns: Annotated[Columns, about("Such as `total` or `customer.city`. Without any, your choice is deleted.")] = []
+
+
+class TaskColumns(TypedDict):
+    """The columns that you have chosen."""
+
+    columns: list[str]
+
+
+class TaskProcess(TypedDict):
+    """A process that has tasks for you."""
+
+    process_id: str
+    name: str
+
+
+class TaskOptions(TaskColumns):
+    """Your columns, and the processes and variables of your latest tasks."""
+
+    processes: list[TaskProcess]
+    variable_names: list[str]
+
+
+class _View(ReadSide, Protocol):
+    task_columns: Entries[ChosenColumns]
+
+
+_Request: TypeAlias = FeatureRequest[_View]
+route = Router[_Request](Since("1.8.0", "has no columns in its task lists"))
+
+
+@route("GET", "task-options", scopes=(Scope.WORK_TASKS,))
+async def get_task_options(request: _Request) -> TaskOptions:
+    """Read your columns, and the choices for your lists of tasks."""
+    keys: list[int] = []
+    for name in (Inbox.MINE, Inbox.ALL, Inbox.DONE):
+        keys += (
+            key for _, key in open_list(request, name, "newest").find(request.database, PageQuery(), _SAMPLED_TASKS)
+        )
+    steps = request.database.execute(_STEPS, (to_json(keys),)).fetchall()
+    variables = TaskVariables(request)
+    paths: set[str] = set()
+    for task, _, _ in steps[:_SAMPLED_STEPS]:
+        for variable, value in (await variables.read(task, [])).items():
+            paths.update(it for it in list_paths(variable, value) if len(it) <= _MAX_NAME_LENGTH)
+    processes = {process_id: title for _, process_id, title in steps}
+    chosen = request.view.task_columns.get(request.actor_id or "")
+    return {
+        "columns": list(chosen.columns) if chosen else [],
+        "processes": [{"process_id": it, "name": title} for it, title in sorted(processes.items())],
+        "variable_names": sorted(paths, key=lambda it: (it.count("."), it.casefold(), it))[:_MAX_NAMES],
+    }
+
+
+@route("POST", "task-columns", scopes=(Scope.WORK_TASKS,), audit_name=None)
+def choose_task_columns(request: _Request, body: TaskColumnChoice) -> TaskColumns:
+    """Choose the columns of your lists of tasks."""
+    with refusing_invalid():
+        columns = tuple(dict.fromkeys(map(clean_path, body.columns)))
+    stored = request.view.task_columns
+    member = request.actor_id or ""
+    # A cluster does not learn that a member has left, so the oldest choice makes room.
+    others = sorted((it for it in stored.values() if it.id != member), key=lambda it: -it.changed_at)
+    with writing("columns"):
+        if columns:
+            stored.exchange({it.id for it in others[MAX_MEMBERS - 1 :]}, ChosenColumns(member, columns, request.now))
+        else:
+            stored.delete(member)
+    return {"columns": list(columns)}

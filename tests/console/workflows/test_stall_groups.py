@@ -1,0 +1,32 @@
+"""The page of problems groups them by step, orders the steps by their weight, and filters them."""
+
+import pytest
+
+from console.workflows.stall_groups import present_stalls
+
+
+def make_stall(summary, reason, step, count, **members):
+    place = {"process_id": step and "orders", "process_name": "", "element_id": step, "element_name": step}
+    return {"id": summary, "summary": summary, "explanation": "", "reason": reason, "count": count, **place, **members}
+
+
+STALLS = [
+    make_stall("Down", "node_down", None, 1),
+    make_stall("Slow", "long_wait", "pack", 5, caller_process_ids=["shop"]),
+    make_stall("Declined", "incident", "pay", 2, weight=4),
+    make_stall("Timeout", "incident", "pay", 2),
+]
+
+
+@pytest.mark.parametrize(
+    ("wanted", "groups"),
+    [
+        ({}, [["Down"], ["Declined", "Timeout"], ["Slow"]]),
+        ({"process": "shop"}, [["Slow"]]),
+        ({"reason": "incident"}, [["Declined", "Timeout"]]),
+        ({"search": " DECL"}, [["Declined"]]),
+    ],
+)
+def test_the_cluster_comes_first_and_then_the_heaviest_step(wanted, groups):
+    shown = present_stalls(STALLS, {"process": "", "reason": "", "search": ""} | wanted)
+    assert [[it["summary"] for it in group] for group in shown["groups"]] == groups

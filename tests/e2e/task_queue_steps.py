@@ -1,0 +1,44 @@
+"""A member works through a queue of tasks with forms, in the dark theme and with a second tab."""
+
+from playwright.sync_api import expect
+
+from tests.task_forms import write_form, write_model
+
+DAY = {"type": "datetime", "subtype": "date", "key": "day", "dateLabel": "Day"}
+_IS_READABLE = """(day) => {
+  const { color, backgroundColor } = getComputedStyle(day);
+  const mark = document.querySelector(".fjs-powered-by").getBoundingClientRect();
+  return color !== backgroundColor && !backgroundColor.startsWith("rgba")
+    && mark.top >= day.closest(".flatpickr-calendar").getBoundingClientRect().bottom;
+}"""
+
+
+def work_through_a_queue(ada, checker):
+    page = ada.page
+    key = ada.deploy(write_model("queue", schema=write_form([DAY])))
+    for customer in ("Grace", "Linus"):
+        ada.call("instances", definition_key=key, variables={"customer": customer, "day": "2030-01-15"})
+    ada.user.open(f"{ada.view}/tasks?list=all&process=queue")
+    page.get_by_text("Choose columns").click()
+    page.get_by_label("Column 1").fill("customer")
+    page.get_by_role("button", name="Save columns").click()
+    expect(page.locator("td.column")).to_have_text(["Grace", "Linus"])
+    checker.check()
+
+    page.locator(".task-rows th a").first.click()
+    expect(page.locator("#model-form[data-shown]")).to_be_visible()
+    page.emulate_media(color_scheme="dark")
+    ada.form.get_by_label("Day", exact=True).click()
+    expect(chosen := ada.form.locator(".flatpickr-day.selected")).to_be_visible()
+    assert chosen.evaluate(_IS_READABLE)
+    chosen.click()
+    with page.context.new_page() as other:
+        other.goto(page.url)
+        page.get_by_role("button", name="Complete and open next").click()
+        expect(page.get_by_text("This is the next one.")).to_be_visible()
+        expect(other.get_by_text("completed this task in another tab")).to_be_visible()
+        expect(other.get_by_role("button", name="Complete task")).to_have_count(0)
+    expect(page.locator("#model-form[data-shown]")).to_be_visible()
+    checker.check()
+    ada.submit()
+    expect(page.get_by_text("No other task in this list waits for you.")).to_be_visible()
