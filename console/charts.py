@@ -48,11 +48,20 @@ class ColumnChart:
 
 
 def draw_chart(
-    columns: Sequence[ChartColumn], show: Callable[[int], str] = "{:,}".format, limit: int | None = None
+    columns: Sequence[ChartColumn],
+    show: Callable[[int], str] = "{:,}".format,
+    limit: int | None = None,
+    *,
+    unit: int = 1,
+    at_least: int = 1,
 ) -> ColumnChart:
-    """Return the chart of these columns, perhaps with a line at a limit. `show` formats a value."""
+    """Return the chart of these columns, perhaps with a line at a limit. `show` formats a value.
+
+    The axis ends at a round number of `unit`, and reaches `at_least`, so that two charts can share a scale.
+    """
     totals = [sum((column.parts or {}).values()) for column in columns]
-    top, pitch = _find_top(max(1, limit or 0, *totals)), 100 / len(columns)
+    top = unit * _find_top(-(-max(1, at_least, limit or 0, *totals) // unit))
+    pitch = 100 / len(columns)
     bars = []
     for index, (column, total) in enumerate(zip(columns, totals, strict=True)):
         if column.parts is None:

@@ -44,6 +44,7 @@ TOPICS = {
         "view_step_action",
         "view_sample",
     ),
+    "docs/run/performance.md": ("view_performance",),
     "docs/run/monitors.md": ("view_monitor",),
     "docs/run/sign-in.md": ("company_",),
     "docs/run/roles.md": ("member", "invitation", "ownership", "organization", "audit", "sign_in_policy"),

@@ -85,6 +85,9 @@ def _add_links(page: ViewPage, stalls: list[Json]) -> list[Json]:
             stall["url"] = stall["place_url"] = page.url("monitor", stall["subject"])
             if Permission.VARIABLES_READ in page.actor.permissions:
                 stall["url"] = page.url("monitor_cases", stall["subject"], stall=stall["id"])
+        elif stall["reason"] == "target_time":
+            stall["place_url"] = page.url("performance", stall["process_id"])
+            stall["url"] = page.url("instances", process=stall["process_id"], stall=stall["id"], sort="longest")
         elif stall["process_id"]:
             stall["place_url"] = page.url("process", stall["process_id"])
             held = {"process": stall["process_id"], "stall": stall["id"]}

@@ -112,6 +112,7 @@ class ViewPage:
             "links_decisions": Permission.VARIABLES_READ in self.actor.permissions
             and is_at_least(self.cluster.situation.release, ROUTES["get_decision_result"].since),
             "has_erasures": supports(self.cluster.situation.release, Feature.ERASURES),
+            "has_performance": self.can_use(Feature.PERFORMANCE),
             "freshness": self.freshness,
             "gaps": HistoryGaps(self.freshness),
             "layout": "console/workflows/refresh.html" if self.is_refresh else "console/frame.html",

@@ -10,6 +10,7 @@ from console.workflows.instances import business_keys, decoder, instance_downloa
 from console.workflows.integrations import alerts, connectors, exports, sender_keys, sources
 from console.workflows.manual_actions import publishing, sample_shop, starts, waiting_steps
 from console.workflows.modelling import cluster_variables, decisions, deployments, drafts, resources, workers
+from console.workflows.performance import pages as performance
 from console.workflows.repairs import repairs
 from console.workflows.tasks import task_lists, task_page
 
@@ -92,6 +93,13 @@ urlpatterns = [
     path(f"{_VIEW}/delete-messages", controls.remove, {"noun": "message"}, name="view_delete_messages"),
     path(f"{_VIEW}/processes", overview.process_list, name="view_processes"),
     path(f"{_VIEW}/processes/<path:process_id>", instances.process, name="view_process"),
+    path(f"{_VIEW}/performance/<path:process_id>", performance.performance, name="view_performance"),
+    path(f"{_VIEW}/performance-csv/<path:process_id>", performance.performance_csv, name="view_performance_csv"),
+    path(
+        f"{_VIEW}/performance-settings/<path:process_id>",
+        performance.performance_settings,
+        name="view_performance_settings",
+    ),
     path(f"{_VIEW}/business-key/<path:process_id>", business_keys.business_key, name="view_process_key"),
     path(f"{_VIEW}/instances", instances.instance_list, name="view_instances"),
     path(f"{_VIEW}/instances/<int:key>", instances.instance, name="view_instance"),

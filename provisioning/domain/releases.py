@@ -50,6 +50,7 @@ class Feature(Enum):
     HTTP_BASIC = auto()  # it exchanges a client's id and secret at the token endpoint
     JOB_LIMITS = auto()
     TASK_SEARCH = auto()  # task lists have filters and columns, and a counter announces new work
+    PERFORMANCE = auto()  # it sums up durations, and sorts and filters instances by them
     FORM_RULES = auto()  # it checks a submission against its form's rules
     CHECKED_VARIABLES = auto()  # a repair can compute variables, and refuses a stale change
 
@@ -127,6 +128,7 @@ TABLE = (
             Feature.HTTP_BASIC,
             Feature.JOB_LIMITS,
             Feature.TASK_SEARCH,
+            Feature.PERFORMANCE,
             Feature.FORM_RULES,
             Feature.CHECKED_VARIABLES,
         ),

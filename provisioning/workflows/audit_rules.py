@@ -150,6 +150,9 @@ RULES = {
     "delete_erasure": Rule(
         "cluster.erasure_deleted", "Deleted an erasure’s report", _id_of("erasure"), needs=Permission.CLUSTERS_DELETE
     ),
+    "set_performance_settings": Rule(
+        "cluster.performance_settings_changed", "Changed the target time or split of a process"
+    ),
     "choose_business_key": Rule("cluster.business_key_chosen", "Chose the business key of a process"),
     "deploy_models": Rule(
         "cluster.models_deployed", "Deployed models", of_response=_count_new, needs=Permission.MODELS_WRITE

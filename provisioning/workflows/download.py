@@ -7,12 +7,14 @@ import re
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from urllib.parse import quote
 
 from django.conf import settings
 from django.db import transaction
 from django.http import HttpResponse
+from django.utils import timezone
 
 from billing.documents.download import csv_response
 from billing.documents.exports import Cell
@@ -50,6 +52,8 @@ _INSTANCE_COLUMNS = {
     "Partial history": "is_partial",
     "Incidents": "incident_count",
 }
+# These follow the variables, so that every column of earlier releases keeps its position.
+_TIME_COLUMNS = ("Started (UTC)", "Ended (UTC)", "Duration (ms)", "Age (ms)")
 
 
 def download(actor: Actor, cluster: ClusterDetail) -> Iterator[bytes]:
@@ -63,12 +67,12 @@ def download(actor: Actor, cluster: ClusterDetail) -> Iterator[bytes]:
 
 def download_instances(actor: Actor, cluster: ClusterDetail, wanted: Json) -> HttpResponse:
     """Record a download, and return all instances that match a filter as CSV. Raises what `query` does."""
-    query(actor, cluster, "instances", wanted | {"limit": "1"})
+    gaps = query(actor, cluster, "instances", wanted | {"limit": "1"}).get("view", {}).get("gaps", [])
     audit.record(actor, action="cluster.workflows_downloaded", target=cluster.row)
     variables = (f"Variable {path}" for path in wanted.get("column", ()))
-    columns = (*_INSTANCE_COLUMNS, "Current steps (up to 3)", "First error message", "Link", *variables)
+    columns = (*_INSTANCE_COLUMNS, "Current steps (up to 3)", "First error message", "Link", *variables, *_TIME_COLUMNS)
     reader = _Reader(actor, cluster)
-    rows = stream_while_permitted(actor=actor, parts=reader.list_rows(wanted), authorize=reader.authorize)
+    rows = stream_while_permitted(actor=actor, parts=reader.list_rows(wanted, gaps), authorize=reader.authorize)
     return csv_response("instances", columns, rows)
 
 
@@ -77,7 +81,35 @@ def _find_first_error(instance: Json) -> str:
     return next((incident["message"] for token in held for incident in token["incidents"]), "")
 
 
-def _to_cell(column: Json) -> Cell:
+def format_sheet_time(time: str) -> str:
+    """Return a time of the view as spreadsheets recognize it."""
+    return f"{datetime.fromisoformat(time).astimezone(UTC):%Y-%m-%d %H:%M:%S}"
+
+
+def link_instance(cluster: ClusterDetail, key: str) -> str:
+    """Return an instance's address. A spreadsheet rounds a key to 15 digits, but leaves it whole in here."""
+    return f"{settings.PUBLIC_URL}/clusters/{cluster.row.pk}/view/instances/{key}"
+
+
+def _list_times(instance: Json, gaps: list[Json], now: datetime) -> tuple[str, str, str, str]:
+    """A start or an end within a gap of the history is not the true one, and gives no duration."""
+    start = datetime.fromisoformat(instance["started_at"])
+    end = datetime.fromisoformat(instance["ended_at"]) if instance["ended_at"] else now
+    duration = str(max((end - start) // timedelta(milliseconds=1), 0))
+    if instance["state"] == "unknown" or any(_is_within(start, gap) for gap in gaps if gap["kind"] == "history"):
+        duration = ""
+    if instance["ended_at"]:
+        return format_sheet_time(instance["started_at"]), format_sheet_time(instance["ended_at"]), duration, ""
+    return format_sheet_time(instance["started_at"]), "", "", duration
+
+
+def _is_within(time: datetime, gap: Json) -> bool:
+    is_after_start = not gap["since_at"] or time > datetime.fromisoformat(gap["since_at"])
+    return is_after_start and time <= datetime.fromisoformat(gap["until_at"])
+
+
+def to_cell(column: Json) -> Cell:
+    """Return a variable's value for a spreadsheet."""
     text: str = column["value"] or ""
     if column["is_cut_off"]:
         return f"{text}…"
@@ -112,16 +144,17 @@ class _Reader:
         with _aborting_quietly():
             yield from stream_zip(self._list_files(processes))
 
-    def list_rows(self, wanted: Json) -> Iterator[tuple[Cell, ...]]:
+    def list_rows(self, wanted: Json, gaps: list[Json]) -> Iterator[tuple[Cell, ...]]:
+        now = timezone.now()
         with _aborting_quietly():
             for row in self._read_list("instances", wanted):
                 yield (
                     *("" if row.get(name) is None else str(row[name]) for name in _INSTANCE_COLUMNS.values()),
                     ", ".join(token["element_name"] for token in row["tokens"]),
                     _find_first_error(row),
-                    # A spreadsheet rounds a key to 15 digits, but leaves it whole in here.
-                    f"{settings.PUBLIC_URL}/clusters/{self.cluster.row.pk}/view/instances/{row['key']}",
-                    *map(_to_cell, row.get("columns", ())),
+                    link_instance(self.cluster, row["key"]),
+                    *map(to_cell, row.get("columns", ())),
+                    *_list_times(row, gaps, now),
                 )
 
     def _list_files(self, processes: Json) -> Iterator[tuple[str, Iterable[Json]]]:
@@ -131,6 +164,8 @@ class _Reader:
         yield from ((path, [self._ask(path)]) for path in _SETTINGS if self._has(path))
         if self._has("monitors/any/model"):
             yield "monitor-models", self._read_monitor_models()
+        if self._has("processes/any/performance"):
+            yield "performance", self._read_performance(processes["items"])
         if self._has("resources"):
             yield "models", self._read_details("resources", "resource_key", {"versions": "all"})
         if self._has("decision-results"):
@@ -152,6 +187,11 @@ class _Reader:
                     with suppress(NotFound, SearchTooBroad):  # a very large model has no diagram
                         diagram = self._ask(f"definitions/{version['definition_key']}/diagram")
                     yield {"process_id": process_id, **version, "diagram": diagram}
+
+    def _read_performance(self, processes: list[Json]) -> Iterator[Json]:
+        for process in processes:
+            with suppress(NotFound):
+                yield self._ask(f"processes/{quote(process['process_id'], safe='')}/performance", {"period": "1y"})
 
     def _read_details(self, path: str, key: str, wanted: Json | None = None) -> Iterator[Json]:
         for item in self._read_list(path, wanted):

@@ -47,6 +47,9 @@ BODIES: dict[tuple[str, str], dict[str, Any]] = {
     ("post", "/api/v1/clusters/<uuid:cluster_id>/downgrade"): {"release": PREVIOUS_RELEASE},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/repairs"): {"action": {"type": "cancel"}, "instances": ["1"]},
     ("put", "/api/v1/clusters/<uuid:cluster_id>/view/processes/<str:process_id>/business-key"): {"variable": "order"},
+    ("put", "/api/v1/clusters/<uuid:cluster_id>/view/processes/<str:process_id>/performance-settings"): {
+        "target_ms": 60_000
+    },
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/erasures"): {"business_key": "nobody"},
     ("post", "/api/v1/clusters/<uuid:cluster_id>/view/deployments"): {
         "files": [{"name": "a.form", "content_base64": "eyJpZCI6ImEifQ=="}]

@@ -56,6 +56,9 @@ CONSOLE_PAGES = (
     "instances/{instance_key}?at=2",
     "instances/{instance_key}?element={request_text}",
     "business-key/{process_id}",
+    "performance/{process_id}?version=1&compare=1",
+    "performance-csv/{process_id}?table=steps",
+    "performance-settings/{process_id}",
     "matches?q={variable}",
     "pause-process?name={process_id}",
     "cancel-instances?name={process_id}",
@@ -110,6 +113,9 @@ QUESTIONS = (
     "value-matches?value={variable}",
     "key-samples?processes={process_id}&variable_key=order.customer",
     "processes/{process_id}/business-key",
+    "processes/{process_id}/performance",
+    "processes/{process_id}/performance.csv?table=slowest",
+    "processes/{process_id}/performance-settings",
     "instances/{instance_key}/variables",
     "incidents?process={process_id}&instance={instance_key}",
     "jobs?type={job_type}&worker={worker_name}",
@@ -228,6 +234,7 @@ class ViewRequests:
         assert self._names["variable"] in self._customer.page(self._address("instances"))
         for status, variable in ((400, f"{text}.."), (200, text), (200, "")):
             self.expect(status, "PUT", "processes/{process_id}/business-key", {"variable": variable})
+        self._use_performance(text)
         self._use_drafts(text)
         self._use_controls(text)
         deploy_and_delete(self, lambda path: self._customer.page(self._address(path)), text, self._view.split("/")[2])
@@ -276,6 +283,14 @@ class ViewRequests:
             if "returned 422" not in str(error):
                 raise
             return None
+
+    def _use_performance(self, text):
+        fields = {"target_ms": "2 days", "warning_percent": "80", "split_variable": "order.customer"}
+        assert self.submit("performance-settings/{process_id}", **fields)
+        assert "order.customer" in self._customer.page(self._address("performance/{process_id}"))
+        self._customer.page(self._address("performance-csv/{process_id}?table=split"))
+        for status, variable in ((400, f"{text}.."), (200, text), (200, "")):
+            self.expect(status, "PUT", "processes/{process_id}/performance-settings", {"split_variable": variable})
 
     def _use_drafts(self, text):
         fields = {"name": text, "file_type": "bpmn"}

@@ -240,6 +240,10 @@ def take_screenshots(public_url: str, folder: Path, machine: Machine | None = No
         writer.capture(ada.page, "cluster", DESKTOP)
         ada.page.get_by_role("link", name="Order fulfilment").click()
         writer.capture(ada.page, "process", DESKTOP)
+        ada.page.get_by_role("link", name="Performance", exact=True).click()
+        expect(ada.page.locator("#median")).to_be_visible()
+        writer.capture(ada.page, "performance", (DESKTOP[0], 1400))
+        ada.page.go_back()
         ada.page.locator("tr", has_text=CARRIER_ERROR).get_by_role("link").first.click()
         writer.capture(ada.page, "instance", (DESKTOP[0], 1000))
         if machine is not None:

@@ -32,6 +32,13 @@ class ElementMark(NamedTuple):
     note: str = ""
 
 
+class StepTime(NamedTuple):
+    """A label on a step's lower edge, and its shade from 0 to 3."""
+
+    text: str
+    shade: int
+
+
 @dataclass(slots=True)
 class PicturePart:
     """A drawing, with what the view knows about its element. `pile` is a path of dots."""
@@ -46,6 +53,8 @@ class PicturePart:
     count: TextLine | None = None
     incidents: TextLine | None = None
     sign: TextLine | None = None
+    time: TextLine | None = None
+    time_width: int = 0
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +77,7 @@ def draw_picture(
     chosen: str = "",
     marks: Mapping[str, ElementMark] | None = None,
     links: Mapping[str, str] | None = None,
+    times: Mapping[str, StepTime] | None = None,
 ) -> Picture | None:
     """Return a process's picture, or with `taken_flows` an instance's.
 
@@ -89,6 +99,8 @@ def draw_picture(
         elif taken_flows is not None and is_step(shape):
             part.style = "later"
         box = shape["box"]
+        if times and shape["id"] in times:
+            _add_time(part, box, times[shape["id"]])
         _add_marks(part, [shape["id"], *shape["hidden_ids"]], (box["x"] + box["width"], box["y"]), marks, links)
         (areas if is_area(shape) else steps).append(part)
     for edge in sorted(diagram["edges"], key=lambda edge: edge["id"] in taken):
@@ -113,6 +125,17 @@ def _add_marks(
         part.sign = TextLine(*at, sign) if sign else None
 
 
+def _add_time(part: PicturePart, box: Json, time: StepTime) -> None:
+    part.style = f"{part.style} shade-{time.shade}".strip()
+    if time.text:
+        part.time_width = 6 * len(time.text) + 10
+        # The name of an event or a gateway stands right below it.
+        lift = 3 if box["width"] == box["height"] else 0
+        part.time = TextLine(
+            box["x"] + (box["width"] - part.time_width) // 2, box["y"] + box["height"] - lift, time.text
+        )
+
+
 def _add_counts(part: PicturePart, shape: Json, counts: Mapping[str, Json], unit: int) -> None:
     box, tokens = shape["box"], counts[shape["id"]]["open_count"]
     incidents = sum(counts[it]["incident_count"] for it in (shape["id"], *shape["hidden_ids"]) if it in counts)
@@ -133,6 +156,7 @@ def _frame(diagram: Json, parts: list[PicturePart], unit: int) -> Picture:
         corners += [(round(it.left), round(it.top)), (round(it.right), round(it.bottom))]
     for box in (shape["box"] for shape in diagram["shapes"]):
         corners += [(box["x"], box["y"] - _TOP_MARGIN), (box["x"] + box["width"] + _MARGIN, box["y"] + box["height"])]
+    corners += [(it.time.x + side, it.time.y) for it in parts if it.time for side in (0, it.time_width)]
     xs, ys = zip(*corners, strict=True)
     left, top = min(xs) - _MARGIN, min(ys) - _MARGIN
     width, height = max(xs) + _MARGIN - left, max(ys) + _MARGIN - top

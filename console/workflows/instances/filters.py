@@ -10,6 +10,7 @@ from django import forms
 from django.utils import timezone
 
 from console.times import UnreadableTime, format_time, parse_time
+from console.workflows.durations import DurationField, write_duration
 from console.workflows.page import Json
 from console.workflows.words import count_of, describe_condition
 from provisioning.workflows.filters import read_conditions
@@ -40,8 +41,13 @@ _LABELS = {
     "root": "Instance {} and those it calls",
     "business_key": "The business key is “{}”",
     "message": "An incident’s message contains “{}”",
+    "longer_than": "Running for longer than {}",
+    "shorter_than": "Running for less than {}",
 }
 _RANGE = {"started_after": "Started from {}", "started_before": "Started before {}"}
+# For a running instance, each limit of its duration is one of its start.
+_DURATIONS = {"longer_than": "started_before", "shorter_than": "started_after"}
+_SORTS = {"": "Newest first", "longest": "Longest first", "shortest": "Shortest first"}
 _LISTS = ("variable", "key", "incident")
 RUNNING_STATES = ("active", "incident", "stuck")
 
@@ -62,6 +68,9 @@ class InstanceFilterForm(forms.Form):
     business_key = forms.CharField(required=False)
     started_after = forms.CharField(required=False)
     started_before = forms.CharField(required=False)
+    longer_than = DurationField(required=False)
+    shorter_than = DurationField(required=False)
+    sort = forms.ChoiceField(choices=list(_SORTS.items()), required=False)
 
     def __init__(self, query: Any, others: tuple[str, ...], *, allows_empty: bool = True, zone: tzinfo = UTC) -> None:
         """`others` are the page's own parameters. Only a search form has a reason to send empty ones."""
@@ -70,6 +79,7 @@ class InstanceFilterForm(forms.Form):
         self._allows_empty = allows_empty
         self._zone = zone
         self.times: dict[str, datetime] = {}
+        self._durations: dict[str, int] = {}
         self.variables: list[str] = [text.strip() for text in query.getlist("variable") if text.strip()]
 
     def clean(self) -> None:
@@ -80,6 +90,26 @@ class InstanceFilterForm(forms.Form):
                 self.cleaned_data[name] = self.times[name].isoformat()
             except UnreadableTime as error:
                 self.add_error(name, str(error))
+        for name in _DURATIONS:
+            if (duration := self.cleaned_data.get(name)) is not None:
+                self._durations[name] = duration
+                self.cleaned_data[name] = write_duration(duration)
+
+    @property
+    def has_durations(self) -> bool:
+        """Whether a duration was typed, even a wrong one."""
+        return any(map(self.data.get, _DURATIONS))
+
+    @property
+    def order(self) -> Json:
+        """The order of a list as the view takes it. Running instances are sorted by their start, which is faster."""
+        wanted = self.query
+        if "sort" not in wanted:
+            return {}
+        is_longest = wanted["sort"] == "longest"
+        if wanted["state"] in RUNNING_STATES:
+            return {"order": "asc" if is_longest else "desc"}
+        return {"sort": "duration", "order": "desc" if is_longest else "asc"}
 
     @property
     def local_times(self) -> dict[str, str]:
@@ -101,6 +131,8 @@ class InstanceFilterForm(forms.Form):
                 return problem
         if self.is_valid() and len(self.times) > 1 and self.times["started_after"] >= self.times["started_before"]:
             return "The time range must end after it begins."
+        for name in _DURATIONS.keys() & self.errors.keys():
+            return str(self.errors[name][0])
         return " ".join(f"The filter “{name}” is not valid. Choose it again." for name in self.errors)
 
     @property
@@ -114,12 +146,22 @@ class InstanceFilterForm(forms.Form):
     def to_filter(self, now: datetime) -> Json:
         """Return the filter as the view takes it."""
         wanted = self.query
+        wanted.pop("sort", None)
+        limits = []
+        for name, duration in self._durations.items():
+            del wanted[name]
+            if wanted["state"] in RUNNING_STATES:
+                limits.append((_DURATIONS[name], now - timedelta(milliseconds=duration)))
+            else:
+                wanted[f"{name}_ms"] = str(duration)
         if wanted["state"] == "all":
             del wanted["state"]
         if period := _PERIODS.get(wanted.pop("started", "")):
-            name, limit = period[1], now - period[2]
-            wanted[name] = (max if name == "started_after" else min)(limit, self.times.get(name, limit)).isoformat()
-        return wanted
+            limits.append((period[1], now - period[2]))
+        times = dict(self.times)
+        for name, limit in limits:
+            times[name] = (max if name == "started_after" else min)(limit, times.get(name, limit))
+        return wanted | {name: time.isoformat() for name, time in times.items()}
 
     def describe_variables(self) -> list[str]:
         """Return how the conditions on variables are read. Raises `InvalidRequest`."""

@@ -20,7 +20,7 @@ def instances_csv(page: ViewPage) -> HttpResponse:
     form = InstanceFilterForm(page.request.GET, ("column",), zone=reader_zone(page.request))
     if form.problem:
         raise InvalidRequest(form.problem)
-    wanted = form.to_filter(timezone.now())
+    wanted = form.to_filter(timezone.now()) | form.order
     if columns := page.request.GET.getlist("column"):
         wanted["column"] = columns
     return download_instances(page.actor, page.cluster, wanted)

@@ -28,7 +28,17 @@ from console.workflows.page import Json, ViewPage, read_key, view_page
 from console.workflows.values import present_value
 
 _TIMELINE_LENGTH = "200"
-_KEPT_FILTERS = ("started", "started_after", "started_before", "business_key", "variable", "message")
+_KEPT_FILTERS = (
+    "started",
+    "started_after",
+    "started_before",
+    "business_key",
+    "variable",
+    "message",
+    "longer_than",
+    "shorter_than",
+    "sort",
+)
 
 
 @require_GET
@@ -145,7 +155,9 @@ def _list_instances(page: ViewPage, form: InstanceFilterForm, columns: list[str]
     wanted, cursor = form.query, page.request.GET.get("cursor")
     found: Json = {"problem": form.problem, "items": []}
     if not form.problem:
-        found = page.query_part("instances", **form.to_filter(timezone.now()), cursor=cursor, column=columns)
+        found = page.query_part(
+            "instances", **form.to_filter(timezone.now()), **form.order, cursor=cursor, column=columns
+        )
     actions = ("retry", "set_variables", *(("move", "migrate") if "process" in wanted else ()), "cancel")
     can_repair = wanted["state"] in RUNNING_STATES and found["items"]
     repairs = {action: page.url("repair_new", action, **wanted) for action in actions if can_repair}

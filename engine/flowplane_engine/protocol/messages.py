@@ -48,6 +48,7 @@ class Section(StrEnum):
     SECRETS = "secrets"
     BUSINESS_KEYS = "business_keys"
     TASK_COLUMNS = "task_columns"
+    PERFORMANCE = "performance"
     SENDER_KEYS = "sender_keys"
     RETIRED_CHANNELS = "retired_channels"
 

@@ -25,6 +25,7 @@ from flowplane_engine.view.history.follower import Follower, ViewState
 from flowplane_engine.view.monitors.comparison.comparisons import Comparisons
 from flowplane_engine.view.monitors.monitors import Monitors
 from flowplane_engine.view.node_client.client import NodeClient
+from flowplane_engine.view.performance.tracker import PerformanceTracker
 from flowplane_engine.view.sender_keys.keys import SenderKeys
 from flowplane_engine.view.settings.damaged_files import was_set_aside
 from flowplane_engine.view.settings.replication.replicator import RETRY_SECONDS
@@ -114,6 +115,8 @@ class View:
             ConnectorSettings(store), catalogue, self.follower, settings.networks, self.node, Maskings(database)
         )
         self.stalls.runs_connectors = lambda: self.connectors.is_enabled
+        self.performance = PerformanceTracker(database, self.follower, store)
+        self.stalls.find_missed_targets = self.performance.find_stalls
         self.drafts = DraftStore(store)
         self.sender_keys = SenderKeys(store, settings.oldest_token_version)
         self.task_columns = store.open(Section.TASK_COLUMNS, ChosenColumns)
@@ -136,6 +139,7 @@ class View:
         self.connectors.settings.reload()
         self.drafts.reload()
         self.task_columns = self.store.open(Section.TASK_COLUMNS, ChosenColumns)
+        self.performance.reload()
         self.sender_keys.reload()
         self.key_variables = self.store.open(Section.BUSINESS_KEYS, KeyVariable)
 
@@ -147,7 +151,7 @@ class View:
         if now is None:
             in_workflows = []
         else:
-            in_workflows = [*self.stalls.find(now), *self.monitors.find_stalls(now)]
+            in_workflows = [*self.stalls.find(now), *self.performance.find_stalls(now), *self.monitors.find_stalls(now)]
         lags = [*self.exports.find_lags(), *self.sources.find_lags()]
         progress = self.follower.progress
         of_nodes = [*find_missing_nodes(progress), *self._shortages.find(progress), *find_own_lag(self.follower)]

@@ -17,6 +17,7 @@ from flowplane_engine.view.history.deletable import measure_deletable
 from flowplane_engine.view.history.follower import MIN_SPARE_BYTES
 from flowplane_engine.view.history.large_trees import LargeTrees
 from flowplane_engine.view.history.losses import LossCounter
+from flowplane_engine.view.history.sums.store import compact_sums
 from flowplane_engine.view.history.tables.database import measure_bytes, release_unused, shrink_file
 from flowplane_engine.view.settings.damaged_files import measure_damaged_view, release_damaged_view
 
@@ -29,13 +30,15 @@ if TYPE_CHECKING:
 _WANTED_SPARE_BYTES: Final = 4 * MIN_SPARE_BYTES
 # A short disk leaves the file of events this much. Deleting the last events would hardly help the engine.
 _MIN_EVENTS_BYTES: Final = 16 * 1024 * 1024
+_SUMS_SHARE: Final = 0.1
 
 
 def delete_expired(view: View) -> Iterator[None]:
     """Delete the history that has outlived its retention. Yields between transactions."""
     periods = view.retention.periods
     days = periods.completed_days, periods.troubled_days, periods.message_days
-    return retention.delete_old(view.database, view.retention_time, *(it * DAY for it in days))
+    yield from retention.delete_old(view.database, view.retention_time, *(it * DAY for it in days))
+    yield from compact_sums(view.database, view.retention_time, int(_SUMS_SHARE * view.settings.max_bytes))
 
 
 def keep_within_limit(view: View) -> Iterator[None]:

@@ -325,6 +325,8 @@ class ViewProcess:
         short_rounds = 0
         while True:
             await asyncio.sleep(_UPKEEP_SECONDS)
+            # This comes first, so that no instance expires before it is in the sums.
+            await _run_in_steps(view.performance.catch_up())
             now = view.retention_time
             if rounds % _UPKEEPS_BETWEEN_DELETIONS == 0 or periods != view.retention.periods:
                 periods = view.retention.periods

@@ -20,6 +20,7 @@ from flowplane_engine.view.events import routes as events
 from flowplane_engine.view.exports import routes as exports
 from flowplane_engine.view.monitors import case_routes, comparison_routes, key_routes
 from flowplane_engine.view.monitors import routes as monitors
+from flowplane_engine.view.performance import routes as performance
 from flowplane_engine.view.queries import (
     attachments,
     diagram,
@@ -61,6 +62,7 @@ if TYPE_CHECKING:
 _ROUTERS: Final[list[Router[FeatureRequest[View]]]] = [
     overview.route,
     processes.route,
+    performance.route,
     diagram.route,
     resources.route,
     decision_versions.route,

@@ -46,6 +46,7 @@ _PLAIN_SETTINGS = {
     "limits": ("defaults", "shortages", "use"),
     "connectors": ("webhooks",),
     "processes/{process_id}/business-key": (),
+    "processes/{process_id}/performance-settings": (),
 }
 # What a 202 leads to, and the states in which a program keeps polling.
 _BUSY_STATES = {"get_repair": ("running",), "get_erasure": ("erasing", "erased")}

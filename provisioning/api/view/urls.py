@@ -5,7 +5,7 @@ from __future__ import annotations
 from django.urls import path
 
 from provisioning.api.view.alert_mails import AlertMailsView
-from provisioning.api.view.download import InstanceDownloadView, WorkflowDownloadView
+from provisioning.api.view.download import InstanceDownloadView, PerformanceDownloadView, WorkflowDownloadView
 from provisioning.api.view.metrics import MetricsView
 from provisioning.api.view.promotions import PromotionView
 from provisioning.api.view.proxy import make_proxy
@@ -16,6 +16,7 @@ urlpatterns = [
     path("alert-mails", AlertMailsView.as_view()),
     path("download", WorkflowDownloadView.as_view()),
     path("instances.csv", InstanceDownloadView.as_view()),
+    path("processes/<str:process_id>/performance.csv", PerformanceDownloadView.as_view()),
     path("metrics", MetricsView.as_view(), name="cluster-metrics"),
     path("resources/<str:resource_key>/promotion", PromotionView.as_view()),
     path("task-colleagues", TaskColleaguesView.as_view()),

@@ -94,7 +94,12 @@ class Evaluator:
         alerts = self.list_open()
         closed = [alerts[key] for key, since in self._gone_since.items() if seconds - since >= 2 * self._delay]
         self._database.executemany("UPDATE alerts SET closed_at = ? WHERE id = ?", [(now, alert) for alert in closed])
-        lasting = [key for key, since in self._found_since.items() if seconds - since >= self._delay]
+        # The delay would use up the time that the warning of a target leaves.
+        lasting = [
+            key
+            for key, since in self._found_since.items()
+            if seconds - since >= self._delay or found[key].reason is Reason.TARGET_TIME
+        ]
         opened = lasting[: _MAX_OPEN - len(alerts)]
         self._database.executemany(_OPEN, [(key, now) for key in opened])
         alerts = self.list_open()

@@ -55,6 +55,7 @@ class ElementRow(msgspec.Struct, gc=False):
     worker: str | None = None
     attempts: int = 0
     job: int = 0
+    taken_at: int = 0
 
 
 class WaitRow(msgspec.Struct, gc=False):
@@ -93,12 +94,14 @@ _END_COLUMNS: Final = (
     "flows",
     "worker",
     "attempts",
+    "taken_at",
 )
 _END_ELEMENTS: Final = f"""
 INSERT INTO elements ({", ".join(_END_COLUMNS)}) VALUES {{}} ON CONFLICT (key) DO UPDATE
 SET state = excluded.state, ended_at = excluded.ended_at, end_distance = excluded.end_distance,
     end_rank = excluded.end_rank, is_final = excluded.is_final, flows = flows | excluded.flows,
-    worker = coalesce(excluded.worker, worker), attempts = attempts + excluded.attempts"""
+    worker = coalesce(excluded.worker, worker), attempts = attempts + excluded.attempts,
+    taken_at = iif(excluded.taken_at, excluded.taken_at, taken_at)"""
 _END_INSTANCES: Final = """
 INSERT INTO instances (key, state, ended_at) VALUES {} ON CONFLICT (key) DO UPDATE
 SET state = excluded.state, ended_at = excluded.ended_at"""

@@ -45,6 +45,9 @@ _SET_ATTRIBUTES: Final = """
 UPDATE user_tasks SET assignee = ?, due = ?, follow_up = ?, priority = ?, form_key = ?, external_form = ?,
     candidate_groups = ?, candidate_users = ?, headers = ?, follows_model = ? WHERE key = ?"""
 _LIST: Final = "INSERT INTO task_lists SELECT key, ?, ?, state, created FROM user_tasks WHERE key = ? AND is_native"
+_NOTE_TAKEN: Final = """
+UPDATE elements SET taken_at = ?
+WHERE key = (SELECT owner FROM user_tasks WHERE key = ? AND is_native AND coalesce(assignee, '') != ?)"""
 _LIST_OPEN: Final = "SELECT key, owner FROM user_tasks WHERE ended IS NULL AND owner BETWEEN ? AND ?"
 _OUTCOME: Final = """
 SELECT CASE WHEN state = 'completed' OR completed_at THEN 'COMPLETED' ELSE 'CANCELED' END,
@@ -61,7 +64,7 @@ class UserTasks:
         self._find_forms = lru_cache(maxsize=1000)(self._read_forms)
         # Each gets the key of the open task that its event names, or whose element it names, and the time.
         self._changes: dict[type[e.Event], Callable[[int, Any, int], object]] = {
-            e.JobHeadersChanged: lambda key, event, _: self._set_attributes(key, decode_headers(event.headers)),
+            e.JobHeadersChanged: self._change_headers,
             e.WaitEnded: lambda key, _, now: self._set_state(key, "COMPLETED", now),
             e.ElementLeft: lambda key, _, now: self._set_state(key, "CANCELED", now),
             e.JobCancelled: lambda key, _, now: self._set_state(key, "CANCELED", now),
@@ -115,6 +118,12 @@ class UserTasks:
         lists = self._set_attributes(event.key, headers, follows_model=not event.headers)
         self._sampler.count(instance, ROW_BYTES + len(event.headers) + LISTED_BYTES * lists)
         return True
+
+    def _change_headers(self, key: int, event: e.JobHeadersChanged, now: int) -> None:
+        headers = decode_headers(event.headers)
+        assignee = read_attribute(headers, "assignee") or ""
+        self._execute(_NOTE_TAKEN, (now if assignee else 0, key, assignee))
+        self._set_attributes(key, headers)
 
     def _set_attributes(self, key: int, headers: dict[str, str], *, follows_model: bool = False) -> int:
         """Return on how many lists the task is."""

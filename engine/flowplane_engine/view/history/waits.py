@@ -30,6 +30,7 @@ FROM (SELECT w.instance, w.owner, l.listener_event, iif(w.state = 'activated', s
         coalesce(?5, w.retries) AS retries, {ATTEMPTS}
     FROM waits w CROSS JOIN elements e ON e.key = w.owner {JOIN_LISTENER} WHERE w.key = ?1)
 WHERE began OR ?3 != 'released'"""
+_GIVE_BACK: Final = "UPDATE elements SET taken_at = 0 WHERE key = (SELECT owner FROM waits WHERE key = ?)"
 _FORGET_FUTURE: Final = (
     "UPDATE elements SET waiting_since = ?1 WHERE ended_at IS NULL AND waiting_since > ?1",
     "UPDATE waits SET since = ?1 WHERE since > ?1",
@@ -116,9 +117,10 @@ class Waits:
         elif (element := self._buffer.elements.get(owner)) is not None:
             element.worker = event.worker
             element.attempts = element.attempts + 1
+            element.taken_at = self._elements.now
         else:
-            query = "UPDATE elements SET worker = ?, attempts = attempts + 1 WHERE key = ?"
-            self._execute(query, (event.worker, owner))
+            query = "UPDATE elements SET worker = ?, attempts = attempts + 1, taken_at = ? WHERE key = ?"
+            self._execute(query, (event.worker, self._elements.now, owner))
         self._elements.aggregates.add_worker(job_type, event.worker, self._elements.now)
 
     def _release_job(self, event: e.JobReleased) -> None:
@@ -128,6 +130,8 @@ class Waits:
     def _add_attempt(self, key: int, outcome: str, message: str = "", retries: int | None = None) -> None:
         if not self._elements.is_restoring:
             self._execute(_ADD_ATTEMPT, (key, self._elements.now, outcome, _cut(message) or None, retries))
+            if not self._jobs.is_listener(key):
+                self._execute(_GIVE_BACK, (key,))
 
     def _fail_job(self, event: e.JobFailed) -> None:
         self._add_attempt(event.key, "error" if event.cause else "failed", event.message, event.retries)

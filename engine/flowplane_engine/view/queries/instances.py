@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from typing import TYPE_CHECKING, Any, Final
 
+from msgspec.structs import replace
+
+from flowplane_engine.protocol.refusals import Refused
 from flowplane_engine.protocol.requests import Scope
 from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.protocol.types import Page
@@ -12,7 +16,7 @@ from flowplane_engine.support.times import to_ms
 from flowplane_engine.view.history.calls import INCIDENTS_BELOW, select_callers, with_callers
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.business_keys import select_by_business_key, show_identity
-from flowplane_engine.view.queries.listing import Listing
+from flowplane_engine.view.queries.listing import INVALID_CURSOR, Listing
 from flowplane_engine.view.queries.request import ViewRequest, refusing_invalid
 from flowplane_engine.view.queries.tokens import describe_tokens
 from flowplane_engine.view.queries.variable_filters import compile_condition
@@ -133,6 +137,26 @@ def _list_subsets(
     return subsets
 
 
+def _read_page(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
+    listing = select_instances(request, query, set(query.state))
+    now = request.now
+    # Running instances grow older, and would slip past the cursor. So it carries the time of the first page.
+    if query.sort == "duration" and query.cursor:
+        if (found := re.fullmatch("(.+)_([0-9]{1,15})", query.cursor)) is None:
+            raise Refused(INVALID_CURSOR)
+        query = replace(query, cursor=found[1])
+        now = int(found[2])
+    duration = f"min(coalesce(ended_at, {now}), {now}) - started_at"
+    listing.filter(f"{duration} > ?", query.longer_than_ms)
+    listing.filter(f"{duration} < ?", query.shorter_than_ms)
+    if query.sort == "duration":
+        listing.order = duration, "key"
+    page: Page[schemas.Instance] = listing.read(request.database, query, INSTANCE)
+    if query.sort == "duration" and page["next_cursor"]:
+        page["next_cursor"] += f"_{now}"
+    return page
+
+
 @route("GET", "instances")
 def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) -> Page[schemas.Instance]:
     """Search instances."""
@@ -140,9 +164,7 @@ def list_instances(request: ViewRequest, query: parameters.InstanceListQuery) ->
         request.require(Scope.READ_VARIABLES)
     with refusing_invalid():
         paths = list(map(clean_path, query.column))
-    page: Page[schemas.Instance] = select_instances(request, query, set(query.state)).read(
-        request.database, query, INSTANCE
-    )
+    page = _read_page(request, query)
     for item in page["items"]:
         show_identity(request, item)
         if paths:

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 
 # Counting further would take longer than finding the page.
 MAX_TOTAL: Final = 1000
+INVALID_CURSOR: Final = "The cursor is not valid. Use the next_cursor of the previous page."
 
 
 @dataclass(slots=True)
@@ -75,7 +76,7 @@ class Listing:
         values = self.values
         if page.cursor:
             if (position := re.fullmatch(r"(-?[0-9]{1,18})_([0-9]{1,18})", page.cursor)) is None:
-                raise Refused("The cursor is not valid. Use the next_cursor of the previous page.")
+                raise Refused(INVALID_CURSOR)
             after = f"({columns}) {'<' if is_descending else '>'} (?, ?)"
             values = [*values, *map(int, position.groups())]
         order = ", ".join(f"{column} {'DESC' if is_descending else 'ASC'}" for column in dict.fromkeys(self.order))

@@ -8,6 +8,7 @@ import msgspec
 from flowplane_engine.protocol.types import ANY_OF, Before, From, Input, Key, PageQuery, about
 
 InstanceState: TypeAlias = Literal["active", "incident", "stuck", "ended", "completed", "canceled", "unknown"]
+_Duration: TypeAlias = Annotated[int, msgspec.Meta(ge=0, le=10**13)]
 _Keys: TypeAlias = Annotated[list[Key], msgspec.Meta(max_length=1000)]
 
 
@@ -51,6 +52,11 @@ class InstanceListQuery(InstanceQuery, kw_only=True):
     state: Annotated[list[InstanceState], ANY_OF] = []
     ended_after: From | None = None
     ended_before: Before | None = None
+    longer_than_ms: (
+        Annotated[_Duration, about("The instance took longer, or has run longer.", since="1.8.0")] | None
+    ) = None
+    shorter_than_ms: Annotated[_Duration, about("Its duration so far is below this.", since="1.8.0")] | None = None
+    sort: Annotated[Literal["started", "duration"], about("`started` by default.", since="1.8.0")] = "started"
     column: Annotated[
         list[str],
         msgspec.Meta(max_length=5),

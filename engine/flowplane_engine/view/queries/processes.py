@@ -12,6 +12,8 @@ from flowplane_engine.protocol.routes.declaration import Router
 from flowplane_engine.support.times import DAY, HOUR
 from flowplane_engine.view.history.calls import INCIDENT_MARKS
 from flowplane_engine.view.history.definitions import is_camunda7
+from flowplane_engine.view.history.sums.periods import PERIODS
+from flowplane_engine.view.history.sums.store import Sums, read_sums
 from flowplane_engine.view.history.tables.rows import read_rows
 from flowplane_engine.view.queries import parameters, schemas
 from flowplane_engine.view.queries.request import ViewRequest, not_found
@@ -70,6 +72,8 @@ def read_processes(request: ViewRequest, limit: int) -> tuple[list[schemas.Proce
         item["started_by_hour"] = started.get(process_id, [0] * _HOURS)
         (mean,) = database.execute(_PACE, (process_id, request.now - 7 * DAY)).fetchone()
         item["typical_ms"] = None if mean is None else round(math.exp(mean))
+        rows = read_sums(database, process_id, "instance", PERIODS["7d"].list_slots(request.now))
+        item["median_ms"] = sum((sums for *_, sums in rows), Sums()).find_percentile(50)
     return items, len(everything)
 
 

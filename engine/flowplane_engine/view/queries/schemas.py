@@ -50,6 +50,7 @@ class _ProcessFigures(Version):
 class Process(_ProcessFigures):
     """A process, with its latest version."""
 
+    median_ms: NotRequired[Annotated[int | None, about("Of those completed in 7 days, from engine 1.8.0 on.")]]
     typical_ms: int | None
 
 

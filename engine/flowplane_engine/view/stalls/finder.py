@@ -20,7 +20,7 @@ from flowplane_engine.view.stalls.workers import find_missing_workers
 
 if TYPE_CHECKING:
     import sqlite3
-    from collections.abc import Callable
+    from collections.abc import Callable, Iterable
 
     from flowplane_engine.view.stalls.stall import Stall
 
@@ -38,6 +38,7 @@ class StallFinder:
     def __init__(self, database: sqlite3.Connection, explain: Callable[[list[Stall]], list[Stall]] = list) -> None:
         """`explain` may replace stalls by what only the node knows."""
         self.runs_connectors: Callable[[], bool] = lambda: False
+        self.find_missed_targets: Callable[[int], Iterable[Stall]] = lambda _: ()
         self._explain = explain
         self._database = database
         self._incidents = IncidentGroups(database)
@@ -89,7 +90,9 @@ class StallFinder:
 
     def select_instances(self, now: int, stall_id: str = "", *, include_callers: bool = True) -> tuple[str, list[Any]]:
         """Return a query of one stall's instances, or of all stuck ones with their callers, and its values."""
-        held = [stall.tokens for stall in self.find(now) if stall.tokens and stall_id in ("", stall.id)]
+        # A slow instance is not stuck, so only the stall's own id selects it.
+        stalls = [*self.find(now), *(self.find_missed_targets(now) if stall_id else ())]
+        held = [stall.tokens for stall in stalls if stall.tokens and stall_id in ("", stall.id)]
         queries = ["SELECT NULL AS instance WHERE 0"]
         if not stall_id:
             # Every incident is in some group, so their errors need not be compared.

@@ -41,6 +41,7 @@ class Reason(StrEnum):
     UNMATCHED_MESSAGE = "unmatched_message", "Messages that reach no instance"
     OVERDUE_TASK = "overdue_task", "Overdue tasks"
     LONG_WAIT = "long_wait", "Unusually long waits"
+    TARGET_TIME = "target_time", "Instances that are close to their target time, or past it"
     WAITING_CASE = "waiting_case", "Stuck cases of monitors"
     LAGGING_EXPORT = "lagging_export", "An export that lags"
     LAGGING_SOURCE = "lagging_source", "A Kafka source that lags, or loses or skips records"

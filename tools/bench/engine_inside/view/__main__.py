@@ -14,6 +14,7 @@ from tools.bench.engine_inside.figures import Figure, table
 from tools.bench.engine_inside.stall_cases import FAMILIES
 from tools.bench.engine_inside.view.beside_engine import measure_age, measure_cost
 from tools.bench.engine_inside.view.large import measure_questions
+from tools.bench.engine_inside.view.performance import measure_performance
 from tools.bench.engine_inside.view.stalls import TUNING_SEEDS, evaluate
 from tools.bench.engine_inside.view.tasks import measure_tasks
 
@@ -36,6 +37,7 @@ PARTS = {
     "stalls": measure_stalls,
     "age": measure_age,
     "questions": measure_questions,
+    "performance": measure_performance,
     "tasks": measure_tasks,
 }
 

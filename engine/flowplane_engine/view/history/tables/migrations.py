@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.core.partitioning import PARTITION_SHIFT
-from flowplane_engine.view.history.tables import search_tables, step_tables, task_inboxes, task_tables
+from flowplane_engine.view.history.tables import search_tables, step_tables, sum_tables, task_inboxes, task_tables
 from flowplane_engine.view.history.tables.gaps import MAX_GAPS
 
 if TYPE_CHECKING:
@@ -137,6 +137,8 @@ MIGRATIONS: Final = {
                 BEGIN DELETE FROM job_priorities WHERE job = old.key; END""",
         ),
     ),
+    # `taken_at`: when the present worker or assignee took the element's job or task. 0 and null say that none has.
+    21: Migration(sum_tables.TABLES, {"taken_at": "INT"}, sum_tables.STATEMENTS),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

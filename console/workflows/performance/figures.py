@@ -1,0 +1,155 @@
+"""Prepares the charts, the picture and the rows of the performance page."""
+
+from __future__ import annotations
+
+import json
+from datetime import UTC, tzinfo
+from itertools import pairwise
+
+from console.charts import ChartColumn, draw_chart
+from console.labels import format_duration
+from console.workflows.diagrams.picture import Picture, StepTime, draw_picture
+from console.workflows.durations import UNITS
+from console.workflows.page import Json
+
+_TICKS = 4
+_SLOT_NAMES = {5 * UNITS["min"]: "5 minutes", UNITS["h"]: "hour", 6 * UNITS["h"]: "6 hours", UNITS["d"]: "day (UTC)"}
+# A step's shade deepens at these shares of all time.
+_SHADES = (0.05, 0.2, 0.4)
+# Each of two percentiles may be off by half of this.
+_SAME_WITHIN = 0.03
+
+
+def format_span(milliseconds: int | None) -> str:
+    """Format a measured duration. Unlike an age, it needs its milliseconds, and the hours after its days."""
+    if milliseconds is None:
+        return "–"
+    if milliseconds < UNITS["s"]:
+        return f"{milliseconds} ms"
+    days, hours = divmod(round(milliseconds / UNITS["h"]), 24)
+    if milliseconds >= 2 * UNITS["d"]:
+        return f"{days} d {hours} h" if hours else f"{days} d"
+    return format_duration(milliseconds / 1000)
+
+
+def count_events(answer: Json) -> int:
+    """Return the starts and ends of all versions in the period."""
+    return sum(map(_count_events, answer["versions"]))
+
+
+def _count_events(figures: Json) -> int:
+    return int(figures["started_count"] + figures["completed_count"] + figures["canceled_count"])
+
+
+def is_all_recent(answer: Json) -> bool:
+    """Return whether only the last few slots of the period have any starts or ends."""
+    counts = list(map(_count_events, answer["slots"]))
+    return any(counts) and not any(counts[:-4])
+
+
+def plot_slots(answer: Json, zone: tzinfo) -> Json:
+    """Return the charts over time, and what one column stands for."""
+    slots = answer["slots"]
+    width = answer["slot_ms"]
+    if width >= UNITS["d"]:
+        zone = UTC
+    durations = []
+    started = []
+    ended = []
+    spacing = len(slots) // _TICKS
+    for index, slot in enumerate(slots):
+        at = slot["start_at"].astimezone(zone)
+        day = f"{at.day} {at:%b}"
+        title = day if width >= UNITS["d"] else f"{day} {at:%H:%M}"
+        tick = ""
+        if index % spacing == spacing // 2:
+            tick = day if width > UNITS["h"] else f"{at:%H:%M}"
+        median = slot["median_ms"] or 0
+        parts = {"median": median, "tail": (slot["p95_ms"] or 0) - median}
+        durations.append(ChartColumn(f"{title}. Median: {format_span(median)}. 95th percentile", parts, tick))
+        started.append(ChartColumn(title, {"started": slot["started_count"]}, tick))
+        ended.append(
+            ChartColumn(title, {"completed": slot["completed_count"], "canceled": slot["canceled_count"]}, tick)
+        )
+    target = answer["settings"]["target_ms"]
+    longest = max(1, *(it["p95_ms"] or 0 for it in slots))
+    # A distant target would flatten the columns.
+    if target and target > 4 * longest:
+        target = None
+    unit = next(name for name, size in UNITS.items() if 2 * size <= max(longest, target or 0, 2))
+    most = max(max(it["started_count"], it["completed_count"] + it["canceled_count"]) for it in slots)
+
+    def show(value: int) -> str:
+        count, rest = divmod(value, UNITS[unit])
+        return format_span(value) if rest else f"{count:,} {unit}"
+
+    return {
+        "durations": draw_chart(durations, show, target, unit=UNITS[unit]),
+        "started": draw_chart(started, at_least=most),
+        "ended": draw_chart(ended, at_least=most),
+        "slot": _SLOT_NAMES.get(width, "week"),
+    }
+
+
+def list_steps(figures: Json) -> list[Json]:
+    """Return the steps that take time. Most gateways and events take none."""
+    return [it for it in figures["steps"] if it["mean_ms"] or it["open_count"]]
+
+
+def draw_steps(diagram: Json, answer: Json, listed: list[Json]) -> Picture | None:
+    """Return the picture with each step's passes, median and open tokens."""
+    links = {it["element_id"]: f"#step-{number}" for number, it in enumerate(listed, 1)}
+    counts = {it["element_id"]: {"open_count": it["open_count"], "incident_count": 0} for it in answer["steps"]}
+    times = {}
+    for step in answer["steps"]:
+        text = f"{step['completed_count']:,}×" if step["completed_count"] else ""
+        if step["mean_ms"]:
+            text += f" {format_span(step['median_ms'])}"
+        times[step["element_id"]] = StepTime(text, sum((step["time_share"] or 0) >= it for it in _SHADES))
+    return draw_picture(diagram, counts, links=links, times=times)
+
+
+def list_versions(answer: Json) -> list[Json]:
+    """Return the versions, each with the one before it and the change of the median since then."""
+    versions: list[Json] = answer["versions"]
+    for version, earlier in pairwise(versions):
+        version["earlier"] = earlier["version"]
+        version["change"] = describe_change(earlier["median_ms"], version["median_ms"])
+    return versions
+
+
+def compare_versions(answer: Json) -> list[Json]:
+    """Return a row for the whole instance, and one for each step of either version."""
+    compared = answer["compared"]
+    rows = [{"name": "Whole instance", "before": compared["summary"], "after": answer["summary"]}]
+    before, after = ({step["element_id"]: step for step in it["steps"]} for it in (compared, answer))
+    names = {it["element_id"]: it["name"] for it in (*list_steps(compared), *list_steps(answer))}
+    rows += [{"name": name, "before": before.get(it, {}), "after": after.get(it, {})} for it, name in names.items()]
+    for row in rows:
+        row["change"] = describe_change(row["before"].get("median_ms"), row["after"].get("median_ms"))
+    return rows
+
+
+def describe_change(before: int | None, after: int | None) -> str:
+    """Return how a duration has changed, or "" if that cannot be said."""
+    if not before or after is None:
+        return ""
+    change = after / before - 1
+    if abs(change) <= _SAME_WITHIN:
+        return "About the same"
+    if change >= 1:
+        return f"{after / before:,.1f} times as long"
+    return f"{min(round(abs(change) * 100), 99)} % {'longer' if change > 0 else 'shorter'}"
+
+
+def list_values(answer: Json) -> list[Json]:
+    """Return the split's rows, each with its value as people write it."""
+    rows: list[Json] = answer["split"]
+    for row in rows:
+        row["label"] = {None: "Other values", "null": "Not set", '""': "Empty text"}.get(row["value"], "")
+        if not row["label"] and row["value"].startswith('"'):
+            row["value"] = json.loads(row["value"]).encode(errors="replace").decode()
+        row["met_share"] = None
+        if row["met_count"] is not None and row["timed_count"]:
+            row["met_share"] = row["met_count"] / row["timed_count"]
+    return rows

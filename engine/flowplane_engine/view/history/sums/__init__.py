@@ -1,0 +1,1 @@
+"""Sums of counts and durations by version and time. They can be merged, and outlast the instances."""

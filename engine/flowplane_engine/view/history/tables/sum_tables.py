@@ -1,0 +1,48 @@
+"""The tables of the sums behind a process's performance (`view.history.sums`)."""
+
+from __future__ import annotations
+
+from typing import Final
+
+TABLES: Final = {
+    # The instances whose start or end the sums still lack.
+    "unsummed": "(instance INTEGER PRIMARY KEY, lacks_start INT)",
+    # What happened in one slot of time. `name` is an element's id, the id of a split value, or "" for whole instances.
+    "sums": """(definition INT, kind TEXT, slot INT, name TEXT, content BLOB,
+        PRIMARY KEY (definition, kind, slot, name)) WITHOUT ROWID""",
+    # Its one row has the time before which the sums may lack instances.
+    "sum_horizon": "(since INT)",
+    # The slowest few of each slot. An index of all durations would cost a random write for every instance.
+    "slow_instances": "(instance INTEGER PRIMARY KEY, definition INT, slot INT, duration INT)",
+    # The last two columns say how far back the earlier instances have been split, and are null once all are.
+    "splits": "(process_id TEXT PRIMARY KEY, variable TEXT, started_at INT, instance INT)",
+    "split_values": "(id INTEGER PRIMARY KEY, process_id TEXT, value TEXT)",
+    "split_members": "(instance INTEGER PRIMARY KEY, value_id INT)",
+}
+_OF_INSTANCES: Final = ("unsummed", "slow_instances", "split_members")
+# The triggers are stored, so that they also work after a rollback.
+STATEMENTS: Final = (
+    "CREATE INDEX slow_instances_by_slot ON slow_instances (definition, slot, duration)",
+    "CREATE INDEX slow_instances_by_duration ON slow_instances (definition, duration, slot)",
+    "CREATE INDEX split_values_by_process ON split_values (process_id)",
+    "CREATE INDEX split_members_by_value ON split_members (value_id)",
+    "INSERT INTO unsummed SELECT key, 1 FROM instances",
+    # Instances that completed without an incident expire first, so an existing history is whole from their first on.
+    """INSERT INTO sum_horizon SELECT coalesce((
+        SELECT ended_at FROM instances i WHERE state = 'completed' AND ended_at NOT NULL
+            AND NOT EXISTS (SELECT 1 FROM incidents WHERE instance = i.key) ORDER BY ended_at LIMIT 1
+    ), (SELECT max(time) FROM partitions), 0)""",
+    """CREATE TRIGGER IF NOT EXISTS sum_start AFTER INSERT ON instances
+        BEGIN INSERT OR IGNORE INTO unsummed VALUES (new.key, 1); END""",
+    """CREATE TRIGGER IF NOT EXISTS sum_end AFTER UPDATE OF state ON instances WHEN old.state = 'active'
+        BEGIN INSERT INTO unsummed VALUES (new.key, 0) ON CONFLICT DO NOTHING; END""",
+    f"""CREATE TRIGGER IF NOT EXISTS delete_summed_instance AFTER DELETE ON instances
+        BEGIN {" ".join(f"DELETE FROM {table} WHERE instance = old.key;" for table in _OF_INSTANCES)} END""",
+    # A value may name a person. It goes with its last instance, because no erasure could find it afterwards.
+    """CREATE TRIGGER delete_split_value AFTER DELETE ON split_members
+        WHEN NOT EXISTS (SELECT 1 FROM split_members WHERE value_id = old.value_id)
+        BEGIN DELETE FROM split_values WHERE id = old.value_id; END""",
+    """CREATE TRIGGER delete_split_sums AFTER DELETE ON split_values BEGIN
+        DELETE FROM sums WHERE definition IN (SELECT key FROM definitions WHERE process_id = old.process_id)
+            AND kind = 'split' AND name = CAST(old.id AS TEXT); END""",
+)

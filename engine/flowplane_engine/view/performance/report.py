@@ -1,0 +1,142 @@
+"""Turns readings into percentiles, means and shares. These cannot be added up any more, so this comes last."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Final
+
+from flowplane_engine.support.times import to_datetime
+from flowplane_engine.view.history.sums.histogram import BOUNDS, find_bucket
+from flowplane_engine.view.history.sums.store import Sums
+from flowplane_engine.view.performance.reading import OpenTokens
+
+if TYPE_CHECKING:
+    from collections.abc import Mapping
+
+    from flowplane_engine.view.performance import schemas
+    from flowplane_engine.view.performance.reading import Reading
+    from flowplane_engine.view.performance.tracker import ProcessSettings
+
+# The steps inside these have their time already.
+_SCOPES: Final = ("subProcess", "adHocSubProcess", "transaction")
+
+
+@dataclass(frozen=True, slots=True)
+class Report:
+    """Describes the readings of one process and period. `steps` has the name and kind for each element id."""
+
+    settings: ProcessSettings
+    slots: range
+    steps: Mapping[str, tuple[str, str]]
+
+    def describe(self, version: int | None, reading: Reading) -> schemas.PerformanceFigures:
+        """Return all figures."""
+        return {
+            "summary": self.summarize(version, reading),
+            "slots": [
+                {"start_at": to_datetime(slot), **self._describe_instances(reading.slots.get(slot, Sums()))}
+                for slot in self.slots
+            ],
+            "steps": self._describe_steps(reading),
+            "split": self._describe_split(reading) if self.settings.split_variable else [],
+            "slowest": reading.slowest,
+            "oldest": reading.oldest,
+        }
+
+    def summarize(self, version: int | None, reading: Reading) -> schemas.PerformanceSummary:
+        """Return the figures of the whole period."""
+        figures = self._describe_instances(sum(reading.slots.values(), Sums()))
+        ages = reading.ages
+        slow_count = 0
+        if figures["p95_ms"] is not None:
+            slow_count = ages.count - ages.count_within(BOUNDS[find_bucket(figures["p95_ms"])])
+        met_share = None
+        # A late instance has missed the target already. Without those, a jam would meet it.
+        if figures["met_count"] is not None and (decided := figures["timed_count"] + reading.late):
+            met_share = figures["met_count"] / decided
+        oldest_age = median_age = None
+        if reading.oldest:
+            oldest_age = reading.oldest[0]["duration_ms"]
+            median_age = min(ages.find_percentile(50) or 0, oldest_age)
+        return {
+            "version": version,
+            **figures,
+            "running_count": ages.count,
+            "median_age_ms": median_age,
+            "oldest_age_ms": oldest_age,
+            "slow_count": slow_count,
+            "at_risk_count": reading.at_risk,
+            "late_count": reading.late,
+            "met_share": met_share,
+        }
+
+    def _describe_instances(self, sums: Sums) -> schemas.InstanceFigures:
+        return {
+            "started_count": sums.started,
+            "canceled_count": sums.canceled,
+            **_describe_durations(sums),
+            "met_count": self._count_met(sums),
+        }
+
+    def _count_met(self, sums: Sums) -> int | None:
+        if self.settings.target_ms is None:
+            return None
+        return sums.durations.count_within(self.settings.target_ms)
+
+    def _describe_steps(self, reading: Reading) -> list[schemas.StepFigures]:
+        """The step with the most time comes first."""
+        items: list[schemas.StepFigures] = []
+        times = {}
+        for element_id in sorted(reading.steps.keys() | reading.tokens.keys()):
+            sums = reading.steps.get(element_id, Sums())
+            tokens = reading.tokens.get(element_id, OpenTokens())
+            # An instance may have migrated here from another process.
+            name, kind = self.steps.get(element_id, (element_id, ""))
+            if kind not in _SCOPES:
+                times[element_id] = sums.total_ms + tokens.total_ms
+            items.append(
+                {
+                    "element_id": element_id,
+                    "name": name,
+                    "kind": kind,
+                    **_describe_durations(sums),
+                    "mean_waiting_ms": _find_mean(sums.waiting_ms, sums.divided),
+                    "mean_working_ms": _find_mean(sums.working_ms, sums.divided),
+                    "open_count": tokens.count,
+                    "mean_open_ms": _find_mean(tokens.total_ms, tokens.count),
+                    "longest_open_ms": tokens.longest_ms if tokens.count else None,
+                    "time_share": None,
+                }
+            )
+        total = sum(times.values()) or 1
+        for item in items:
+            if item["element_id"] in times:
+                item["time_share"] = times[item["element_id"]] / total
+        return sorted(items, key=lambda it: -(it["time_share"] or 0))
+
+    def _describe_split(self, reading: Reading) -> list[schemas.SplitFigures]:
+        """The most frequent value comes first, and the rest last."""
+        groups: list[tuple[str | None, Sums]] = [
+            *sorted(reading.values.items(), key=lambda it: (-it[1].completed, it[0]))
+        ]
+        whole = sum(reading.slots.values(), Sums())
+        named = sum(reading.values.values(), Sums())
+        if (count := whole.completed - named.completed) > 0:
+            groups.append(
+                (None, Sums(whole.durations - named.durations, whole.total_ms - named.total_ms, completed=count))
+            )
+        return [{"value": value, **_describe_durations(it), "met_count": self._count_met(it)} for value, it in groups]
+
+
+def _describe_durations(sums: Sums) -> schemas.DurationFigures:
+    return {
+        "completed_count": sums.completed,
+        "timed_count": sums.durations.count,
+        "median_ms": sums.find_percentile(50),
+        "p95_ms": sums.find_percentile(95),
+        "mean_ms": _find_mean(sums.total_ms, sums.durations.count),
+    }
+
+
+def _find_mean(total: float, count: int) -> int | None:
+    return round(total / count) if count else None

@@ -1,0 +1,136 @@
+"""Adds instances to the sums, from the history's rows. So new instances and an existing history take the same way."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from heapq import nlargest
+from typing import TYPE_CHECKING, Final, TypeAlias
+
+import msgspec
+
+from flowplane_engine.view.history.definitions import Role
+from flowplane_engine.view.history.sums.periods import FINEST_MS, find_stored_slot
+from flowplane_engine.view.history.sums.store import Sums, add_sums, read_log_time
+from flowplane_engine.view.history.tables.database import transaction
+from flowplane_engine.view.history.tables.gaps import list_gaps
+from flowplane_engine.view.history.tables.rows import to_json
+from flowplane_engine.view.performance import splits
+
+if TYPE_CHECKING:
+    import sqlite3
+    from collections.abc import Iterable
+
+# The durations of completed instances by their keys. None is an unknown one.
+_Durations: TypeAlias = dict[int, int | None]
+MAX_SLOWEST: Final = 10
+_AT_ONCE: Final = 1000
+_WAITING_ROLES: Final = (Role.TIMER, Role.EVENT, Role.JOIN)
+# The items of a multi-instance activity come after the element that holds them, and take its place.
+IS_SHOWN_STEP: Final = """role NOT IN ('process', 'hidden') AND NOT (role = 'container' AND EXISTS (
+    SELECT 1 FROM steps item WHERE (item.process_id, item.element_id) = (s.process_id, s.element_id)
+        AND item.id > s.id AND item.definition = s.definition))"""
+_NEXT: Final = f"SELECT max(instance), count(*) FROM (SELECT instance FROM unsummed ORDER BY 1 LIMIT {_AT_ONCE})"
+_QUEUED: Final = "FROM unsummed CROSS JOIN instances ON key = instance WHERE instance <= ?"
+_STARTS: Final = f"""
+SELECT definition, started_at / {FINEST_MS} * {FINEST_MS}, count(*)
+{_QUEUED} AND lacks_start AND {{is_timed}} GROUP BY 1, 2"""
+_ENDS: Final = f"""
+SELECT definition, ended_at / {FINEST_MS} * {FINEST_MS}, state = 'completed', json_group_array(key),
+    json_group_array(iif({{is_timed}}, max(ended_at - started_at, 0), NULL))
+{{rows}} AND state IN ('completed', 'canceled') GROUP BY 1, 2, 3"""
+# The limit makes SQLite compute each row before it sorts, which is faster than sorting all of the columns.
+_PASSES: Final = """
+SELECT step, json_group_array(duration), count(waiting), total(waiting), total(max(duration - waiting, 0)) FROM (
+    SELECT step, iif({is_timed}, max(coalesce(completed_at, ended_at) - started_at, 0), NULL) AS duration,
+        iif(taken_at AND {is_timed}, max(taken_at - started_at, 0), NULL) AS waiting
+    FROM json_each(?) it CROSS JOIN elements e ON e.instance = it.value
+    WHERE e.key != e.instance AND state != 'unknown' LIMIT -1
+) GROUP BY step"""
+_KEEP_SLOWEST: Final = f"""
+DELETE FROM slow_instances WHERE instance IN (
+    SELECT instance FROM slow_instances WHERE definition = ? AND slot = ?
+    ORDER BY duration DESC LIMIT -1 OFFSET {MAX_SLOWEST})"""
+
+
+def sum_next(database: sqlite3.Connection) -> bool:
+    """Add some of the instances that the sums lack, and return whether more may be left."""
+    last_key, count = database.execute(_NEXT).fetchone()
+    if count:
+        with transaction(database):
+            _Summing(database).add_queued(last_key)
+            database.execute("DELETE FROM unsummed WHERE instance <= ?", (last_key,))
+    return bool(count == _AT_ONCE)
+
+
+def split_earlier(database: sqlite3.Connection) -> bool:
+    """Split some instances that completed before their variable was chosen, and return whether more may be left."""
+    if not (unfinished := splits.list_unfinished(database)):
+        return False
+    with transaction(database):
+        _Summing(database).split(splits.take_earlier(database, unfinished[0], _AT_ONCE))
+    return True
+
+
+class _Summing:
+    """One transaction."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+        self._now = read_log_time(database)
+        # A start within a gap is the time of a snapshot, and would make the duration too short.
+        outside = (f"started_at NOT BETWEEN {gap.since + 1} AND {gap.until}" for gap in list_gaps(database, "history"))
+        self._is_timed = " AND ".join(outside) or "1"
+
+    def add_queued(self, last_key: int) -> None:
+        database = self._database
+        totals: defaultdict[tuple[int, int], Sums] = defaultdict(Sums)
+        completed: defaultdict[tuple[int, int], _Durations] = defaultdict(dict)
+        for definition, time, count in database.execute(_STARTS.format(is_timed=self._is_timed), (last_key,)):
+            totals[definition, find_stored_slot(time, self._now)].started += count
+        for definition, time, is_completed, durations in self._read_ends(_QUEUED, last_key):
+            place = definition, find_stored_slot(time, self._now)
+            if is_completed:
+                completed[place].update(durations)
+                self._keep_slowest(definition, time, durations)
+            else:
+                totals[place].canceled += len(durations)
+        for (definition, slot), durations in completed.items():
+            totals[definition, slot] += Sums.of_completed(list(durations.values()))
+            self._add_steps(definition, slot, list(durations))
+            splits.add_instances(database, definition, slot, durations)
+        for (definition, slot), sums in totals.items():
+            add_sums(database, definition, "instance", slot, "", sums)
+
+    def split(self, keys: list[int]) -> None:
+        rows = "FROM instances NOT INDEXED WHERE key IN (SELECT value FROM json_each(?))"
+        completed: defaultdict[tuple[int, int], _Durations] = defaultdict(dict)
+        for definition, time, _, durations in self._read_ends(rows, to_json(keys)):
+            completed[definition, find_stored_slot(time, self._now)].update(durations)
+        for (definition, slot), durations in completed.items():
+            splits.add_instances(self._database, definition, slot, durations)
+
+    def _read_ends(self, rows: str, value: object) -> Iterable[tuple[int, int, bool, _Durations]]:
+        query = _ENDS.format(is_timed=self._is_timed, rows=rows)
+        for definition, time, is_completed, keys, durations in self._database.execute(query, (value,)).fetchall():
+            pairs = zip(msgspec.json.decode(keys), msgspec.json.decode(durations), strict=True)
+            yield definition, time, is_completed, dict(pairs)
+
+    def _keep_slowest(self, definition: int, slot: int, durations: _Durations) -> None:
+        slowest = nlargest(MAX_SLOWEST, [(it, key) for key, it in durations.items() if it is not None])
+        rows = [(key, definition, slot, duration) for duration, key in slowest]
+        self._database.executemany("REPLACE INTO slow_instances VALUES (?, ?, ?, ?)", rows)
+        self._database.execute(_KEEP_SLOWEST, (definition, slot))
+
+    def _add_steps(self, definition: int, slot: int, keys: list[int]) -> None:
+        """All steps of a migrated instance count for the version in which it completed."""
+        database = self._database
+        rows = database.execute(_PASSES.format(is_timed=self._is_timed), (to_json(keys),)).fetchall()
+        for step, durations, divided, waiting_ms, working_ms in rows:
+            query = f"SELECT element_id, role FROM steps s WHERE id = ? AND {IS_SHOWN_STEP}"
+            for element_id, role in database.execute(query, (step,)).fetchall():
+                sums = Sums.of_completed(msgspec.json.decode(durations))
+                if role in _WAITING_ROLES:
+                    sums += Sums(divided=sums.durations.count, waiting_ms=sums.total_ms)
+                elif role != Role.CONTAINER:
+                    sums += Sums(divided=divided, waiting_ms=waiting_ms, working_ms=working_ms)
+                add_sums(database, definition, "step", slot, element_id, sums)

@@ -1,0 +1,25 @@
+"""How durations are typed, shown and compared."""
+
+import pytest
+from django.forms import ValidationError
+
+from console.workflows.durations import DurationField, write_duration
+from console.workflows.performance.figures import describe_change, format_span
+
+
+def test_a_typed_duration_is_read_exactly_or_refused():
+    field = DurationField()
+    for text, expected in {"90s": 90_000, "2 h 30 mins": 9_000_000, "3 Days": 259_200_000, "1m5ms": 60_005}.items():
+        assert field.clean(text) == field.clean(write_duration(expected)) == expected
+    for text in ("5", "1.500 s", "1,5 h", "1 500 s", "-1 h", "1 month", "3651 d", "h"):
+        with pytest.raises(ValidationError):
+            field.clean(text)
+
+
+def test_a_measured_duration_keeps_its_precision():
+    assert list(map(format_span, (None, 12, 284_000, 71 * 3_600_000))) == ["–", "12 ms", "4 min 44 s", "2 d 23 h"]
+
+
+def test_a_change_within_the_error_of_two_percentiles_is_none():
+    changes = [describe_change(308, it) for it in (146, 314, 400, 924, None)]
+    assert changes == ["53 % shorter", "About the same", "30 % longer", "3.0 times as long", ""]

@@ -1,0 +1,104 @@
+"""The performance page, its files, and the lists by duration, with a real engine behind them."""
+
+import re
+from datetime import datetime, timedelta
+
+import pytest
+
+from provisioning.models import Cluster
+from tenants.roles import Role
+from tests.closing.steps import read_download
+from tests.console.pages import page, text_of
+from tests.factories import make_person, unique
+from tests.provisioning.rows import make_healthy
+from tests.views import view_engine
+
+__all__ = ["view_engine"]
+
+pytestmark = [pytest.mark.product, pytest.mark.engine]
+
+HOSTILE = "=1+1<script>"
+
+
+@pytest.fixture
+def view(orders, view_engine):
+    view_engine.serve(make_healthy(orders.row))
+    return f"{page('cluster', orders.row.pk)}/view"
+
+
+@pytest.fixture
+def shop(view_engine):
+    """A process with a long instance in version 1, a shorter one in version 2, and a running one."""
+    process = unique("orders")
+    keys = []
+    for land in (HOSTILE, "SE"):
+        view_engine.deploy(process)
+        keys.append(view_engine.start(process, order=process + land, land=land))
+    for land in ("SE", HOSTILE):
+        view_engine.command("messages/correlation", {"name": "paid", "correlationKey": process + land})
+    return process, [*keys, view_engine.start(process)]
+
+
+def list_keys(text):
+    return re.findall(r'/view/instances/(\d+)"', text)
+
+
+def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, view, shop):
+    process, keys = shop
+    user = browser(alice)
+    assert list_keys(text_of(user, f"{view}/performance/{process}")) == keys
+    form = f"{view}/performance-settings/{process}"
+    fields = {"target_ms": "2 days", "warning_percent": "80", "split_variable": "land"}
+    for wrong in ({"target_ms": "1.500 h"}, {"target_ms": "0 s"}, {"split_variable": "a..b"}):
+        assert user.post(form, fields | wrong).status_code in (400, 422)
+    assert user.post(form, fields).status_code == 302
+    assert 'value="2 d"' in text_of(user, form)
+    shown = user.get(f"{view}/performance/{process}").content.decode()
+    assert '<dd id="met">100 %' in shown
+    assert "=1+1&lt;script&gt;" in shown
+    assert "Median in version 1" in text_of(user, f"{view}/performance/{process}?version=2&compare=1")
+
+    rest = f"/api/v1{view}/processes/{process}/performance"
+    for client, url in ((user, f"{view}/performance-csv/{process}"), (api(alice), f"{rest}.csv")):
+        assert sum(int(it["Started"]) for it in read_download(client.get(url))) == 3
+        for query, column, expected in (
+            ("split", "Value", [f"'{HOSTILE}", "SE"]),
+            ("versions", "Within target", ["2", "1", "1"]),
+            ("slowest", "Instance", keys),
+            ("steps&version=2&compare=1", "Version", list("222111")),
+        ):
+            assert [it[column] for it in read_download(client.get(f"{url}?table={query}"))] == expected
+        assert client.get(f"{url}?table=other").status_code == 400
+
+    viewer = browser(make_person(Cluster.objects.get().organization, Role.VIEWER))
+    assert "1+1" not in text_of(viewer, f"{view}/performance/{process}")
+    assert viewer.get(f"{view}/performance-csv/{process}?table=split").status_code == 403
+    assert user.post(form, {"warning_percent": "80"}).status_code == 302
+    assert api(alice).get(rest).json()["settings"] == {"target_ms": None, "warning_percent": 80, "split_variable": ""}
+
+
+def test_lists_and_their_files_go_by_duration(browser, api, alice, view, shop):
+    process, (long, short, running) = shop
+    user = browser(alice)
+    for query, expected in (
+        ("state=completed&sort=longest", [long, short]),
+        ("state=completed&sort=shortest&shorter_than=1h", [short, long]),
+        ("state=all&longer_than=1h", []),
+        ("shorter_than=1h&sort=longest", [running]),
+        ("longer_than=1h", []),
+    ):
+        assert list_keys(text_of(user, f"{view}/instances?process={process}&{query}")) == expected
+    assert "whole numbers with units" in text_of(user, f"{view}/instances?longer_than=5")
+    cancel = f"{view}/repairs/new/cancel?process={process}&sort=longest"
+    assert [running in user.get(f"{cancel}&{it}_than=1h").content.decode() for it in ("shorter", "longer")] == [True, False]
+
+    rest = f"/api/v1{view}/instances?process={process}&state=completed&sort=duration&limit=1"
+    cursor = api(alice).get(rest).json()["next_cursor"]
+    assert api(alice).get(f"{rest}&cursor={cursor}").json()["items"][0]["key"] == short
+
+    newest, _, row = read_download(user.get(f"{view}/instances.csv?process={process}&state=all&column=land"))
+    assert list(row)[12:14] == ["Link", "Variable land"]
+    assert row["Started (UTC)"] == row["Started"][:19].replace("T", " ")
+    took = datetime.fromisoformat(row["Ended"]) - datetime.fromisoformat(row["Started"])
+    assert timedelta(milliseconds=int(row["Duration (ms)"])) == took
+    assert (newest["Duration (ms)"], newest["Age (ms)"].isdigit()) == ("", True)
