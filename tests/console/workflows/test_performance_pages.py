@@ -70,7 +70,7 @@ def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, 
             assert [it[column] for it in read_download(client.get(f"{url}?table={query}"))] == expected
         assert client.get(f"{url}?table=other").status_code == 400
 
-    viewer = browser(make_person(Cluster.objects.get().organization, Role.VIEWER))
+    viewer = browser(make_person(Cluster.objects.get().organization, role=Role.VIEWER))
     assert "1+1" not in text_of(viewer, f"{view}/performance/{process}")
     assert viewer.get(f"{view}/performance-csv/{process}?table=split").status_code == 403
     assert user.post(form, {"warning_percent": "80"}).status_code == 302
@@ -90,7 +90,10 @@ def test_lists_and_their_files_go_by_duration(browser, api, alice, view, shop):
         assert list_keys(text_of(user, f"{view}/instances?process={process}&{query}")) == expected
     assert "whole numbers with units" in text_of(user, f"{view}/instances?longer_than=5")
     cancel = f"{view}/repairs/new/cancel?process={process}&sort=longest"
-    assert [running in user.get(f"{cancel}&{it}_than=1h").content.decode() for it in ("shorter", "longer")] == [True, False]
+    assert [running in user.get(f"{cancel}&{it}_than=1h").content.decode() for it in ("shorter", "longer")] == [
+        True,
+        False,
+    ]
 
     rest = f"/api/v1{view}/instances?process={process}&state=completed&sort=duration&limit=1"
     cursor = api(alice).get(rest).json()["next_cursor"]
