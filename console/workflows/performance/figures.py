@@ -47,6 +47,12 @@ def is_all_recent(answer: Json) -> bool:
     return any(counts) and not any(counts[:-4])
 
 
+def is_jammed(summary: Json) -> bool:
+    """Return whether the slow running instances are most of all, or would move the 95th percentile. A few are usual."""
+    slow_count: int = summary["slow_count"]
+    return bool(2 * slow_count > summary["running_count"] or 20 * slow_count > summary["timed_count"])
+
+
 def plot_slots(answer: Json, zone: tzinfo) -> Json:
     """Return the charts over time, and what one column stands for."""
     slots = answer["slots"]
@@ -56,13 +62,14 @@ def plot_slots(answer: Json, zone: tzinfo) -> Json:
     durations = []
     started = []
     ended = []
-    spacing = len(slots) // _TICKS
+    # With four columns a day, this keeps whole days between the ticks.
+    spacing = -(-len(slots) // _TICKS)
     for index, slot in enumerate(slots):
         at = slot["start_at"].astimezone(zone)
         day = f"{at.day} {at:%b}"
         title = day if width >= UNITS["d"] else f"{day} {at:%H:%M}"
         tick = ""
-        if index % spacing == spacing // 2:
+        if index % spacing == spacing // 3 and index < len(slots) - 1:
             tick = day if width > UNITS["h"] else f"{at:%H:%M}"
         median = slot["median_ms"] or 0
         parts = {"median": median, "tail": (slot["p95_ms"] or 0) - median}
@@ -105,6 +112,8 @@ def draw_steps(diagram: Json, answer: Json, listed: list[Json]) -> Picture | Non
         text = f"{step['completed_count']:,}×" if step["completed_count"] else ""
         if step["mean_ms"]:
             text += f" {format_span(step['median_ms'])}"
+        elif step["kind"].endswith("Gateway"):
+            continue
         times[step["element_id"]] = StepTime(text, sum((step["time_share"] or 0) >= it for it in _SHADES))
     return draw_picture(diagram, counts, links=links, times=times)
 

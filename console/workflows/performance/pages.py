@@ -77,6 +77,7 @@ def performance(page: ViewPage, process_id: str) -> HttpResponse:
     context = {
         "performance": answer,
         "summary": answer["summary"],
+        "is_jammed": figures.is_jammed(answer["summary"]),
         "periods": _PERIODS,
         "period": wanted.get("period", "7d"),
         "target": target_ms and write_duration(target_ms),
