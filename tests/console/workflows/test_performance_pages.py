@@ -5,6 +5,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
+from embedded.http_client import wait_for
 from provisioning.models import Cluster
 from tenants.roles import Role
 from tests.closing.steps import read_download
@@ -46,6 +47,10 @@ def list_keys(text):
 def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, view, shop):
     process, keys = shop
     user = browser(alice)
+    # Only the view's periodic work gives the list of processes its median.
+    wait_for(
+        lambda: f"/performance/{process}" in text_of(user, f"{view}/processes") or None, seconds=120, what="The median"
+    )
     assert list_keys(text_of(user, f"{view}/performance/{process}")) == keys
     form = f"{view}/performance-settings/{process}"
     fields = {"target_ms": "2 days", "warning_percent": "80", "split_variable": "land"}
@@ -69,6 +74,10 @@ def test_a_target_and_a_split_reach_the_page_and_its_files(browser, api, alice, 
         ):
             assert [it[column] for it in read_download(client.get(f"{url}?table={query}"))] == expected
         assert client.get(f"{url}?table=other").status_code == 400
+
+    assert process in {
+        it["process_id"] for it in read_download(api(alice).get(f"/api/v1{view}/download"))["performance"]
+    }
 
     viewer = browser(make_person(Cluster.objects.get().organization, role=Role.VIEWER))
     assert "1+1" not in text_of(viewer, f"{view}/performance/{process}")

@@ -225,6 +225,7 @@ def test_a_split_value_goes_with_the_last_instance_that_has_it(shop):
     assert len(read_split(shop, period="30d")) == 3
     expire(shop)
     assert shop.request("erasures", method="POST", body={"instances": [key]}).status == 200
+    shop.view.erasures.is_active = True
     asyncio.run(shop.view.erasures.apply())
     assert read_split(shop, period="30d") == {'"bob"': (2, 10_000), None: (2, 10_000)}
     assert "example.org" not in "".join(shop.database.iterdump())
