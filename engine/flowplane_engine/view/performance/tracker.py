@@ -86,5 +86,14 @@ class PerformanceTracker:
                     explanation = f"{count_of(count, 'running instance')} {verb} used more than {limit}."
                     place = find_place(self._database, settings.id, settings.id)
                     yield Stall(
-                        Reason.TARGET_TIME, summary, explanation, _ADVICE, count, first + age, subject, place, held
+                        Reason.TARGET_TIME,
+                        summary,
+                        explanation,
+                        _ADVICE,
+                        count,
+                        first + age,
+                        subject,
+                        place,
+                        held,
+                        instance_count=count,
                     )
