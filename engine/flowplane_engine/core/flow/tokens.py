@@ -145,8 +145,10 @@ class Tokens:
             self.changes.note_write(scope, variables)
         if types or (scope.rare_fields and scope.types):
             types = find_type_changes(self.state.open_scopes, scope, variables, types)
-            if types:
-                # Only a request that needed this format on all nodes can have brought a type.
+            if not self.can_use_format(FLOW_CONTROL_FORMAT):
+                # /engine-rest refuses requests during the upgrade, so these are not its types.
+                types = None
+            elif types:
                 require_format(self, FLOW_CONTROL_FORMAT, FLOW_CONTROL_FORMAT)
         self.emit(VariablesSet(scope_key, variables, source, types or None))
 

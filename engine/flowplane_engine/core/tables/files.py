@@ -19,6 +19,15 @@ if TYPE_CHECKING:
     from flowplane_engine.languages.dmn.model import DecisionFile
 
 
+# What the deployments of Camunda 7 may hold besides models, by the ends of the files' names.
+_OTHER_FILES = {
+    **dict.fromkeys(("cmmn", "cmmn10", "cmmn11"), "CMMN is not supported: model the case as a BPMN process."),
+    **dict.fromkeys(("js", "groovy", "py", "rb"), "Scripts are not deployed: paste the script into its script task."),
+    **dict.fromkeys(("png", "jpg", "gif", "svg"), "Images are not deployed: leave the file out."),
+    "html": "Embedded HTML forms are not supported: link a form file, or serve the page from your application.",
+}
+
+
 @dataclass(frozen=True, slots=True)
 class Form:
     """A form for user tasks. The engine reads only its id."""
@@ -37,6 +46,9 @@ def read_models(
     """
     if name.strip().lower().endswith(".form"):
         return [_read_form(content, content in deployed_forms)]
+    way_out = _OTHER_FILES.get(name.lower().removesuffix(".xml").rpartition(".")[2])
+    if way_out and choice is not DialectChoice.IF_REFUSED:
+        raise ModelError([way_out])
     root = parse_new_file(content)
     if choice.selects(root):
         return _read_xml(root, content, is_camunda7=True)

@@ -121,7 +121,7 @@ class JuelHost:
             "currentActivityId": element.id,
             "taskDefinitionKey": element.id,
             "currentActivityName": element.name,
-            "name": element.name,
+            "name": read_attribute(self.task_headers, "name") or element.name,
             "currentTransitionId": self.flow_id,
             "eventName": self.event_name,
             "tenantId": "",

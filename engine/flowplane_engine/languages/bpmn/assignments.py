@@ -66,6 +66,9 @@ _ATTRIBUTES: Final[dict[str, tuple[Callable[[str], Any], Any]]] = {
     "creationDate": (read_time, write_time(0)),
     "formKey": (str, None),
     "externalReference": (str, None),
+    # A task has these two only if a Camunda 7 model computes them.
+    "name": (str, None),
+    "description": (str, None),
 }
 
 

@@ -115,6 +115,12 @@ class UserTasks:
             created = write_time(started_at)
         form = self._find_forms(definition).get(element_id, _NO_FORM)
         self._execute(_ADD, (event.key, event.owner_key, instance, step, is_native, created, *form))
+        texts = read_attribute(headers, "name"), read_attribute(headers, "description")
+        if any(texts):
+            # Camunda 7 stores no longer texts either.
+            self._execute(
+                "REPLACE INTO task_names VALUES (?, substr(?, 1, 255), substr(?, 1, 4000))", (event.key, *texts)
+            )
         lists = self._set_attributes(event.key, headers, follows_model=not event.headers)
         self._sampler.count(instance, ROW_BYTES + len(event.headers) + LISTED_BYTES * lists)
         return True

@@ -22,7 +22,8 @@ from flowplane_engine.view.queries.variable_names import pick_column
 from flowplane_engine.view.tasks.variables import TaskVariables
 
 _ITEM: Final = """
-SELECT t.key, coalesce(nullif(sd.name, ''), sd.element_id) AS name, sd.element_id, t.owner AS element_key,
+SELECT t.key, coalesce((SELECT name FROM task_names WHERE key = t.key), nullif(sd.name, ''), sd.element_id) AS name,
+    sd.element_id, t.owner AS element_key,
     t.instance AS instance_key, s.definition AS definition_key, s.process_id,
     coalesce(nullif(dd.name, ''), s.process_id) AS process_name,
     CASE t.state WHEN 'COMPLETED' THEN 'completed' WHEN 'CANCELED' THEN 'cancelled' ELSE 'open' END AS state,

@@ -9,7 +9,7 @@ import msgspec
 
 from flowplane_engine.languages.bpmn import document
 from flowplane_engine.languages.bpmn.assignments import HEADER_PREFIX, find_problem
-from flowplane_engine.languages.bpmn.camunda7.expressions import FieldText, TaskDate
+from flowplane_engine.languages.bpmn.camunda7.expressions import ComputedText, TaskDate
 from flowplane_engine.languages.bpmn.camunda7.forms import GENERATED_FORM_ID, has_generated_form
 from flowplane_engine.languages.bpmn.camunda7.mappings import read_transfers
 from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts, read_setting
@@ -83,7 +83,7 @@ class ActivityReader:
         for field in list_extensions(holder, "field"):
             field_name = document.attribute(field, "name")
             if text := document.attribute(field, "expression") or _read_part(field, "expression"):
-                computed[field_name] = FieldText(self._read(f"a field {shorten(field_name)!r}", text).text)
+                computed[field_name] = ComputedText(self._read(f"a field {shorten(field_name)!r}", text).text)
             else:
                 constants[field_name] = field.get("stringValue") or _read_part(field, "string")
         self._add_job(self._read("a class", name), constants).computed_headers = computed
@@ -125,9 +125,9 @@ class ActivityReader:
         xml = self._xml
         job = self._add_job(Expression(NATIVE_USER_TASK_TYPE), {})
         job.name = document.attribute(xml, "name")
-        if re.search(r"[$#]\{", job.name + _read_child(xml, "documentation")):
-            text = "has an expression in its name or documentation, which is shown as it is written"
-            self._source.warnings.add(xml, WarningCode.IGNORED_SETTING, text)
+        for name, text in (("name", job.name), ("description", _read_child(xml, "documentation"))):
+            if not (value := self._read(f"a {name}", text)).is_constant:
+                job.computed_headers[HEADER_PREFIX + name] = ComputedText(value.text)
         job.form_id = self.read_form_id()
         job.form_binding = self.read_binding("formRef")
         for name in _TASK_ATTRIBUTES:

@@ -17,8 +17,8 @@ CORRELATION_KEY = JuelExpression(
 )
 
 
-class FieldText(JuelExpression):
-    """A field of a delegate, which its worker gets as a text."""
+class ComputedText(JuelExpression):
+    """A field of a delegate, or the name or description of a user task."""
 
     def evaluate(self, context: Context, *expected: str) -> str | None:
         """Return the value as Java writes it."""

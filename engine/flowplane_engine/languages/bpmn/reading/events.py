@@ -123,6 +123,8 @@ def _read_event(source: Source, xml: XmlElement, needs_key: bool = True) -> Even
     kind = event_kind(xml)
     if sum(1 for _ in _find_definitions(xml)) > 1:
         source.problems.add(xml, "has several events, which is not supported yet")
+    elif kind == COMPENSATION and source.is_camunda7 and document.kind(xml) == "startEvent":
+        source.problems.add(xml, "waits for compensation, which is not supported: use a boundary event with a handler")
     elif kind == "cancel" and source.is_camunda7:
         source.problems.add(xml, "has a cancel event, which is not supported: use an error event and compensation")
     elif kind in _NOT_YET_SUPPORTED:

@@ -109,7 +109,7 @@ def _attribute(name: str) -> Callable[[UserTaskRow], Any]:
 
 def _read_name(row: UserTaskRow) -> str | None:
     if definition := row.job.owner.element.job:
-        return definition.name or None
+        return read_attribute(row.headers, "name") or definition.name or None
     return None
 
 

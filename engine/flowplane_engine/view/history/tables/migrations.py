@@ -139,6 +139,14 @@ MIGRATIONS: Final = {
     ),
     # `taken_at`: when the present worker or assignee took the element's job or task. 0 and null say that none has.
     21: Migration(sum_tables.TABLES, {"taken_at": "INT"}, sum_tables.STATEMENTS),
+    # What a Camunda 7 model has computed for a task, in place of its element's name and documentation.
+    31: Migration(
+        tables={"task_names": "(key INTEGER PRIMARY KEY, name TEXT, description TEXT)"},
+        statements=(
+            """CREATE TRIGGER IF NOT EXISTS delete_task_names AFTER DELETE ON user_tasks
+                BEGIN DELETE FROM task_names WHERE key = old.key; END""",
+        ),
+    ),
 }
 ADDED_TABLES: Final = ("migrations", *(name for migration in MIGRATIONS.values() for name in migration.tables))
 # This index goes with its table, so it also reveals a rebuild by a release that knows no migrations.

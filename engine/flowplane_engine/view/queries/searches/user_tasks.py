@@ -41,6 +41,8 @@ _SIZES: Final = """
 SELECT name, state, count FROM task_counts
 WHERE kind = ? AND name IN (SELECT value FROM json_each(?)) AND state IN (SELECT value FROM json_each(?))"""
 # A scope's key is lower than those within it.
+_NAME: Final = """coalesce(
+    (SELECT name FROM task_names WHERE key = t.key), (SELECT name FROM step_details WHERE id = t.step))"""
 _VISIBLE: Final = """(v.instance, v.scope, v.name) IN (SELECT instance, max(scope), name FROM variables
     WHERE instance = :instance AND scope IN (SELECT it.value FROM json_each(:scopes) it) GROUP BY +name)"""
 
@@ -50,7 +52,7 @@ USER_TASKS: Final = Searchable(
     ("t.key",),
     {
         "userTaskKey": column("t.key", KEY),
-        "name": of_step("sd.name", "t.step"),
+        "name": column(_NAME, TEXT),
         "state": column("t.state"),
         "assignee": column("t.assignee"),
         "candidateGroups": json_value("t.candidate_groups"),

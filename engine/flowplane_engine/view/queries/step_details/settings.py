@@ -7,6 +7,7 @@ from itertools import islice
 from typing import TYPE_CHECKING, Final
 
 from flowplane_engine.languages.bpmn import document
+from flowplane_engine.languages.bpmn.dialects import CAMUNDA7_NAMESPACES
 
 if TYPE_CHECKING:
     from collections.abc import Iterator
@@ -55,10 +56,11 @@ def list_settings(xml: bytes, element_id: str, *, may_write: bool) -> list[Eleme
 
 def _list_own(by_id: dict[str, XmlElement], element_id: str) -> Iterator[tuple[str, str]]:
     element = by_id[element_id]
+    yield from _describe_camunda7_attributes(element)
     parts = [it for it in element if _OWN_PARTS.fullmatch(document.kind(it))]
     references = [document.reference(it, name) for it in (element, *parts) for name in _REFERENCES]
     for part in (*parts, *(by_id[it] for it in references if it and it in by_id)):
-        for xml in part.iter(f"{document.BPMN}*", f"{document.ZEEBE}*"):
+        for xml in part.iter(f"{document.BPMN}*", f"{document.ZEEBE}*", *(f"{it}*" for it in CAMUNDA7_NAMESPACES)):
             yield from _describe(xml)
     for flow in document.children(element.getparent(), "sequenceFlow"):
         if document.reference(flow, "sourceRef") == element_id:
@@ -72,6 +74,10 @@ def _list_own(by_id: dict[str, XmlElement], element_id: str) -> Iterator[tuple[s
 
 def _describe(xml: XmlElement) -> Iterator[tuple[str, str]]:
     kind = xml.tag.rpartition("}")[2]
+    yield from _describe_camunda7_attributes(xml)
+    if kind in ("inputParameter", "outputParameter"):
+        yield f"{_to_words(kind)} {document.attribute(xml, 'name')}", " ".join(document.text(xml).split())
+        return
     if kind in _PAIRS:
         name, value = (document.attribute(xml, it) for it in _PAIRS[kind])
         yield f"{kind.capitalize()} {name}", value
@@ -81,6 +87,12 @@ def _describe(xml: XmlElement) -> Iterator[tuple[str, str]]:
             yield _to_words(name if name.startswith(kind) else f"{_TITLES.get(kind, kind)} {name}"), value
     if text := (xml.text or "").strip():
         yield _to_words(kind), text
+
+
+def _describe_camunda7_attributes(xml: XmlElement) -> Iterator[tuple[str, str]]:
+    for name, value in xml.items():
+        if name.startswith(CAMUNDA7_NAMESPACES):
+            yield _to_words(name.rpartition("}")[2]), value
 
 
 def _to_words(name: str) -> str:

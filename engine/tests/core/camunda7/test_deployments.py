@@ -1,0 +1,105 @@
+"""Which files are read as Camunda 7, and what is refused or warned about."""
+
+import pytest
+from flowplane_engine.core.rejections import CommandRejected
+from flowplane_engine.languages.bpmn.dialects import READ_AS_CAMUNDA8, DialectChoice
+from flowplane_engine.previews.preview import Previewer
+from tests.core.camunda7.build import Camunda7, decisions, external, flow, line, listener, node, parameters, table, tag
+from tests.core.scenario import Scenario
+from tests.languages.bpmn import build as camunda8
+
+REVIEW = line(node("userTask", "review", c_assignee="ada"))
+SCRIPT = tag("c:script", "1", scriptFormat="groovy")
+REFUSED = {
+    "calls a bean": node("serviceTask", "it", c_expression="${mailer.send(execution)}"),
+    "runs the Java code 'a.B'": external("it", tag("c:executionListener", event="end", **{"class": "a.B"})),
+    "a script in a listener": external("it", tag("c:executionListener", SCRIPT, event="end")),
+    "a script in an input parameter": external("it", parameters({"x": tag("c:list", SCRIPT)})),
+    "let a worker call the service": node("serviceTask", "it", tag("c:connector")),
+    "use a subprocess": node("transaction", "it", node("startEvent", "inner")),
+    "CMMN": node("callActivity", "it", c_caseRef="claim"),
+    "version's number": node("callActivity", "it", calledElement="p", c_calledElementBinding="version"),
+    "camunda:novelty": external("it", c_novelty="1"),
+    "camunda:assignee": external("it", c_assignee="ada"),
+    "camunda:formData where": external("it", tag("c:formData", tag("c:formField", id="a", type="long"))),
+    "listener for 'timeout'": node("userTask", "it", listener("timeout", "1", "task")),
+    "removeVariable": external("it", listener("end", "execution.removeVariable('x')")),
+    "from 0 to 100": node("userTask", "it", c_priority="500"),
+    "resource role": node("userTask", "it", tag("potentialOwner")),
+    "decisionResult": node("businessRuleTask", "it", parameters({}, {"x": "${decisionResult}"}), c_decisionRef="d"),
+}
+
+
+def report(files):
+    previewer = Previewer(files, DialectChoice.CAMUNDA7)
+    previewer.read(())
+    return previewer.result["files"]
+
+
+@pytest.mark.parametrize("text", REFUSED)
+def test_what_cannot_run_is_refused_with_its_elements_name(text):
+    (file,) = report({"a.bpmn": line(REFUSED[text].replace('id="it"', 'id="it" name="Do it"'))})
+    (error,) = file["errors"]
+    assert error["element_id"] == "it"
+    assert "'Do it'" in error["message"]
+    assert text in error["message"]
+
+
+@pytest.mark.parametrize(
+    "condition", [tag("conditionExpression", "x", language="groovy"), tag("conditionExpression", "x")]
+)
+def test_a_condition_must_be_juel(condition):
+    (file,) = report({"a.bpmn": line(beside=flow("start", "a", condition) + external("a"))})
+    assert [error["element_id"] for error in file["errors"]] == ["start-a"]
+
+
+def test_all_problems_of_all_files_are_reported_at_once():
+    many = line(*(node("serviceTask", f"task{number}", tag("c:connector")) for number in range(60)))
+    files = {"a.bpmn": many, "b.bpmn": many} | {f"{number}.cmmn": b"<definitions/>" for number in range(98)}
+    assert [len(file["errors"]) for file in report(files)] == [60, 60] + [1] * 98
+    scenario = Scenario()
+    with pytest.raises(CommandRejected) as refusal:
+        scenario.do(scenario.engine.deploy, list(files.items()), choice=DialectChoice.DETECT)
+    assert (refusal.value.message.count("connector"), refusal.value.message.count("CMMN")) == (120, 98)
+    assert not scenario.log
+
+
+@pytest.mark.parametrize("product", [b"camunda", b"operaton", b"cibseven"])
+def test_a_file_that_was_refused_before_needs_no_dialect(product):
+    scenario = Scenario(line(external("charge")).replace(b"camunda", product))
+    scenario.start()
+    assert (scenario.jobs(), scenario.engine.state.format) == (["charge"], 6)
+
+
+def test_a_file_that_deployed_before_keeps_its_meaning_until_a_dialect_is_named():
+    scenario = Camunda7(camunda8.process(camunda8.start(), camunda8.service_task("a", "a")))
+    (before,) = scenario.deploy(REVIEW, choice=DialectChoice.IF_REFUSED)
+    assert before.warnings[0].message == READ_AS_CAMUNDA8
+    assert scenario.engine.state.format < 6
+    (after,) = scenario.deploy(REVIEW, choice=DialectChoice.DETECT)
+    assert (after.is_new, after.warnings, scenario.deploy(REVIEW)[0].is_new) == (True, [], False)
+    scenario.restore_from_snapshot()
+    scenario.start(version=2)
+    scenario.start(version=3)
+    assert [b"ada" in job.headers for job in scenario.all_jobs()] == [False, True]
+
+
+def test_a_decision_keeps_its_dialect_and_may_use_juel():
+    file = decisions(table("d", "x", {"a": "string"}, [("-", "x + 1")]))
+    scenario = Camunda7(file.replace(b"<outputEntry>", b'<outputEntry expressionLanguage="juel">'))
+    scenario.deploy(file, choice=DialectChoice.DETECT)
+    scenario.restore_from_snapshot()
+    keys = scenario.engine.state.resources.decisions
+    assert [scenario.engine.evaluate_decision("", key, b'{"x": 1}')[1].result for key in keys] == ["2", 2]
+
+
+def test_all_nodes_must_read_the_dialect():
+    with pytest.raises(CommandRejected, match=r"Models of Camunda 7 need release 1\.8\.0"):
+        Scenario().engine.deploy([("a.bpmn", line(external("a")))], 5)
+
+
+def test_settings_without_effect_get_one_warning_for_each_reason():
+    file = line(external("a", c_asyncBefore="true"), external("b", c_asyncAfter="true"), c_historyTimeToLive="5")
+    history, flags = Camunda7(file).deployed[0].warnings
+    assert "historyTimeToLive without effect" in history.message
+    assert "asyncBefore, asyncAfter without effect" in flags.message

@@ -1,0 +1,40 @@
+"""The history reads a model in the dialect of its deployment, and has the types of variables."""
+
+import json
+
+import pytest
+from tests.core.camunda7.build import external, line, node, parameters, typed
+from tests.core.camunda7.walks import loop
+from tests.view.scenario import ViewScenario
+
+
+@pytest.mark.parametrize("is_following", [True, False], ids=["log", "snapshot"])
+def test_types_and_computed_names_are_stored_and_go_with_their_instance(is_following):
+    scenario = ViewScenario()
+    scenario.is_following = is_following
+    file = line(external("a", loop(c_collection="${items}")), node("userTask", "ask", name="Order ${n}"))
+    scenario.do(scenario.engine.deploy, [("a.bpmn", file)])
+    variables = typed({"n": (1, "Long"), "s": (1, "Short"), "items": [1]})
+    scenario.do(scenario.engine.create_instance, "process", variables)
+    scenario.complete("a", {"s": "text"})
+    if not is_following:
+        scenario.continue_from_snapshot()
+    execute = scenario.database.execute
+    assert execute("SELECT name, type FROM variable_types").fetchall() == [("n", "Long")]
+    assert scenario.ask("processes/process")["warnings"] == []
+    assert execute("SELECT name FROM task_names").fetchall() == [("Order 1",)]
+    execute("DELETE FROM instances")
+    assert not execute("SELECT name FROM variable_types UNION SELECT name FROM task_names").fetchall()
+
+
+def test_a_step_shows_its_settings_and_the_error_that_ended_its_path():
+    scenario = ViewScenario(line(external("charge", parameters({"sum": "${1 + 1}"})), external("ship")))
+    key = scenario.start()
+    (job,) = scenario.take("charge")
+    scenario.do(scenario.engine.throw_error, job.key, "DECLINED")
+    step = scenario.ask(f"instances/{key}/step", element_key=job.owner.key)
+    assert {"name": "Topic", "value": "charge"} in step["settings"]
+    assert {"name": "Input parameter sum", "value": "${1 + 1}"} in step["settings"]
+    assert [(it["name"], it["value"]) for it in step["inputs"]] == [("sum", "2")]
+    assert "DECLINED" in json.dumps(step)
+    assert scenario.results[key] == {}
