@@ -58,6 +58,10 @@ if TYPE_CHECKING:
     # The state changes of a step, run after everything is evaluated.
     Action: TypeAlias = Callable[[], None]
 
+# In Python 3.11, reading an enum's member costs as much as a call.
+_BEGIN = Step.BEGIN
+_FINISH = Step.FINISH
+
 
 class Execution:
     """The steps of element instances."""
@@ -165,9 +169,9 @@ class Execution:
         try:
             if (instance.element.listeners or instance.rare_fields) and take_step(self._tokens, instance, step):
                 return
-            if step is Step.BEGIN:
+            if step is _BEGIN:
                 self._begin(instance)
-            elif step is Step.FINISH:
+            elif step is _FINISH:
                 self._finish(instance)
             else:
                 self._continue(instance)
@@ -177,7 +181,7 @@ class Execution:
             else:
                 reason = IncidentReason.EVALUATION
             self._tokens.raise_incident(instance, reason, str(error), step)
-            if step is Step.BEGIN:
+            if step is _BEGIN:
                 reset_start(self._tokens, instance)
         except StepHeld:
             self._postpone(instance, step)

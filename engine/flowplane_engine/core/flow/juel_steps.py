@@ -81,7 +81,7 @@ class JuelStep:
 
     def read_transfers(self, transfers: Sequence[Transfer]) -> dict[str, Stored]:
         """Return the variables that mappings pass on. A variable that is missing passes null."""
-        variables = {}
+        variables: dict[str, Stored] = {}
         for source, target, is_local in transfers:
             if source is None:
                 variables |= {name: self._copy(name, is_local) for name in self.host.list_names(is_local=is_local)}

@@ -60,6 +60,10 @@ if TYPE_CHECKING:
 MAX_MESSAGE_LENGTH = 10_000
 # This bounds the cost of a step. Further instances of a gateway are checked when earlier ones have ended.
 _MAX_SEARCHED_JOINS = 16
+# In Python 3.11, reading an enum's member costs as much as a call.
+_PASS = Behavior.PASS
+_BEGIN = Step.BEGIN
+_FINISH = Step.FINISH
 
 
 class CannotContinue(Exception):
@@ -235,15 +239,15 @@ class Tokens:
         if start is not None and start.outputs and ListenerEvent.START not in process_instance.element.listeners:
             # Do this first, because event subprocesses may depend on variables that these mappings create.
             self.enter(process_instance, start)
-        self.steps.append((process_instance, Step.BEGIN))
+        self.steps.append((process_instance, _BEGIN))
 
     def enter(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
         """Put a token at an element and queue its first step."""
         instance = self.place(parent, element, position)
-        completes_at_once = element.behavior is Behavior.PASS and not (
+        completes_at_once = element.behavior is _PASS and not (
             element.inputs or element.has_conditions or ListenerEvent.START in element.listeners
         )
-        self.steps.append((instance, Step.FINISH if completes_at_once else Step.BEGIN))
+        self.steps.append((instance, _FINISH if completes_at_once else _BEGIN))
         return instance
 
     def place(self, parent: ElementInstance, element: Element, position: int = -1) -> ElementInstance:
@@ -362,7 +366,7 @@ class Tokens:
             if instance.element.listeners and _is_collected_late(instance.element):
                 # Until the item's result is collected, other items may overwrite the shared variables.
                 self.write(instance.key, results, instance.key)
-        self.steps.append((instance, Step.FINISH))
+        self.steps.append((instance, _FINISH))
 
     def take_results(self, instance: ElementInstance, results: bytes) -> None:
         """Write variables from outside. With output mappings they stay here, and only what is mapped leaves."""
