@@ -113,7 +113,7 @@ class JuelHost:
         texts = {
             "id": str(self.task_key if owner == "task" else instance.key),
             "executionId": str(instance.key),
-            "activityInstanceId": str(instance.key),
+            "activityInstanceId": str(instance.key) if element.scope is None else f"{element.id}:{instance.key}",
             "processInstanceId": str(instance.process_instance.key),
             "processDefinitionId": f"{process.id}:{process.version}:{process.key}",
             "processBusinessKey": instance.process_instance.business_id,

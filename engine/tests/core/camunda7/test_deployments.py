@@ -25,6 +25,7 @@ REFUSED = {
     "listener for 'timeout'": node("userTask", "it", listener("timeout", "1", "task")),
     "removeVariable": external("it", listener("end", "execution.removeVariable('x')")),
     "from 0 to 100": node("userTask", "it", c_priority="500"),
+    "32 bits": external("it", c_taskPriority="9999999999"),
     "resource role": node("userTask", "it", tag("potentialOwner")),
     "decisionResult": node("businessRuleTask", "it", parameters({}, {"x": "${decisionResult}"}), c_decisionRef="d"),
 }

@@ -194,3 +194,11 @@ def test_the_dialect_and_a_signals_types_reach_another_partition():
     assert cluster.jobs("last") == [(key, {"n": 1})]
     assert cluster.leaders[2].state.instances[key].types == {"n": "Long"}
     assert {engine.state.format for engine in cluster.leaders.values()} == {6}
+
+
+def test_an_external_task_has_its_own_priority_or_that_of_its_process():
+    scenario = Camunda7(line(external("a", c_taskPriority="${n}"), LAST, c_taskPriority="7"))
+    scenario.start({"n": 1})
+    scenario.start({"n": 2})
+    assert scenario.complete("a") == {"n": 2}
+    assert [job.priority for job in scenario.all_jobs()] == [1, 7]

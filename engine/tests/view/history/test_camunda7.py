@@ -35,6 +35,6 @@ def test_a_step_shows_its_settings_and_the_error_that_ended_its_path():
     step = scenario.ask(f"instances/{key}/step", element_key=job.owner.key)
     assert {"name": "Topic", "value": "charge"} in step["settings"]
     assert {"name": "Input parameter sum", "value": "${1 + 1}"} in step["settings"]
-    assert [(it["name"], it["value"]) for it in step["inputs"]] == [("sum", "2")]
+    assert [(it["name"], it["value"]) for it in step["variables"]["inputs"]] == [("sum", "2")]
     assert "DECLINED" in json.dumps(step)
     assert scenario.results[key] == {}

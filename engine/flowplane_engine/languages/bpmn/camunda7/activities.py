@@ -16,7 +16,12 @@ from flowplane_engine.languages.bpmn.dialects import list_extensions, list_parts
 from flowplane_engine.languages.bpmn.forms import EMBEDDED_PREFIX
 from flowplane_engine.languages.bpmn.graph import Behavior, Binding, Call, DecisionCall, Job, Loop
 from flowplane_engine.languages.bpmn.problems import shorten
-from flowplane_engine.languages.bpmn.reading.activities import DEFAULT_RETRIES, FORM_KEY_HEADER, NATIVE_USER_TASK_TYPE
+from flowplane_engine.languages.bpmn.reading.activities import (
+    DEFAULT_RETRIES,
+    FORM_KEY_HEADER,
+    JOB_PRIORITIES,
+    NATIVE_USER_TASK_TYPE,
+)
 from flowplane_engine.languages.bpmn.reading.source import NULL
 from flowplane_engine.languages.bpmn.warnings import WarningCode
 from flowplane_engine.languages.feel import Context, Expression
@@ -75,7 +80,17 @@ class ActivityReader:
             self._refuse(f"has the type {shorten(kind)!r}: make it an external task, and let a worker do its work")
         elif not topic:
             self._refuse("is an external task without a topic: give it one")
-        self._add_job(self._read("a topic", topic), {})
+        self._add_job(self._read("a topic", topic), {}).priority = self._read_priority(holder)
+
+    def _read_priority(self, holder: XmlElement) -> Expression | None:
+        process = next(holder.iterancestors(f"{document.BPMN}process"))
+        text = read_setting(holder, "taskPriority") or read_setting(process, "taskPriority")
+        if not text:
+            return None
+        priority = self._read("a task priority", text)
+        if priority.is_constant and not (re.fullmatch("[+-]?[0-9]{1,10}", text) and int(text) in JOB_PRIORITIES):
+            self._refuse(f"has the task priority {shorten(text)!r}: use a whole number of 32 bits")
+        return priority
 
     def _read_delegate(self, holder: XmlElement, noun: str, name: str) -> None:
         constants = {}
@@ -86,7 +101,9 @@ class ActivityReader:
                 computed[field_name] = ComputedText(self._read(f"a field {shorten(field_name)!r}", text).text)
             else:
                 constants[field_name] = field.get("stringValue") or _read_part(field, "string")
-        self._add_job(self._read("a class", name), constants).computed_headers = computed
+        job = self._add_job(self._read("a class", name), constants)
+        job.computed_headers = computed
+        job.priority = self._read_priority(holder)
         self._warn_of_worker(f"calls a Java {noun}", name)
 
     def read_script(self) -> None:
