@@ -126,6 +126,8 @@ def test_console_change_records_one_event(
             query = {"as_of": format_instant(ready.restorable_at)} if "/point-in-time/" in route.pattern else {}
             if route.pattern.endswith("/view/start"):
                 query = {"definition": view_engine.deploy("orders")}
+            if "/cluster-variables/" in route.pattern:
+                query = {"name": "orders"}
             if route.pattern.endswith(("-process", "/cancel-instances", "/delete-messages")):
                 query = {"name": "orders"}
                 preview = client.get(route.address(ids), query).context.get("preview") or {}

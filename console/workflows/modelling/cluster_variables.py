@@ -10,7 +10,7 @@ from django.http import HttpResponse
 from django.shortcuts import redirect
 from django.views.decorators.http import require_GET, require_http_methods
 
-from common.errors import ControlPlaneError, NotFound
+from common.errors import ControlPlaneError, InvalidRequest, NotFound
 from console.views.common import status_of
 from console.workflows.page import Json, ViewPage, view_page
 from provisioning.workflows.contract import max_length
@@ -83,8 +83,10 @@ def delete(page: ViewPage) -> HttpResponse:
 
 def _find(page: ViewPage) -> Json:
     wanted = page.request.GET
+    if "name" not in wanted:
+        raise InvalidRequest("The URL lacks the parameter “name”. Check the link that led you here.")
     variables: list[Json] = page.query("cluster-variables")["items"]
     for variable in variables:
-        if variable["name"] == wanted.get("name") and variable["scope"] == wanted.get("scope", "global"):
+        if variable["name"] == wanted["name"] and variable["scope"] == wanted.get("scope", "global"):
             return variable
     raise NotFound("This cluster has no such cluster variable.")

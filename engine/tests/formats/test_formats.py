@@ -86,6 +86,16 @@ def test_a_single_node_of_format_5_opens(tmp_path):
             assert_application_finishes(rest)
 
 
+def test_a_single_node_of_format_6_opens(tmp_path):
+    unpack(6, tmp_path)
+
+    with NodeProcess(tmp_path / "node-0") as node, Rest(node.port) as rest:
+        assert_orders_finish(Client({0: node}), other_instances=4)
+        (job,) = rest.take_jobs("call")
+        assert job["priority"] == 2
+        assert rest.post("expression/evaluation", expression="=camunda.vars.env")["result"] == {"A": "a", "B": "b"}
+
+
 @pytest.mark.product
 def test_a_cluster_of_format_2_opens_and_its_first_decision_raises_the_format_on_every_node(tmp_path):
     unpack(2, tmp_path)

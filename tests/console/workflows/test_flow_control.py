@@ -15,9 +15,8 @@ pytestmark = [pytest.mark.product, pytest.mark.django_db, pytest.mark.engine]
 
 
 @pytest.fixture
-def cluster(resources):
-    make_healthy(resources.cluster)
-    return resources.cluster
+def cluster(orders):
+    return make_healthy(orders.row)
 
 
 @pytest.fixture

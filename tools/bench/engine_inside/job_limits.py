@@ -53,7 +53,7 @@ class Workers:
         self.deadlines: list[int] = []
         self.most_held = 0
         self._held = 0
-        self._asks = {"type": job_type, "worker": "benchmark", "timeout": _TIMEOUT_MS}
+        self._asks: dict[str, Any] = {"type": job_type, "worker": "benchmark", "timeout": _TIMEOUT_MS}
         self._metadata = (("authorization", _read_token(node)),)
         self._tasks: list[asyncio.Task[None]] = []
 
