@@ -27,8 +27,7 @@ def find_overdue_tasks(database: sqlite3.Connection, now: int) -> Iterator[Stall
         tokens = Tokens("elements", "key", _DUE, condition, (now,))
         count, since = tokens.summarize(database)
         if count:
-            explanation = (
-                f"Nobody has completed {count_of(count, 'task')}, due up to {describe_duration(now - since)} ago."
-            )
+            delay = describe_duration(now - since)
+            explanation = f"This step has {count_of(count, 'overdue task')}. The oldest was due {delay} ago."
             advice = "Remind the assignees, hand the tasks over to others, or change their due dates."
             yield Stall(Reason.OVERDUE_TASK, "Tasks are overdue", explanation, advice, count, since, "", place, tokens)
